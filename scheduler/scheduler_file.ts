@@ -37,7 +37,7 @@ export class SchedulerFile implements Disposable {
     const bytes = new TextEncoder().encode(`${JSON.stringify(identity, undefined, 2)}\n`);
     try {
       using file = await Deno.open(path, { write: true, create: true, mode: 0o600 });
-      // An existing file keeps its mode, so other accounts lose access before anything is written.
+      // `mode` does not apply to a file that already exists, so restrict access before writing anything.
       if (Deno.build.os !== "windows") await Deno.chmod(path, 0o600);
       await file.truncate();
       for (let rest = bytes; rest.length > 0;) rest = rest.subarray(await file.write(rest));

@@ -230,7 +230,7 @@ export class SchedulerShell {
     });
   }
 
-  /** Same as `Scheduler.start`, with these dependencies. */
+  /** Same as `Scheduler.start`, but `parts` can replace the scheduler's dependencies. */
   static async start(options: SchedulerOptions, parts: SchedulerParts = {}): Promise<SchedulerShell> {
     const { security, config = currentConfig(), schedulerFile } = options;
     announceConfig(config, "scheduler");
@@ -390,7 +390,7 @@ export class SchedulerShell {
     this.#finish.resolve();
   }
 
-  /** Closes the scheduler after the current answer was sent. */
+  /** Closes the scheduler after the reply to the current request has been sent. */
   #closeSoon(): void {
     this.#platform.clock.timer(0, () => void this.close().catch(() => {}));
   }

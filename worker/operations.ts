@@ -36,11 +36,15 @@ const PONG = new TextEncoder().encode("pong");
 
 /**
  * Maximum bytes read from disk for one request. Results stay in memory until they are sent, so a client that
- * gathers everything could otherwise exhaust it. Same as `distributed.worker.transfer.message-bytes-limit`.
+ * gathers everything could otherwise exhaust the worker's memory. The value equals the default of
+ * `distributed.worker.transfer.message-bytes-limit`.
  */
 const DISK_READ_BYTES_MAX = 50_000_000;
 
-/** Maximum bytes of results inlined in one reply. They are copied synchronously, and keys may repeat. */
+/**
+ * Maximum bytes of results inlined in one reply. The limit is needed because inlined results are copied
+ * synchronously, and a request may name the same key many times.
+ */
 const REPLY_INLINE_BYTES = 2 ** 20;
 
 /** The view of a worker that the RPC handlers use. */
@@ -118,8 +122,8 @@ export function workerOperations(
     update_data: (request, comm) => {
       started(); // throws while the worker is starting, when it cannot store values yet
       const values = new Map(Object.entries(request.data)) as Map<Key, Serialized>;
-      // Python clients' values are not checked later: if one were freed and then reported late to the
-      // scheduler, that report would look valid.
+      // Values from Python clients are not checked for orphans. The check could free a value that the client
+      // reports to the scheduler later, and the scheduler could not tell that such a report is stale.
       const taken = takeData(values, isPython(comm.peerInfo) ? undefined : comm);
       const reply = { ...taken, status: "OK" } as const;
       // Backpressure: pausing the worker does not stop uploads, which can outrun spilling to disk.
@@ -195,7 +199,8 @@ class DataServer {
     comm: Comm,
   ): Promise<GetDataReply | typeof DONT_REPLY | ReadAhead> {
     if (this.#isBusyFor(comm)) return { status: "busy" };
-    // Check before reading from disk, because a rejected worker retries several times a second.
+    // Check before reading from disk: a worker that is told "busy" retries several times a second, and each
+    // retry would read the results again.
     if (who !== null && keys.some((key) => this.#transfers.isSaturated(key))) return { status: "busy" };
     const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
     const maxBytes = Math.min(
@@ -244,8 +249,9 @@ class DataServer {
 }
 
 /**
- * Converts results for a Python peer. One unreadable result would fail the whole request, so unreadable
- * results are omitted unless they make up all of the `asked` keys.
+ * Converts results for a Python peer. A single result that Python can't deserialize would fail the whole
+ * request, so such results are left out. If all of the `asked` results are unreadable, they are sent anyway,
+ * so that the peer gets the error.
  */
 function resultsForPython(results: Held["values"], asked: number): Held["values"] {
   const all = results.map(([key, value]) => [key, payloadForPython(value)] as const);

@@ -32,7 +32,8 @@ const logger = getLogger("distributed.worker");
 /** Milliseconds to look for a lost scheduler if `deathTimeout` is not set. */
 const REJOIN_MS = 30_000;
 /**
- * Milliseconds between attempts that fail immediately, for example because the scheduler rejects the worker.
+ * Milliseconds between attempts to register again, if they fail immediately, for example because the
+ * scheduler rejects the worker.
  */
 const RETRY_MS = 500;
 
@@ -214,7 +215,7 @@ export class ReconnectingWorker {
         }
         cause = error;
       }
-      // the next attempt notices an abort
+      // Ignore an abort during the sleep: the next attempt checks the signal.
       await this.#clock.sleep(RETRY_MS, this.#closeRequest.signal).catch(() => {});
     }
   }

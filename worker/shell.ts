@@ -71,7 +71,7 @@ import type { Transfers } from "./driver/outgoing_transfers.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Milliseconds to wait for the stream to break after writing to a scheduler that may be gone. */
+/** Milliseconds to wait, after writing to a scheduler that may be gone, to see whether the stream breaks. */
 const STREAM_PROBE_MS = 1000;
 
 /** The reason for a disconnect when the scheduler restarts its workers and expects them to register again. */
@@ -175,7 +175,9 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   #isConsoleWanted = false;
   /** Whether the worker is registered, and so must unregister when it closes. */
   #isRegistered = false;
-  /** Set once the worker is retiring. From then on, the scheduler is expected to forget it. */
+  /**
+   * Set once the worker is retiring. From then on, it is not an error if the scheduler no longer knows it.
+   */
   #leaving: LeaveOptions | undefined;
   /** Number of threads that cannot be terminated. */
   #lostThreads = 0;
@@ -377,7 +379,10 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     return this.#actors.call(request.actor, request.calls, signal, request.result_bytes);
   }
 
-  /** Starts closing without waiting. For callers that `close` itself waits for, which would deadlock. */
+  /**
+   * Starts closing the worker without waiting. Use it in code that `close` waits for, where awaiting `close`
+   * would deadlock.
+   */
   closeSoon(): void {
     this.close().catch((error) => logger.error(`Closing failed: ${messageOf(error)}`));
   }
@@ -425,8 +430,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#pool.liveness.watch({
       comm,
       address,
-      // The scheduler answers a registration immediately, so silence counts only until then. If the stream
-      // dies later, a heartbeat reply reveals it.
+      // A silent stream indicates a problem only during registration, which the scheduler answers
+      // immediately. If the stream dies later, the reply to a heartbeat reveals that.
       isRegular: () => !this.#isRegistered,
       timeoutFactor: () => SCHEDULER_TIMEOUT_FACTOR,
       signs: () => this.#heartbeats.answers + (comm.receivedBytes ?? 0),
@@ -484,9 +489,10 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   /**
-   * Handles a heartbeat reply saying that the scheduler does not know this worker. Usually a client retired
-   * the worker without closing it, so it closes itself. But the scheduler may instead have been replaced; a
-   * write then breaks the old stream, and the worker reconnects.
+   * Handles a heartbeat reply saying that the scheduler does not know this worker. Usually a client has
+   * retired the worker without closing it, and the worker then closes itself. But the reply may also come
+   * from a new scheduler at the same address. To find out, the worker writes to its stream: if the old
+   * scheduler is gone, the stream breaks and the worker reconnects.
    */
   #onUnknown(isLost: boolean): void {
     if (this.#leaving !== undefined) return;

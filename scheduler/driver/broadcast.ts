@@ -55,12 +55,12 @@ export class Broadcast {
     this.#host = host;
   }
 
-  /** Returns the Python workers, or their nannies. */
+  /** Returns the Python workers, or their nannies if `isNanny` is true. */
   python(isNanny: boolean): Recipient[] {
     return this.ofRuntime("python", isNanny);
   }
 
-  /** Returns the workers of a runtime, or their nannies. */
+  /** Returns the workers of a runtime, or their nannies if `isNanny` is true. */
   ofRuntime(runtime: Runtime, isNanny: boolean): Recipient[] {
     return recipientsOf(this.#host.state.members(runtime), isNanny);
   }

@@ -1,7 +1,8 @@
 /**
  * Drives the scheduler's state machine: passes stimuli to it, then carries out its effects by sending
- * messages, answering requests and emitting events. One timer serves all deadlines of the state machine.
- * Timeouts and delays of a single request or connection are handled there (`docs/architecture.md`, "Timers").
+ * messages, answering requests and emitting events. One timer serves all deadlines of the state machine. A
+ * timeout or delay that concerns only one request or connection is handled by the code that serves it
+ * (`docs/architecture.md`, "Timers").
  *
  * @module
  */
@@ -20,7 +21,10 @@ import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WaitForWorkers } from "../state/model/stimulus.ts";
 
-/** Minimum seconds by which the wall clock must outrun the monotonic clock to count as a forward jump. */
+/**
+ * If the wall clock advances at least this many seconds more than the monotonic clock, it is considered to
+ * have jumped forward.
+ */
 const CLOCK_JUMP_SECONDS = 1;
 
 /** Arguments of {@linkcode Driver.waitForWorkers}: how many workers, which ones, and for how long. */

@@ -9,8 +9,8 @@ import type { ClientStreamMessage } from "../../protocol/messages/streams/client
 import { MessageError } from "../../protocol/messages/types/fields.ts";
 
 /**
- * Checks that the hash of each body is correct. All clients share the bodies, so a body under a wrong hash
- * would run in place of another client's function.
+ * Checks that the hash of each function body is correct. All clients share the stored bodies, so a body
+ * stored under a wrong hash would run in place of another client's function.
  *
  * @throws {MessageError} If a hash is wrong.
  */

@@ -61,7 +61,10 @@ export class GraphSpans {
     });
   }
 
-  /** Returns a function that stamps the annotations of one graph. Shared annotation objects stay shared. */
+  /**
+   * Returns a function that adds the arrival time and trace context to the annotations of one graph. Tasks
+   * that shared an annotations object also share its stamped copy.
+   */
   #marker(client: ClientId): (annotations: Annotations | null) => Annotations {
     const time = this.#clock.time() * 1000;
     const marked = new Map<Annotations | null, Annotations>();

@@ -1,6 +1,6 @@
 /**
- * Parses the setting `active-memory-manager.policies`. It names Python classes, of which the two that ship
- * with Dask are built in here.
+ * Parses the setting `active-memory-manager.policies`, which names Python classes. This scheduler implements
+ * the two policies that ship with Dask: `ReduceReplicas` and `RetireWorker`.
  *
  * @module
  */

@@ -140,7 +140,7 @@ export interface SchedulerSettings {
   readonly contactAddress: string | undefined;
   /** Names of operations that are refused. */
   readonly blockedHandlers: readonly string[];
-  /** Limits on peers. */
+  /** Limits on peers' connections, handshakes and messages. */
   readonly limits: FullLinkLimits;
   /** Whether to refuse workers that are unreachable at their contact address. */
   readonly verifiesContact: boolean;

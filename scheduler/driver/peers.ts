@@ -92,10 +92,10 @@ export function workerPeer(
 }
 
 /**
- * Returns the policy for which commands to a worker may be delayed for batching. A `free-keys` command is
- * delayed only if it has the field `quiet`. Otherwise it cancels a task, or frees a scattered value that
- * can't be scattered again until then. Commands to Python workers lack that field, so they use the default
- * policy.
+ * Returns the policy that decides which commands to a worker may be delayed for batching. A `free-keys`
+ * command is delayed only if its field `quiet` is set. Without that field, the command is urgent: it cancels
+ * a task, or it frees a scattered value, which can't be scattered again until it is freed. Commands to Python
+ * workers never have that field, so they use the default policy.
  */
 export function workerLingerPolicy(runtime: Runtime, clock: Clock): LingerPolicy<SchedulerCommand> {
   const usual = lingerPolicyFor<SchedulerCommand>(WORKER_COMMANDS, clock);
@@ -165,7 +165,7 @@ export class Peers {
       this.sendToWorker(address, [{ op: "close", reason: "scheduler-close" }]);
     }
     for (const [client, { comm }] of this.clients) {
-      // After this message, a Python client would never try to reconnect to a restarted scheduler.
+      // A Python client that received `stream-closed` would never try to reconnect to a restarted scheduler.
       if (!isPython(comm.peerInfo)) this.sendToClient(client, [{ op: "stream-closed" }]);
     }
     const streams = [...this.workers.values(), ...this.clients.values()].map(({ stream }) => stream);

@@ -27,7 +27,10 @@ export function progressFor(comm: Comm, report: ProgressReport): ProgressReport 
   return report.status === "error" && mayOnlyLook(comm) ? { ...report, exception: null } : report;
 }
 
-/** Returns the events of one topic, or of all by name. A read-only peer gets none with task output. */
+/**
+ * Returns the events of one topic, or of all topics by name. Topics that contain task output are hidden from
+ * read-only peers.
+ */
 export function eventsFor(comm: Comm, topic: string | null, events: unknown): unknown {
   if (!mayOnlyLook(comm)) return events;
   if (topic !== null) return isTaskOutputTopic(topic) ? [] : events;

@@ -21,7 +21,10 @@ const logger = getLogger("distributed.scheduler");
 
 /** Minimum number of stimuli between two digests of the whole state. */
 export const DIGEST_EVERY = 100;
-/** Spaces out digests so that they cost at most this number of task visits per stimulus, on average. */
+/**
+ * Computing a digest visits every task. Digests are spaced out so that, on average, at most this many tasks
+ * are visited per stimulus.
+ */
 const TASKS_PER_STIMULUS = 5;
 
 /** The part of the machine that a recorder needs. */
@@ -35,7 +38,10 @@ export function digestOf(snapshot: SchedulerSnapshot): string {
   return createHash("sha256").update(JSON.stringify(snapshot, withoutBigInts)).digest("hex");
 }
 
-/** JSON can't represent bigints, and the info that workers report may contain some. */
+/**
+ * A `JSON.stringify` replacer that converts bigints to strings. JSON can't represent them, and the info that
+ * workers report may contain some.
+ */
 function withoutBigInts(_name: string, value: unknown): unknown {
   return typeof value === "bigint" ? `${value}n` : value;
 }
@@ -120,7 +126,7 @@ export class RecordingFile implements Disposable {
     RecordingFile.check(path);
     try {
       const file = await Deno.open(path, { write: true, create: true, mode: 0o600 });
-      // An existing file keeps its mode, so other accounts lose access before anything is written.
+      // `mode` does not apply to a file that already exists, so restrict access before writing anything.
       if (Deno.build.os !== "windows") await Deno.chmod(path, 0o600);
       return new RecordingFile(path, file);
     } catch (cause) {

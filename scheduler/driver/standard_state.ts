@@ -31,13 +31,13 @@ import type { Extension } from "../state/model/extension.ts";
 import type { SchedulerStateOptions } from "../state/model/machine.ts";
 import { SchedulerState } from "../state/scheduler_state.ts";
 
-/** Dask's defaults. */
+/** Dask's default thresholds for `rebalance`. */
 const REBALANCE: RebalanceLimits = { senderMin: 0.3, recipientMax: 0.6, gap: 0.1, measure: "optimistic" };
 const MEMORY_MANAGER: MemoryManagerOptions = { start: true, interval: 2, reducesReplicas: true, emptied: [] };
 
 /**
- * Maximum number of tasks of a chain that are sent to a worker ahead of time. If each takes 1 ms or more,
- * that hides the round trips within a cluster.
+ * Maximum number of tasks in a linear chain that are sent to a worker before their inputs are ready. If each
+ * task takes 1 ms or more, this many are enough to hide the network round trips to the scheduler.
  */
 const FOLLOWERS = 16;
 

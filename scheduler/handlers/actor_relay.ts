@@ -39,7 +39,7 @@ export async function* relayCalls(
     next.resolve(part);
     return orAborted(sent.promise, given);
   };
-  // Don't `Promise.race` against this promise: that would retain every part until the call ends.
+  // Don't use `calling` in a `Promise.race`: that would keep every reply part in memory until the call ends.
   const calling = pool.call(
     worker,
     WORKER_OPERATIONS.actor_execute,

@@ -12,8 +12,9 @@ import { COPIES_SENT } from "../../comm/rpc/scatter_to_workers.ts";
 export type Source = Address | null;
 
 /**
- * The pool of senders for one broadcast. Each worker that has the values sends to one other at a time, and
- * the scheduler to a few. So the copies spread as a tree, in which fast workers do more.
+ * The pool of senders for one broadcast. Each worker that already has the values sends them to one other
+ * worker at a time, and the scheduler sends to a few at a time. The copies therefore spread as a tree, and
+ * fast workers send more of them.
  */
 export class BroadcastTree {
   readonly #free: Source[] = new Array(COPIES_SENT).fill(null);
@@ -33,7 +34,10 @@ export class BroadcastTree {
     }
   }
 
-  /** Makes the scheduler send all remaining copies, because each failed fetch may cost a dial timeout. */
+  /**
+   * Gives up on transfers between workers after one has failed, because each further failure may cost a
+   * connect timeout. The scheduler sends all remaining copies itself.
+   */
   giveUp(): void {
     this.#hasFailed = true;
     while (this.#waiting.size > 0) this.#offer(null);

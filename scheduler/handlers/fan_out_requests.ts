@@ -69,7 +69,9 @@ export class FanOutRequests {
     };
   }
 
-  /** Returns the call stacks of running tasks, by worker and key. With null keys, those of all tasks. */
+  /**
+   * Returns the call stacks of running tasks, by worker and key. If `keys` is null, all tasks are included.
+   */
   callStacks(keys: readonly Key[] | null, signal: AbortSignal): Promise<ByWorker> {
     return this.#measurements.callStack(keys, signal);
   }
@@ -90,8 +92,9 @@ export class FanOutRequests {
   }
 
   /**
-   * Returns the package versions that the scheduler reports to Python clients. They are those of a Python
-   * worker, because a worker does the work that depends on Python packages in Dask's scheduler.
+   * Returns the package versions that the scheduler reports to Python clients. This scheduler has no Python
+   * packages, and delegates the work that needs them to Python workers. It therefore reports the versions of
+   * one of those workers.
    *
    * @param packages Packages to report in addition to the default ones.
    */

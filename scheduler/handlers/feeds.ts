@@ -17,7 +17,7 @@ import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import { progressFor, runsFor } from "../driver/read_only_redaction.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
-/** Minimum milliseconds between two messages. */
+/** Minimum milliseconds between two messages of a feed. */
 const PAUSE_MIN = 10;
 /** Maximum fraction of the scheduler's time that one feed may take. */
 const SHARE_MAX = 0.1;
@@ -100,7 +100,8 @@ async function openProgress(
         : host.clock.sleep(milliseconds, signal),
     [Symbol.asyncDispose]: async () => {
       const lasting = new AbortController().signal; // the connection's signal may be aborted already
-      await host.request({ op: "progress_end", id }, lasting).catch(() => {}); // the scheduler is closing
+      // fails only if the scheduler is closing
+      await host.request({ op: "progress_end", id }, lasting).catch(() => {});
     },
   };
 }

@@ -22,11 +22,14 @@ import type { SchedulerState } from "../state/scheduler_state.ts";
 const logger = getLogger("distributed.scheduler");
 
 /**
- * Errors after which another holder is asked. `SecurityError`: the address needs plain text, which is
- * forbidden.
+ * Errors after which the result is requested from another worker that holds it. A `SecurityError` means that
+ * the worker's address is unencrypted, although encryption is required.
  */
 const UNREACHABLE = [CommClosed, CommAuthError, TimeoutError, SecurityError];
-/** Shorter dial limits for a worker that was unreachable before, because clients retry their requests. */
+/**
+ * Shorter connect limits for a worker that was unreachable before. Clients retry their requests, and should
+ * not wait for the full timeout each time.
+ */
 const RETRY_DIAL: DialLimits = { timeout: 2000, tries: 1 };
 /** Maximum number of keys in a log line. */
 const KEYS_LOGGED = 10;
@@ -41,7 +44,7 @@ export interface GatherHost {
   holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
   /** Called when a worker is missing keys that it should hold. */
   onLacking(worker: Address, keys: readonly Key[]): void;
-  /** Called when keys can't be fetched from a worker, and trying again does not help. */
+  /** Called when keys can't be fetched from a worker, and retrying would not help. */
   onUnreachable(worker: Address, keys: readonly Key[], reason: string): void;
 }
 

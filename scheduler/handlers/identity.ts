@@ -19,9 +19,9 @@ export interface SchedulerInfo {
   readonly id: string;
   /** Contact address. */
   readonly address: Address;
-  /** Seconds since the epoch. */
-  readonly started: number;
   /** Start time, in seconds since the epoch. */
+  readonly started: number;
+  /** Ports of the scheduler's HTTP services, by service name. */
   readonly services: Readonly<Record<string, number>>;
   /** URL of the dashboard; undefined if there is none. */
   readonly dashboardLink: string | undefined;

@@ -56,7 +56,7 @@ export class Observers {
       ...this.#host.identity(0),
       status: "running",
       events,
-      extensions: {}, // their state is available through their own requests
+      extensions: {}, // each extension has its own requests for reading its state
       ...this.#host.state.dump(exclude),
     };
     return Object.fromEntries(Object.entries(described).filter(([name]) => !exclude.includes(name)));

@@ -101,7 +101,7 @@ export interface OperationHost {
   countRefusal(): void;
   /** Called before all tasks are cancelled and all workers restart. */
   onRestart(): void;
-  /** Closes the scheduler after the answer was sent. */
+  /** Closes the scheduler after the reply to the current request has been sent. */
   closeSoon(): void;
 }
 
@@ -120,7 +120,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
         return new Entries(state.allHolders());
       }
       const found: Record<Key, readonly Address[]> = Object.create(null);
-      for (let i = 0; i < keys.length; i++) { // a peer can name a key many times
+      for (let i = 0; i < keys.length; i++) { // `??=` skips keys that the request repeats
         const key = keys[i] as Key;
         found[key] ??= state.holdersOf(key);
       }
@@ -273,8 +273,9 @@ function speaksFor(host: OperationHost, comm: Comm, op: string, address: Address
 }
 
 /**
- * Registers a nanny. The connection stays open until the nanny's first worker has started, so that a plugin
- * that is registered meanwhile waits for it. The nanny then confirms the start and closes the connection.
+ * Registers a nanny. The connection stays open until the nanny's first worker has started; the nanny then
+ * confirms the start and closes the connection. If a client registers a nanny plugin in the meantime, that
+ * request waits until the nanny has started.
  */
 async function serveNanny(comm: Comm, plugins: PluginRegistry): Promise<void> {
   using _start = plugins.nannyStarts();
@@ -313,7 +314,7 @@ function unregister(host: OperationHost, { address, stimulus_id }: Unregister, c
   return null;
 }
 
-/** A worker may retire only itself; an administrator may retire all workers. */
+/** Handles `retire_workers`. A worker may retire only itself; an administrator may retire any worker. */
 async function retireWorkers(
   host: OperationHost,
   request: RetireWorkers,

@@ -1,7 +1,7 @@
 /**
- * Restarts workers, for `restart` and `restart_workers`. A worker with a nanny is restarted by the nanny.
- * Without one, a Deno worker is disconnected, drops its tasks and results, and registers again with new
- * threads; a Python worker is closed, as in Dask.
+ * Restarts workers, for `restart` and `restart_workers`. A worker with a nanny is restarted by the nanny. A
+ * Deno worker without a nanny is disconnected; it then drops its tasks and results, and registers again with
+ * new threads. A Python worker without a nanny is closed, as in Dask.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import type { SchedulerState } from "../state/scheduler_state.ts";
 
 const logger = getLogger("distributed.scheduler");
 
-/** Maximum number of workers that an error names. */
+/** Maximum number of worker names listed in an error message. */
 const NAMES_SHOWN = 10;
 /** Seconds that a nanny has to replace an unresponsive worker, as in Dask. */
 const SILENT_RESTART_SECONDS = 30;
@@ -52,7 +52,7 @@ class RestartDeadline extends Deadline {
   readonly #clock: Clock;
   readonly #end: number;
 
-  /** @param seconds Null: no time-out. */
+  /** @param seconds The timeout; null for no limit. */
   constructor(seconds: number | null, signal: AbortSignal, clock: Clock) {
     const timeout = (seconds ?? Infinity) * 1000;
     super({ signal, timeout }, () => new TimeoutError(`No answer within ${seconds} s`), clock);
@@ -77,8 +77,8 @@ export async function restart(
   if (!isWaiting) return null;
   const wanted = { count, among: null, timeout: deadline.left };
   if (await host.driver.waitForWorkers(wanted, signal) !== null) {
-    // Nannies learn of their new workers after the scheduler does. The restart has succeeded even if one
-    // never replies.
+    // The nannies reply only after their new workers have registered, so wait for those replies too. The
+    // restart has succeeded even if a nanny never replies.
     await orAborted(nannies, deadline.signal).catch(() => signal.throwIfAborted());
     return null;
   }
@@ -97,9 +97,11 @@ function closedWorkersNote(closed: readonly string[]): string {
 }
 
 /**
- * Starts the restart of all workers. `count` is the number of workers to wait for; as in Dask, it includes
- * those that nobody restarts, whose names are in `closed`. `nannies` resolves when every nanny has started
- * its new worker, or has failed.
+ * Starts the restart of all workers. Returns:
+ *
+ * - `count`: the number of workers to wait for. As in Dask, it includes the workers in `closed`.
+ * - `nannies`: resolves when every nanny has started its new worker, or has failed to.
+ * - `closed`: the names of the workers that were closed because they can't be restarted.
  */
 function startRestart(
   host: ClusterRestartHost,

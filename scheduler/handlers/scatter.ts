@@ -28,7 +28,10 @@ import type { Driver } from "../driver/driver.ts";
 import { BroadcastTree, type Source } from "./broadcast_tree.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
-/** Maximum attempts to store values that a worker frees at once because of an earlier release. */
+/**
+ * Maximum number of attempts to store values on a worker. An attempt fails if a `free-keys` command that was
+ * sent earlier for the same key arrives later, and deletes the new value.
+ */
 const TRIES = 5;
 
 /** Exponential back-off, in milliseconds, for polling whether a worker has processed its `free-keys`. */
@@ -40,12 +43,15 @@ const RELEASES_MS = 30;
 /** Maximum seconds for which a request waits for workers. */
 const WAIT_MAX = 3600;
 
-/** For each key, the workers that stored it, and how many `free-keys` each had processed by then. */
+/**
+ * For each key, the workers that stored its value, each with the number of `free-keys` commands that it had
+ * processed at that time.
+ */
 type Holders = ReadonlyMap<Key, Map<Address, number>>;
 
 /**
- * Stores values on a worker, and resolves to whether that succeeded. If `fetch` gets them there from another
- * worker, the scheduler does not send them.
+ * Stores values on a worker, and resolves to whether that succeeded. `fetch`, if given, is tried first: it
+ * makes the worker fetch the values from another worker. The scheduler sends them only if that fails.
  */
 type Give = (worker: Address, values: Values, fetch?: () => Promise<boolean>) => Promise<boolean>;
 
@@ -78,8 +84,8 @@ export class ScatterRelay {
   }
 
   /**
-   * Marks transfers to a retired worker as safe to retry elsewhere. If a worker crashes instead, the values
-   * may be the cause.
+   * Marks the transfers to a retired worker as safe to retry on another worker. Transfers to a crashed worker
+   * are not retried, because the values may have caused the crash.
    */
   workerRetired(worker: Address): void {
     for (const giving of this.#giving) giving.isRetired ||= giving.worker === worker;
@@ -90,7 +96,8 @@ export class ScatterRelay {
    * Returns their keys.
    *
    * @throws {TimeoutError} If no worker is available in time.
-   * @throws If a worker can't be reached; with `typescript`, if none can.
+   * @throws If a worker can't be reached. If `request.typescript` is set, only if no worker can store a
+   * value.
    */
   async scatter(request: Scatter, signal: AbortSignal): Promise<Key[]> {
     const { client, data, broadcast, workers, timeout, typescript } = request;
@@ -139,8 +146,9 @@ export class ScatterRelay {
     };
     const copies = copiesOf(broadcast, running.length);
     using atEnd = new DisposableStack();
-    // While one worker stored its values, another may have left, or been told to free the same key. `#give`
-    // can't see that, so retry here. Its own retries come first, so that a worker that fails them is skipped.
+    // While the scheduler waits for one worker, another worker that already stored its values may leave, or
+    // be told to free the same key. `#give` only watches its own worker, so those cases are retried here.
+    // `#give` does its own retries first, so that a worker on which they all fail is skipped.
     for (let tries = 1; tries <= TRIES; tries++) {
       const passOn = this.#withPeerFetches(data, running, copies, give, atEnd);
       await scatterToWorkers(data, running, copies, turn, passOn);
@@ -205,8 +213,10 @@ export class ScatterRelay {
 
   /**
    * Makes a Python worker fetch values from another worker. Returns whether it got all of them in time.
-   * Unlike `acquire-replicas`, `gather` stores them as `update_data` does: it leaves no transfer in the
-   * worker's state machine, which would discard the same value if it were scattered again.
+   *
+   * This uses the `gather` operation, which stores the values directly, as `update_data` does.
+   * `acquire-replicas` would create a transfer in the worker's state machine, and the worker would then
+   * discard the same value if it were scattered again.
    *
    * @param atEnd Disposed of after the scheduler's state machine has learned which workers hold the values.
    */
@@ -221,8 +231,9 @@ export class ScatterRelay {
     } catch (error) {
       if (error instanceof RpcError) return false;
       if (!(error instanceof TimeoutError)) throw error;
-      // The fetch can't be cancelled, and a value that arrives after its release would leak. The fetch may
-      // also fail, so the worker is not recorded as a holder; check its data when the fetch finishes.
+      // The fetch timed out, but it can't be cancelled. It may still fail, so the worker is not recorded as a
+      // holder. It may also still succeed, and then nothing would free the values. So check the worker's data
+      // when the fetch finishes.
       const check = { op: "check-data", keys, stimulus_id: `late-gather-${clock.now()}` } as const;
       atEnd.defer(() => void fetching.then(() => driver.onWorkerMessages(worker, [check]), () => {}));
       return false;
@@ -249,8 +260,9 @@ export class ScatterRelay {
   }
 
   /**
-   * Stores values on a worker. Returns false if the worker has left, or frees them at once. It continues even
-   * if the client cancels, because otherwise nobody would know whether the worker has the values.
+   * Stores values on a worker. Returns false if the worker has left, or if earlier `free-keys` commands
+   * delete the values on every attempt. The transfer continues even if the client cancels, because otherwise
+   * nobody would know whether the worker has the values.
    *
    * @param onTaken Called after each attempt, with the number of `free-keys` that the worker had processed.
    * @param fetch See {@linkcode Give}.
@@ -299,8 +311,9 @@ export class ScatterRelay {
   }
 
   /**
-   * Waits until a worker has processed all `free-keys` sent so far, or the back-off runs out. It polls their
-   * count with an empty `update_data`, because a worker never confirms a command that finds nothing to free.
+   * Waits until a worker has processed all `free-keys` commands sent so far, or until the back-off runs out.
+   * A worker does not confirm a command that finds nothing to free. So this polls the worker with an empty
+   * `update_data` request, whose reply includes the worker's count of frees.
    */
   async #catchUp(worker: Address, signal: AbortSignal): Promise<void> {
     const { pool, state, clock } = this.#host;

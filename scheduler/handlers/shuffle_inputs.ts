@@ -9,9 +9,11 @@ import type { Address, RawMessage } from "../../protocol/messages/types/fields.t
 import type { Broadcast } from "../driver/broadcast.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
-/** Maximum number of consecutive rounds in which no further worker acknowledges. */
+/** Maximum number of consecutive attempts to notify the workers during which none of them acknowledges. */
 const INPUTS_TRIES = 5;
-/** Milliseconds between two rounds. No event signals when a worker can answer again. */
+/**
+ * Milliseconds between two attempts. Polling is needed because no event signals that a worker has recovered.
+ */
 const INPUTS_PAUSE = 200;
 
 /** What {@linkcode endInputs} needs from the scheduler. */

@@ -50,7 +50,9 @@ export class Measurements {
     return this.#host.broadcast.recipients(op, null, null, false);
   }
 
-  /** Returns the call stacks of running tasks, by worker and key. With null keys, those of all tasks. */
+  /**
+   * Returns the call stacks of running tasks, by worker and key. If `keys` is null, all tasks are included.
+   */
   async callStack(keys: readonly Key[] | null, signal: AbortSignal): Promise<ByWorker> {
     const supporting = new Set(this.#supporting("call_stack").map(({ worker }) => worker));
     const running = [...this.#host.state.runningFor(keys)].filter(([address]) => supporting.has(address));

@@ -15,7 +15,9 @@ import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_
 import { DashboardSnapshots, type SnapshotSource } from "./dashboard_snapshots.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 
-/** Milliseconds for which the task graph is cached, because it can have thousands of tasks. */
+/**
+ * Milliseconds for which the task graph is cached. It is costly to build, as it can have thousands of tasks.
+ */
 const GRAPH_MS = 1500;
 /** Maximum number of log lines, or of events per topic, that are shown. */
 const LINES = 500;
@@ -31,7 +33,8 @@ export interface DashboardHost extends SnapshotSource {
 }
 
 /**
- * Rate-limit cost of a search, which scans up to 100,000 keys. Five a second take a few percent of the CPU.
+ * How much one task search counts against the HTTP rate limit. A search scans up to 100,000 keys, and five
+ * searches per second take a few percent of the CPU.
  */
 const SEARCH_COST = 40;
 
@@ -122,7 +125,8 @@ function keyIn(query: URLSearchParams): Key {
 }
 
 /**
- * Streams updates as server-sent events until the page closes. A page that reconnects gets those it missed.
+ * Streams dashboard updates as server-sent events until the page closes. A page that reconnects receives the
+ * updates that it missed.
  */
 function stream(
   scheduler: DashboardHost,

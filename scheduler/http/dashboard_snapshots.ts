@@ -11,11 +11,14 @@ import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 
 /** Minimum milliseconds between two snapshots. */
 const PAUSE_MS = 1000;
-/** Maximum fraction of the scheduler's time for snapshots. With very many workers they are less frequent. */
+/**
+ * Maximum fraction of the scheduler's time that is spent on snapshots. In a very large cluster, snapshots are
+ * taken less often to stay within it.
+ */
 const SHARE_MAX = 0.02;
 /**
- * Average bandwidth per viewer for the tables. With 1,000 workers they have about 90 kB, so they are sent
- * every four seconds; the charts still update every second.
+ * Maximum average bytes per second of table updates sent to each viewer. With 1,000 workers the tables have
+ * about 90 kB, so they are sent every four seconds. The charts still update every second.
  */
 const PRESENT_BYTES_PER_SECOND = 25_000;
 /** Maximum age and total size of the samples that are kept for pages that open later. */
@@ -46,7 +49,7 @@ export class DashboardSnapshots {
   #moments: KeptMoment[] = [];
   /** The latest tables, and the number of the sample with which they were taken. */
   #present: Omit<KeptMoment, "time"> = { number: 0, event: new Uint8Array() };
-  /** When the tables are due again. */
+  /** Earliest time at which a snapshot includes the tables again. */
   #nextPresent = -Infinity;
   #count = 0;
   /** Earliest time of the next snapshot. */

@@ -45,7 +45,9 @@ export interface InfoScheduler {
   identity(nWorkers?: number): SchedulerIdentity;
   /** Sends a request to an extension of the state machine. */
   request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
-  /** Returns the call stacks of running tasks, by worker and key. With null keys, those of all tasks. */
+  /**
+   * Returns the call stacks of running tasks, by worker and key. If `keys` is null, all tasks are included.
+   */
   callStacks(keys: readonly Key[] | null, signal: AbortSignal): Promise<unknown>;
   /** Latest lines of a worker's log. */
   workerLog(worker: Address, signal: AbortSignal): Promise<unknown>;

@@ -33,7 +33,8 @@ export interface MonitoredScheduler extends MetricsHost {
 /** Returns the HTTP routes by path. */
 export function monitoringRoutes(scheduler: MonitoredScheduler): Routes {
   const { clock } = scheduler;
-  void scheduler.request({ op: "run_totals" }, new AbortController().signal); // starts the counting
+  // the first request enables these totals
+  void scheduler.request({ op: "run_totals" }, new AbortController().signal);
   const numbers = ttlCached(clock, CACHE_MS, (signal) => counts(scheduler, signal));
   const metrics = ttlCached(clock, CACHE_MS, (signal) => metricsText(scheduler, signal));
   return {

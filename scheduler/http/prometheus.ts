@@ -75,11 +75,11 @@ export interface Measured {
   readonly prefixStates: Readonly<Record<string, Readonly<Record<string, number>>>>;
   /** Total run times and run counts, by task prefix. */
   readonly runTotals: ReadonlyMap<string, Readonly<RunTotal>>;
-  /** Locks and semaphores. */
+  /** Statistics of all locks and semaphores. */
   readonly semaphores: readonly SemaphoreStats[];
   /** Number of clients. */
   readonly clientCount: number;
-  /** Number of workers that the tasks could use. */
+  /** Number of workers that the current workload could keep busy. */
   readonly wantedWorkers: number;
   /** Counts of clients and workers that connected and left. */
   readonly connectionCounters: ConnectionCounters;
@@ -176,7 +176,7 @@ function stateTotals(
 ): Record<string, number> {
   const sums: Record<string, number> = {};
   for (const state of ["released", "waiting", "no-worker", "queued", "processing", "memory", "erred"]) {
-    sums[state] = 0; // report zeros, or the series would be missing from charts
+    sums[state] = 0; // a state without tasks must report 0 to appear in charts
   }
   for (const states of Object.values(byName)) {
     for (const [state, count] of Object.entries(states)) sums[state] = (sums[state] ?? 0) + count;

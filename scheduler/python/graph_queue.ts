@@ -1,7 +1,7 @@
 /**
  * Keeps the messages of Python clients in order while their graphs are materialized. A Python worker must
  * first turn a pickled graph into tasks, and the client's later messages wait until then. Other clients are
- * not blocked, unless they use that graph's Futures.
+ * not blocked, unless their graphs depend on Futures of the pending graph.
  *
  * @module
  */
@@ -72,7 +72,7 @@ interface Mailbox {
 interface GraphRequest {
   readonly worker: Address;
   isRetired: boolean;
-  /** Whether these graphs already failed on another worker, so they may crash this one, too. */
+  /** Whether these graphs already failed on another worker, in which case they may crash this worker too. */
   readonly isSuspect: boolean;
   readonly end: PromiseWithResolvers<void>;
 }
@@ -236,7 +236,8 @@ export class GraphQueue {
       }
     };
     while (tries < TRIES && !hasCrashedTwo && !signal.aborted) {
-      // Never retry two suspect batches on the same worker, so that a crash identifies the culprit.
+      // Never retry two batches that have failed before on the same worker at once. If that worker crashed,
+      // it would be unclear which batch caused it.
       const suspects = tries === 0 ? [] : [...this.#requests].filter(({ isSuspect }) => isSuspect);
       const worker = this.#host.chooseWorker(new Set([...tried, ...suspects.map(({ worker }) => worker)]));
       if (worker === undefined) {
@@ -271,8 +272,8 @@ export class GraphQueue {
   }
 
   /**
-   * Asks a worker, and a second one if the first is slow: a task may hold the GIL there. Returns the first
-   * reply. Throws if every worker that was asked has failed.
+   * Asks a worker to materialize graphs. If it is slow, for example because a task holds its GIL, a second
+   * worker is asked as well. Returns the first reply. Throws if every worker that was asked has failed.
    */
   async #askTwoIfSlow(
     worker: Address,
@@ -336,8 +337,9 @@ function isPickled(message: ClientStreamMessage): message is PickledGraph {
 }
 
 /**
- * Whether graphs are certainly small. Only graphs from `submit` and `map` have an `order`, and have one task
- * per key. A collection of a few bytes can expand to millions of tasks.
+ * Whether the graphs are known to be small. The size is known only for graphs from `submit` and `map`, which
+ * have one task per key and are recognized by their `order` field. Any other graph may be a collection of a
+ * few bytes that expands to millions of tasks.
  */
 function areSmall(graphs: readonly PickledGraph[]): boolean {
   return graphs.every(({ order }) => order !== null) &&

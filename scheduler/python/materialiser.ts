@@ -39,11 +39,11 @@ const ONE_BUFFER = Uint8Array.of(0x80, 5, 0x97, 0x2e);
 /** Inline bytes, or the index of a large frame. The request's frames come first, then the reply's. */
 type Piece = Uint8Array | number;
 
-/** Answer to one graph, as the worker's function writes it. */
+/** The result for one graph, in the format that the Python worker returns. */
 interface RawAnswer {
   readonly rows?: readonly (readonly unknown[])[];
   readonly annotations?: readonly Uint8Array[];
-  /** Out-of-band buffers of the pickles of tasks, which several can share. */
+  /** Out-of-band buffers of the pickled tasks. Several tasks can share a buffer. */
   readonly buffers?: readonly Piece[];
   /** The client's span metadata about its collections; null if no task is in a span. */
   readonly metadata?: Uint8Array | null;
@@ -102,7 +102,10 @@ export async function materialise(
   return graphs.map((graph, i) => resultOf(graph, answers[i] ?? {}, bytesOf));
 }
 
-/** Returns a payload that Python reads as one buffer with all parts. They are not copied here. */
+/**
+ * Returns a payload that Python deserializes as a single buffer: the concatenation of `parts`. The parts are
+ * not copied.
+ */
 function asOneBuffer(parts: readonly Uint8Array[]): Serialized {
   const split = { "split-num-sub-frames": [1, parts.length], "split-offsets": [0, 1] };
   return new Serialized({ serializer: "pickle", writeable: [false], ...split }, [ONE_BUFFER, ...parts]);

@@ -31,7 +31,7 @@ export function serializersFor({ peerInfo }: Peer): readonly string[] | null {
   return isPython(peerInfo) ? PYTHON_SERIALIZERS : null;
 }
 
-/** Returns `fields` for a TypeScript peer, and none for a Python peer, which rejects unknown fields. */
+/** Returns `fields` for a TypeScript peer, and undefined for a Python peer, which rejects unknown fields. */
 export function extraFieldsFor<Fields extends object>(
   { peerInfo }: Peer,
   fields: Fields,
@@ -70,8 +70,9 @@ export function identityFor(
 }
 
 /**
- * Converts numeric worker names to numbers, because Python compares them by type. Adds dashboard port 0 if
- * there is no dashboard, because a Python client's `repr` fails without a port.
+ * Adapts the reply to `identity` for Python peers. Worker names that were registered as numbers are converted
+ * back to numbers, because `1` and `"1"` differ in Python. If there is no dashboard, port 0 is reported for
+ * it, because a Python client's `repr` fails without a dashboard port.
  */
 export function identityForPython(
   identity: SchedulerIdentity,

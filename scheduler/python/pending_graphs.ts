@@ -1,6 +1,7 @@
 /**
- * Tracks the graphs of Python clients that are still being materialized. A small graph can be ready before an
- * earlier large one, but may depend on one of its Futures that another client passed on.
+ * Tracks the graphs of Python clients that are still being materialized. One client's small graph can be
+ * ready before another client's earlier, larger graph. If the small graph depends on a Future of the large
+ * one, it has to wait for it.
  *
  * @module
  */
@@ -40,8 +41,9 @@ export class PendingGraphs {
   }
 
   /**
-   * Returns a promise for each earlier pending graph of another client that defines a key which `made` needs
-   * but does not define.
+   * Returns one promise for each pending graph that `graph` must wait for. These are the earlier graphs of
+   * other clients that define a key which `graph` needs but does not define itself. `made` is the
+   * materialized form of `graph`.
    */
   neededBy(graph: PickledGraph, made: PythonGraph): Promise<void>[] {
     const own = this.#graphs.get(graph);

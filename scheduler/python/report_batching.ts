@@ -38,7 +38,8 @@ export class ReportBatching implements LingerPolicy<{ readonly op: string }> {
   }
 
   /**
-   * Resets the burst when the client sends new work, because it may wait for each result before it continues.
+   * Ends the current burst when the client submits new work. Such a client may be waiting for each result
+   * before it submits more, so its reports must not be delayed.
    */
   onClientMessages(messages: readonly Pick<ClientStreamMessage, "op">[]): void {
     if (messages.some(({ op }) => op !== "client-releases-keys" && op !== "heartbeat-client")) {

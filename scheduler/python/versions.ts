@@ -7,7 +7,7 @@
 
 import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
 
-/** First release of `distributed` whose clients send graphs as expressions, and whose workers read these. */
+/** The oldest supported release of `distributed`: the first in which graphs are sent as expressions. */
 const OLDEST = { year: 2025, month: 4 };
 
 /** Packages for which Dask also compares the scheduler's version. */
@@ -50,7 +50,7 @@ function versionOf({ packages }: Versions, name: string): string {
   return Object.hasOwn(packages, name) ? packages[name] ?? "None" : "MISSING";
 }
 
-/** Returns versions as Python writes them: a set, if there are several. */
+/** Formats versions as Python would: a single version as it is, and several as a set literal. */
 function shown(versions: ReadonlySet<string>): string {
   const [first = ""] = versions;
   if (versions.size === 1) return first;
@@ -58,7 +58,7 @@ function shown(versions: ReadonlySet<string>): string {
   return `{${texts.join(", ")}}`;
 }
 
-/** Dask's `asciitable`. */
+/** Formats a plain-text table, like Dask's `asciitable`. */
 function table(columns: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = columns.map((name, i) => Math.max(name.length, ...rows.map((row) => row[i]?.length ?? 0)));
   const line = (cells: readonly string[]) =>

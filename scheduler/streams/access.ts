@@ -83,7 +83,7 @@ export function isOwnNanny(
   worker: Address,
   registered: Pick<Comm, "peerAddress" | "tls"> | undefined,
 ): boolean {
-  if (registered?.tls?.peer.grant?.role !== "worker") return true; // it may call nannies directly anyway
+  if (registered?.tls?.peer.grant?.role !== "worker") return true; // such a peer could call any nanny itself
   const host = hostOf(nanny);
   if (host === hostOf(worker) || host === hostOf(registered.peerAddress)) return true;
   peers.about(
@@ -94,8 +94,8 @@ export function isOwnNanny(
 }
 
 /**
- * Checks that a peer may list all keys. A worker may ask only about keys that it names: it is told the keys
- * that it needs, and could falsely claim to hold any other key that it learns of.
+ * Checks that a peer may list all keys. A worker may only ask about specific keys. It is already told the
+ * keys that it needs, and a malicious worker could falsely claim to hold any other key that it learned of.
  *
  * @throws {Error} A `PermissionError`, if the peer is a worker.
  */

@@ -39,7 +39,7 @@ class PluginStore {
 
   /** Adds or replaces a plugin. */
   set(name: string, bytes: Uint8Array): void {
-    this.#bytes.set(name, bytes.slice()); // a view would keep the whole message
+    this.#bytes.set(name, bytes.slice()); // copy: a view would keep the whole message in memory
   }
 
   /** Removes a plugin. Returns false if there is none of that name. */

@@ -26,7 +26,7 @@ import type { GraphQueue } from "../python/graph_queue.ts";
 import { extraFieldsFor, isAutomaticSubscription } from "../python/peer_adapter.ts";
 import { unsupportedOpLogger } from "./stream_log.ts";
 
-/** A worker's batch with more messages than this yields to the event loop before it is handled. */
+/** Before handling a worker's batch with more messages than this, the scheduler yields to the event loop. */
 const QUICK_MESSAGES = 32;
 
 /** What the handling of messages needs from the scheduler. */
@@ -35,7 +35,7 @@ export interface InboxHost {
   readonly log: PeerLog;
   /** Counts a message that was denied for lack of permission. */
   readonly countRefusal: () => void;
-  /** The registered peers: a stream can outlive the registration of its peer. */
+  /** The registered peers. Used to ignore messages from a stream whose peer is no longer registered. */
   readonly peers: Peers;
   /** Receives clients' messages. */
   readonly graphs: GraphQueue;
@@ -74,7 +74,8 @@ export function workerInbox(address: Address, peer: WorkerPeer, host: InboxHost)
     if (host.peers.workers.get(address) === peer) host.driver.onWorkerMessages(address, messages);
   };
   return (batch) => {
-    // In a busy scheduler, heartbeats and requests would wait behind the batches of all workers.
+    // Yield before a large batch. Otherwise, in a busy scheduler, heartbeats and requests would wait until
+    // the batches of all workers were handled.
     const pause = batch.length > QUICK_MESSAGES ? peer.comm.pause() : undefined;
     return pause === undefined ? handle(batch) : pause.then(() => handle(batch));
   };
@@ -120,7 +121,7 @@ function permitted(
     countRefusal();
     const reason = whyDenied(CLIENT_STREAM[op].access, peer.name, grant);
     log.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
-    if (message.op === "subscribe-topic") { // must precede the acknowledgement, which implies success
+    if (message.op === "subscribe-topic") { // send the refusal first: an acknowledgement alone means success
       const event = [clock.time(), `Not subscribed: ${reason}`] as const;
       stream.send({
         op: "event",
@@ -150,7 +151,10 @@ function ruleFor(message: ClientStreamMessage): keyof typeof CLIENT_STREAM {
   }
 }
 
-/** Acknowledges a message that has a sequence number, so that the client relates later reports to it. */
+/**
+ * Acknowledges a client's message if it has a sequence number. The client uses the acknowledgement to tell
+ * which reports were sent after the scheduler received that message.
+ */
 function confirm(message: object, stream: ClientPeer["stream"]): void {
   const { number } = message as { readonly number?: unknown };
   if (typeof number === "number" && Number.isSafeInteger(number)) stream.send({ op: "heard", number });

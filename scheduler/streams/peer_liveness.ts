@@ -69,7 +69,8 @@ export class PeerLiveness {
 
   /**
    * Until `restarted` settles, answers a removed worker's heartbeats with "OK" instead of "missing". A Python
-   * worker would exit on "missing", and take its nanny along if the restart request has not arrived yet.
+   * worker exits when it receives "missing". If its nanny has not received the restart request by then, the
+   * nanny exits too.
    */
   async leaveToNanny(address: Address, restarted: Promise<void>): Promise<void> {
     this.#replaced.add(address);
@@ -111,7 +112,8 @@ export class PeerLiveness {
   }
 
   /**
-   * Watches a multiplexed connection instead of its clients. These are tasks, which may block for any time.
+   * Watches a multiplexed connection instead of the individual clients on it. Those clients run inside tasks,
+   * and a task may block its thread for any length of time.
    */
   #watchCarrier(comm: Comm): void {
     if (this.#carriers.has(comm)) return;
@@ -148,8 +150,8 @@ export class PeerLiveness {
   }
 
   /**
-   * Returns the allowed silence, as a multiple of the timeout. Without a heartbeat thread, a busy client is
-   * silent.
+   * Returns how long a client may be silent, as a multiple of the silence timeout. There is no limit for a
+   * client without a heartbeat thread, because such a client sends nothing while it is busy.
    */
   #allowedSilence({ threadHeartbeats }: ClientPeer): number {
     if (threadHeartbeats === 0) return Infinity;

@@ -63,7 +63,10 @@ export interface StreamsHost extends InboxHost {
   workerPlugins(runtime: Runtime): PluginBytes;
 }
 
-/** A client that has left, and stays registered until its `fire-and-forget` is delivered. */
+/**
+ * A client that has disconnected, but stays registered until its pending `fire-and-forget` messages have
+ * reached the state machine.
+ */
 interface DepartedClient {
   /** Identity of the client's certificate; null without TLS. */
   readonly owner: string | null;
@@ -195,8 +198,9 @@ export class Streams {
   }
 
   /**
-   * Removes a client that has left. If its fire-and-forget tasks still wait for their graphs, its keys are
-   * released only after these are delivered. Its connection closes without waiting for that.
+   * Removes a client that has left. If it has fire-and-forget tasks whose graphs are still being
+   * materialized, its keys are released only after those graphs reach the state machine. The connection is
+   * closed without waiting for that.
    */
   async #removeClient(client: ClientId, comm: Comm, saidGoodbye = false): Promise<void> {
     const { peers, graphs, driver } = this.#host;

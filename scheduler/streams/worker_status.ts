@@ -13,7 +13,10 @@ import { BatchedSend } from "../../comm/rpc/batched.ts";
 /** Describes all workers. */
 export type DescribeWorkers = () => SchedulerIdentity;
 
-/** A worker joined, with a description as in an answer to `identity`, or left. */
+/**
+ * A notification to subscribers: either a worker joined (described as in the reply to `identity`), or a
+ * worker left.
+ */
 type Change =
   | readonly [
     op: "add",

@@ -1,6 +1,6 @@
 /**
- * Routes actor calls made by tasks to the actor, on this worker or another. A task has the same access as a
- * client that it opened would have (see `task_connection_proxy.ts`).
+ * Routes the actor calls that tasks make to the actor, which may be on this worker or on another. These calls
+ * have the same access rights as a client opened inside the task (see `task_connection_proxy.ts`).
  *
  * @module
  */
@@ -60,7 +60,7 @@ export class ActorRoutes {
   readonly #parts: ActorRoutesParts;
   /** One pool per TLS context, because a reload can change the tasks' certificate while calls are running. */
   readonly #taskPools = new Map<CommOptions["context"], ConnectionPool>();
-  /** Workers that the scheduler has confirmed, and that have not left or failed since. */
+  /** Workers that the scheduler has confirmed as cluster members, and that have not left or failed since. */
   readonly #members = new Set<Address>();
   /** Authorizes local calls as the worker's server would. Undefined without TLS. */
   readonly #caller: LocalCaller | undefined;
@@ -121,7 +121,7 @@ export class ActorRoutes {
     signal: AbortSignal,
   ): Promise<void> {
     const { context } = await this.#parts.taskLinks.options();
-    if (!this.#members.has(worker)) { // ask first, or each task would wait on a dial to a dead host
+    if (!this.#members.has(worker)) { // ask the scheduler first, to avoid dialling a dead host
       const { pool, scheduler } = this.#parts;
       const holders = await pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
       if (!Object.values(holders).flat().includes(worker)) return onPart(NONE_STARTED);

@@ -22,8 +22,8 @@ const OWN_THREADS_MAX = 16;
 /** Maximum number of actors per shared thread. They share one heap, and are lost together. */
 export const ACTORS_PER_THREAD = 500;
 /**
- * Maximum number of actors that a thread constructs concurrently. Each needs memory, and its timeout keeps
- * running while the others compute.
+ * Maximum number of actors that a thread constructs concurrently. Each construction needs memory, and its
+ * timeout keeps running while other constructors use the thread.
  */
 const CONSTRUCTIONS_MAX = 16;
 /** Milliseconds that an empty shared thread is kept for new actors. */
@@ -82,7 +82,7 @@ export class ActorThread {
       keepsState: true,
       isIrreplaceable: isShared,
       onSecede: (key, seconds) => {
-        this.endConstruction(key); // it may be waiting for an actor queued behind it
+        this.endConstruction(key); // the constructor may wait for an actor queued behind it
         onSecede(key, seconds);
       },
       onOutcomes: (outcomes) => outcomes.forEach((outcome) => this.#take(outcome)),
@@ -126,7 +126,7 @@ export class ActorThread {
   /** Returns a unique key for a call to an actor. It labels the method's console output in the log. */
   keyOfCall(actor: Key): Key { // hot: per call
     const key = `${actor}#${++this.#count}` as Key;
-    return this.#has(key) ? this.keyOfCall(actor) : key; // an actor's key may collide
+    return this.#has(key) ? this.keyOfCall(actor) : key; // retry if an actor happens to have this key
   }
 
   /** Sends requests to the executor, which must have started. `take` receives their outcomes. */
@@ -136,8 +136,8 @@ export class ActorThread {
   }
 
   /**
-   * Sends a request that removes an actor. If the actor was busy, the thread accepts no new ones until
-   * `done`.
+   * Sends a request that removes an actor, and calls `done` when it has finished. If the actor was busy, the
+   * thread accepts no new actors until then.
    */
   drop(request: ExecutionRequest, wasBusy: boolean, done: () => void): void {
     if (wasBusy) this.#orphaning++;

@@ -27,14 +27,16 @@ const DROP_BODY = encodeMsgpack({ kind: "actor-drop" });
 const LOST: ActorReply = { status: "lost" };
 const UNKNOWN = { kind: "unknown" } as const;
 
-/** Milliseconds that finished replies wait for the next call, so that they can be sent together. */
+/**
+ * Milliseconds for which finished replies are held back, so that the next call's reply can be sent with them.
+ */
 const LINGER_MS = 2;
 /** A partial reply is sent once it holds this many bytes of results. */
 const PART_BYTES = 2 ** 20;
 /**
- * Number of calls in the first series (a batch run in order) of a request, and maximum in any series. The
- * outcomes of a full series fit in the thread channel's buffer. The executor also limits the time and bytes
- * of a series.
+ * Calls are sent to an actor's thread in series: batches that run in order. These are the number of calls in
+ * a request's first series, and the maximum number in any series. The maximum is chosen so that all outcomes
+ * of a series fit in the buffer of the thread's channel. The executor also limits a series by time and bytes.
  */
 const SERIES_FIRST = 32;
 const SERIES_MAX = 256;
@@ -98,7 +100,7 @@ export class Actors implements AsyncDisposable {
     const actor = this.#actors.get(key);
     if (actor?.making === undefined) return;
     actor.stopReason = reason;
-    if (actor.thread.isWaiting(key)) this.abandon(key); // or it would start later, uninterrupted
+    if (actor.thread.isWaiting(key)) this.abandon(key); // a queued construction can't be interrupted
     else actor.thread.executor?.interrupt(key, reason);
   }
 
@@ -122,8 +124,9 @@ export class Actors implements AsyncDisposable {
   }
 
   /**
-   * Runs method calls in order, and yields their replies: at the end, and earlier if a call is slow. Stops
-   * after a call that finds the actor lost, and starts no new series once the results exceed `resultBytes`.
+   * Runs method calls in order, and yields their replies. Replies are normally yielded together at the end,
+   * but earlier if a call is slow. Stops if the actor turns out to be lost. No new series of calls is started
+   * once the results exceed `resultBytes`.
    */
   async *call(
     key: Key,
@@ -147,7 +150,8 @@ export class Actors implements AsyncDisposable {
       signal.throwIfAborted();
       if (series.length === 0) {
         if (bytes > resultBytes) break;
-        // Calls that a series does not reach are serialized in vain, so size each series by the previous one.
+        // The executor may end a series early, and serializing the remaining calls is then wasted work. So
+        // submit at most twice as many calls as the previous series completed.
         const count = answered === 0 ? SERIES_FIRST : Math.min(2 * (answered - first), SERIES_MAX);
         first = answered;
         series = actor.call(calls.slice(first, first + Math.max(count, 1)));
@@ -189,7 +193,7 @@ export class Actors implements AsyncDisposable {
     for (const { outcome } of series) { // hot: per call
       if (outcome?.kind !== "success") break;
       replies.push({ status: "OK", result: toInline(outcome.result) ?? outcome.result });
-      noteDropped(outcome.result.nbytes); // the worker does not keep it
+      noteDropped(outcome.result.nbytes); // the worker does not store method results
     }
     series.splice(0, replies.length);
     return replies.length > 0 ? replies : await this.#endSeries(key, actor, series.splice(0));
@@ -198,7 +202,7 @@ export class Actors implements AsyncDisposable {
   /** Returns the replies for the rest of a series, starting at the first call that did not succeed. */
   async #endSeries(key: Key, actor: Actor, rest: readonly Call[]): Promise<ActorReply[]> {
     for (const call of rest) await call.ended();
-    // More than one call may have started, if their outcomes were lost with the actor.
+    // If the actor was lost, so were the outcomes of its calls, and more than one of them may have started.
     const begun = rest.slice(0, rest.findLastIndex(({ outcome }) => outcome?.kind !== "withdrawn") + 1);
     if (begun.length === 0) return [];
     const outcome = begun[0]?.outcome;
@@ -267,7 +271,8 @@ class Actor {
   /** ID of the function that constructs the actor. */
   readonly #maker: FunctionHash;
   /**
-   * ID of the function that calls the actor. The thread identifies the actor by it, as keys can be reused.
+   * ID of the function that calls the actor. The thread also uses this ID to identify the actor, because the
+   * actor's key can be reused.
    */
   readonly #caller: FunctionHash;
   readonly #calls = new StringMap<Key, Call>();
@@ -344,8 +349,8 @@ class Actor {
     this.thread.endConstruction(this.#key);
     const { executor, isShared } = this.thread;
     if (executor === undefined) return;
-    // Withdraw calls that have not started, so that clients can safely resend them. The executor reports
-    // those in the next microtask.
+    // Withdraw the calls that have not started, so that clients can safely resend them. The executor reports
+    // the withdrawals in the next microtask, so the remaining calls are ended only after that.
     if (executor.runsSeries) executor.withdraw([...this.#calls.keys()]);
     if (isShared) this.#drop(executor);
     queueMicrotask(() => {

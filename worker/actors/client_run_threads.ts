@@ -19,17 +19,26 @@ import { extraThreadLimit } from "../memory/thread_limit.ts";
 /** The key that labels the function's console output in the worker's log. */
 const KEY = "run" as Key;
 
-/** Milliseconds after its start that a thread accepts calls, so that state leaked by calls cannot pile up. */
+/**
+ * A thread accepts calls for this many milliseconds after it starts, so that state leaked by calls cannot
+ * pile up.
+ */
 const LIFE_MS = 30_000;
 
-/** Milliseconds that queued calls wait, while all threads are busy and none finishes, before they fail. */
+/** Queued calls fail if all threads are busy and no call finishes for this many milliseconds. */
 const QUEUE_TIMEOUT_MS = 30_000;
 
 /** Per-call overhead outside the thread, in ms. If calls are shorter than this, one thread is enough. */
 const CALL_MS = 2;
-/** The mean call time is used after `TIMED_MIN` samples, and averages about the last `TIMED_MAX`. */
+/**
+ * The mean duration of calls is used once `TIMED_MIN` calls have been measured. It averages roughly the last
+ * `TIMED_MAX` calls.
+ */
 const [TIMED_MIN, TIMED_MAX] = [3, 32];
-/** Delay before starting another thread, in ms, and the maximum number of delays while no call finishes. */
+/**
+ * While calls finish quickly, starting another thread is postponed by `PAUSE_MS` milliseconds at a time.
+ * After `PAUSES` postponements during which no call finished, the thread is started anyway.
+ */
 const [PAUSE_MS, PAUSES] = [40, 5];
 const UNTIMED = { calls: 0, meanMs: 0, pauses: 0 };
 
@@ -53,7 +62,8 @@ export class RunThreads {
   #threads = 0;
   #isStarting = false;
   /**
-   * Count and mean duration of calls that finished while others were queued, and the delays since the last.
+   * The number and mean duration of calls that finished while others were queued, and how often a thread
+   * start has been postponed since the last such call.
    */
   #timed = UNTIMED;
   /** Cancels the timer that fails the queued calls. */
@@ -139,8 +149,9 @@ export class RunThreads {
       }
       try {
         const thread = await RunThread.start(this.#startExecutor, this.#clock.now());
-        // Serve the newest call first, or a short call would wait for one thread start per slow call ahead of
-        // it. But give the last allowed thread to the oldest call, or new calls could starve it.
+        // Give the new thread to the newest call. Otherwise a short call would have to wait until a thread
+        // had started for every slow call ahead of it. The exception is the last allowed thread: it goes to
+        // the oldest call, which new calls could otherwise starve.
         const turn = ++this.#threads < this.#maxThreads ? "latest" : "oldest";
         if (!this.#passOn(thread, turn)) await this.#end(thread);
       } catch (error) {

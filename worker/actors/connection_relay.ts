@@ -25,8 +25,8 @@ export class ConnectionRelay {
   #isStopped = false;
 
   /**
-   * @param send Sends a chunk to the task, which acknowledges some through
-   * {@linkcode ConnectionRelay.onTaken}.
+   * @param send Sends a chunk to the task. The task acknowledges some of the chunks, which must be reported
+   * by calling {@linkcode ConnectionRelay.onTaken}.
    */
   constructor(send: (bytes: ArrayBuffer) => void) {
     this.#send = send;

@@ -90,8 +90,8 @@ export class TaskConnectionProxy implements ProxyServer {
       checkNet(address, this.#permissions);
       const signal = AbortSignal.any([connection.closed.signal, AbortSignal.timeout(DIAL_MS)]);
       if (expect === "machine") {
-        // Probe with plain TCP: a busy peer would not answer a TLS handshake, and an idle one would mistake
-        // our disconnect for a rejection.
+        // Probe with plain TCP instead of TLS. A busy peer would not answer a TLS handshake. An idle peer
+        // would answer, and then mistake our disconnect for a rejection of its certificate.
         await probePort(address as Address, signal, (await this.#links()).route);
         return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
       }

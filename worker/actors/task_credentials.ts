@@ -72,7 +72,7 @@ export class TaskCredentials implements AsyncDisposable {
   async #load(): Promise<CommOptions> {
     if (this.#chosen !== undefined) return this.#chosen;
     if (this.#own.context === undefined) return this.#chosen = this.#own;
-    this.#config = freshConfig(this.#config); // it may have changed since start-up
+    this.#config = freshConfig(this.#config); // the files may have changed since start-up
     if (!this.#hasClient) return this.#chosen = this.#own;
     const { schedulerSni, route } = this.#own;
     const own = await commOptions(this.#security, "client", this.#config);

@@ -100,8 +100,8 @@ export class WorkerDriver {
   readonly #recycler: Recycler | undefined;
   readonly #scattered: ScatteredValues;
   /**
-   * The Unix time, in seconds, at which the monotonic clock read 0. Adding the two gives the state machine an
-   * epoch time that never goes backwards.
+   * The Unix time, in seconds, at which the monotonic clock read 0. Adding the monotonic clock to this value
+   * gives the state machine a Unix time that never goes backwards.
    */
   readonly #epoch: number;
   /** The state machine's next deadline, for which a timer is set. */
@@ -158,7 +158,7 @@ export class WorkerDriver {
 
   /** Calls `onTransition`, which must not throw, with each transition from now on. */
   watchTransitions(onTransition: (entry: StoryEntry<string>) => void): void {
-    // The first call enables collection.
+    // The first call of `takeNewEntries` makes the state machine start collecting transitions.
     if (this.#onTransition === undefined) this.#parts.state.takeNewEntries();
     this.#onTransition = onTransition;
   }
@@ -334,7 +334,8 @@ export class WorkerDriver {
    * Stores values that a client scattered. Returns the size of each accepted value, and the state machine's
    * count of keys freed so far.
    *
-   * @param giver The sender's connection, if the values should be checked for orphans after it closes.
+   * @param sender The connection on which the values arrived. If given, the values are checked for orphans
+   * after it closes.
    */
   takeData(
     data: ReadonlyMap<Key, Serialized>,

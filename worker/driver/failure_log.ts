@@ -18,7 +18,10 @@ const logger = getLogger("distributed.worker");
 
 /** Maximum number of characters of a task's arguments in the log. */
 const ARGUMENTS_MAX = 1000;
-/** Larger arguments are not decoded. Typed arrays have a separate, higher limit, as they are only copied. */
+/**
+ * Arguments larger than this many bytes are not decoded for the log. Typed arrays have a separate, higher
+ * limit, because decoding only copies them.
+ */
 const BYTES_MAX = 100_000;
 const BUFFER_BYTES_MAX = 16_000_000;
 
@@ -101,7 +104,8 @@ function formatArguments(spec: NativeSpec, hasSteps: boolean): string {
 }
 
 /**
- * Formats a task's arguments. Inputs show as null, because their numeric placeholders would be misleading.
+ * Formats a task's arguments. Arguments that are results of other tasks are shown as null, because their
+ * numeric placeholders would be misleading.
  */
 function describeArguments([, args, references, carried]: NativeSpec, hasSteps: boolean): string {
   const [body, all] = args instanceof Uint8Array ? [args, args.length] : [args.frames[0], args.nbytes];
@@ -114,7 +118,7 @@ function describeArguments([, args, references, carried]: NativeSpec, hasSteps: 
     const lists = hasSteps ? [values[0], ...decodeSteps(values[1]).map(argumentsOfStep)] : [values];
     return lists.map((list) => JSON.stringify(list, (_, value) => forJson(value, seen))).join(", then ");
   } catch {
-    return "(unreadable)"; // which may be why the task failed
+    return "(unreadable)"; // undecodable arguments may be why the task failed
   }
 }
 

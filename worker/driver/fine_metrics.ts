@@ -16,7 +16,10 @@ import type { ExecutionFailure, ExecutionSuccess } from "../executor/executor.ts
 const PREFIXES_MAX = 160;
 /** The label for all prefixes beyond `PREFIXES_MAX`. */
 const OTHERS = "(others)";
-/** A key's last word is not part of its prefix if it contains a digit, as hashes and indices do. */
+/**
+ * Matches a digit. If the last word of a key contains one, it is a hash or an index, and not part of the
+ * key's prefix.
+ */
 const DIGIT = /\d/g;
 
 /** Seconds spent on the tasks of one prefix, by activity. */

@@ -36,8 +36,8 @@ import type { MemorySettings } from "../memory/worker_memory.ts";
 import type { WorkerStateOptions } from "../state/worker_state.ts";
 
 /**
- * Milliseconds allowed for moving results to other workers when something is waiting for the exit, such as
- * the sender of a signal. Dask gives its nannies the same time (`distributed/cli/dask_worker.py`).
+ * Milliseconds that a closing worker may spend moving its results to other workers when it must exit soon,
+ * for example after a signal. Dask gives its nannies the same time (`distributed/cli/dask_worker.py`).
  */
 export const RETIRE_TIMEOUT_MS = 10_000;
 
@@ -311,7 +311,8 @@ function memorySettings({ memoryLimit, localDirectory }: WorkerOptions, config: 
     terminate: part("terminate"),
     transfer: part("transfer"),
     maxSpill,
-    // With a `max-spill` limit, disk space matters more than speed, so "auto" is not adaptive.
+    // With a `max-spill` limit, disk space matters more than speed, so "auto" then also compresses data that
+    // is slow to compress.
     spillCompression: config.get(compression) === "auto" && maxSpill === Infinity
       ? "auto"
       : compressionFrom(config, compression),

@@ -10,11 +10,17 @@ import { MIN_TRANSFER_RATE } from "../../comm/rpc/min_rate.ts";
 
 /** Milliseconds within which a peer has to confirm a small transfer. */
 const TRANSFER_MS = 10_000;
-/** A result of this size takes longer to send than a worker waits after a "busy" reply. */
+/**
+ * Results of at least this many bytes count as large. Sending one takes longer than a worker waits before it
+ * retries after a "busy" reply.
+ */
 export const LARGE_BYTES = 64 * 2 ** 20;
 /** Maximum number of workers that fetch the same large result at once. */
 const READERS_MAX = 2;
-/** Minimum rate, in bytes per millisecond. A slower reader loses its slot, as it leaves the network idle. */
+/**
+ * Minimum transfer rate of a large result, in bytes per millisecond. A worker that fetches more slowly leaves
+ * the network idle, so its reader slot is given to another worker.
+ */
 const READER_RATE = 10_000;
 
 /** Counts outgoing transfers. An overdue transfer stops counting, because its peer is unresponsive. */
@@ -69,9 +75,9 @@ export class Transfers {
   }
 
   /**
-   * Reserves a reader slot for a large result until the returned handle is disposed of. Returns null if none
-   * is free. A few readers finish sooner than many would, and can then serve the others, so the result
-   * spreads as a tree.
+   * Reserves a reader slot for a large result until the returned handle is disposed of. Returns null if no
+   * slot is free. With few concurrent readers, each finishes sooner and can then serve the result to other
+   * workers, so the result spreads as a tree.
    */
   admit(key: Key, nbytes: number): Disposable | null {
     if (this.isSaturated(key)) return null;

@@ -12,7 +12,10 @@ import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Store } from "../memory/store.ts";
 
-/** Milliseconds between scans. A disconnected client has at least this long to report its values. */
+/**
+ * Milliseconds between scans for orphaned values. A client whose connection has closed has at least this long
+ * to report its values to the scheduler.
+ */
 const SCAN_MS = 60_000;
 
 /** Dependencies of {@linkcode ScatteredValues}. */

@@ -14,7 +14,10 @@ import type { ProcessUsage } from "../executor/executor.ts";
 /** Sector size in `/proc/diskstats`, regardless of the disk's real sector size. */
 const SECTOR = 512;
 
-/** Cumulative host counters, keyed by the name of the rate that is derived from each. */
+/**
+ * Cumulative counters of the host, such as bytes received. Each is keyed by the name of the rate metric that
+ * is computed from it.
+ */
 export type Counters = Readonly<Record<string, number>>;
 
 /** Settings of a monitor (`distributed.admin.system-monitor`). */

@@ -1,10 +1,16 @@
 /**
  * Reuses the buffers of freed or spilled results for new results and for disk reads.
  *
- * Anything still reading a reused buffer would see corrupt data, so the readers of each result are counted. A
- * reader is discounted only if it provably kept no reference: a finished disk write, a task that never
- * started, or a task that returned on its first attempt and either had a copy or has a function on the
- * allow-list of `internal/syntax/plain_reads.ts`. All other results are left to the garbage collector.
+ * Anything still reading a reused buffer would see corrupt data, so the readers of each result are counted.
+ * The count is decremented only for a reader that provably kept no reference to the buffer:
+ *
+ * - a disk write that has finished;
+ * - a task that never started;
+ * - a task that succeeded on its first attempt, if it was given a copy of the result, or if its function is
+ *   on
+ *   the allow-list of `internal/syntax/plain_reads.ts`.
+ *
+ * Results whose count never reaches zero are left to the garbage collector.
  *
  * @module
  */
@@ -42,7 +48,7 @@ export class Recycler {
   /** Remaining budget, in bytes, for spare buffers lent to tasks. */
   #budget: number;
 
-  /** Pools at most `maxBytes` of spare buffers, and lends about as much again to running tasks. */
+  /** Pools at most `maxBytes` of spare buffers. About `maxBytes` more may be on loan to running tasks. */
   constructor(clock: Pick<Clock, "timer">, maxBytes: number) {
     this.#spares = new SpareBuffers(clock, maxBytes);
     this.#budget = maxBytes;
@@ -58,7 +64,7 @@ export class Recycler {
     this.#count(value, 1);
   }
 
-  /** Discounts a reader that has finished with a result and passed no reference on. */
+  /** Decrements a result's reader count, for a reader that has finished and kept no reference to it. */
   noteDone(value: Serialized): void {
     this.#count(value, -1);
   }
@@ -112,8 +118,8 @@ export class Recycler {
   /**
    * Called when a task leaves the executor, with any outcome.
    *
-   * @param result The task's result, but only if neither it nor any other state that the task left behind
-   * references the memory of other results.
+   * @param result The task's result. Pass undefined if the task did not succeed, or if it may have kept a
+   * reference to the memory of another result, either in its own result or in other state.
    */
   end(key: Key, result: Serialized | undefined): void { // hot: per task
     const run = this.#runs.size === 0 ? undefined : this.#runs.get(key);

@@ -1,9 +1,9 @@
 /**
  * Copies a received result out of its message's buffers, so that the message can be garbage-collected.
  *
- * The small frames of a message, and the bytes in its headers, are views into shared blocks of up to 1 MiB. A
- * stored result would keep its whole block alive without that memory being counted. So would a spilled
- * result, because its header stays in memory.
+ * The small frames of a message, and the bytes in its headers, are views into shared blocks of up to 1 MiB.
+ * Without a copy, a stored result would keep its whole block alive, and that memory would not be counted.
+ * This applies even after the result is spilled, because its header stays in memory.
  *
  * @module
  */
@@ -19,7 +19,10 @@ import { Serialized } from "../../protocol/msgpack/serialized.ts";
 const BLOCK_BYTES = 1024;
 const slab = new Slab(BLOCK_BYTES);
 
-/** Returns a received result that no longer references its message, with shards joined for use by threads. */
+/**
+ * Returns a copy of a received result that does not reference the message's buffers. Frames that were split
+ * into shards for the transfer are joined again, so that threads can use them.
+ */
 export function detachedCopy(received: Serialized): Serialized { // hot: per result
   const payload = withOwnBuffers(rejoined(received));
   const { header, frames } = payload;
@@ -29,9 +32,9 @@ export function detachedCopy(received: Serialized): Serialized { // hot: per res
 }
 
 /**
- * Gives each large frame its own buffer. A connection mistakes a column of exactly 64 MiB for a shard, and
- * reads the next column into the same buffer. Threads can only share frames that fill their whole buffer, so
- * every task would otherwise copy both.
+ * Gives each large frame its own buffer. Two frames can arrive in one buffer: a connection mistakes a frame
+ * of exactly 64 MiB for a shard, and reads the next frame into the same buffer. Threads can only share a
+ * frame that fills its whole buffer, so every task would otherwise have to copy both frames.
  */
 function withOwnBuffers(payload: Serialized): Serialized {
   const { header, frames } = payload;

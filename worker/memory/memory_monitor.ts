@@ -14,17 +14,23 @@ import { ReadThrottle } from "./read_throttle.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-/** Number of checks after which a paused worker with nothing left to free resumes. */
+/** Number of memory checks after which a paused worker resumes if it has nothing left to free. */
 const STUCK_CHECKS = 30;
-/** Number of checks without any change after which a worker counts as idle. */
+/** Number of memory checks without any change after which a worker counts as idle. */
 const SETTLING_CHECKS = 30;
-/** Checks between garbage collections on an idle worker. One per check would use a third of a core. */
+/**
+ * Number of memory checks between garbage collections on an idle worker. Collecting at every check would use
+ * a third of a core.
+ */
 const QUIET_CHECKS = 100;
 /** Maximum number of checks by which a garbage collection is deferred. */
 const MAX_DELAY_CHECKS = 10;
-/** A collection is not deferred once garbage takes this fraction of the headroom below `terminate`. */
+/**
+ * A garbage collection is no longer deferred once garbage amounts to this fraction of the memory that is left
+ * below the `terminate` threshold.
+ */
 const GARBAGE_SHARE = 1 / 3;
-/** Growth below this fraction of the limit counts as no change. */
+/** Memory growth below this fraction of the memory limit counts as no change. */
 const QUIET_GROWTH = 0.01;
 /** New results totalling this fraction of the limit trigger an early memory check. */
 const UNSEEN_SHARE = 0.02;
@@ -81,8 +87,9 @@ export class MemoryMonitor implements Disposable {
   /** Consecutive checks at which the worker was paused with nothing left to free. */
   #idleChecks = 0;
   /**
-   * Memory usage at the time when nothing was left to free. Most of it is reusable for new results, because
-   * the system allocator retains what JavaScript frees, so waiting for it to drop is pointless.
+   * The memory usage, in bytes, at the time when the worker had nothing left to free. The system allocator
+   * retains memory that JavaScript has freed, so this usage will not drop by waiting. Most of that memory can
+   * be reused for new results.
    */
   #stuck = 0;
   /** Memory usage at the last check, and whether it was growing. */
@@ -105,7 +112,10 @@ export class MemoryMonitor implements Disposable {
     ];
   }
 
-  /** Records new results, and pauses before the next check if needed: each thread can produce 1 GB/s. */
+  /**
+   * Records the size of new results, and checks memory early if they may require a pause. The next periodic
+   * check could be too late, because each thread can produce 1 GB/s.
+   */
   noteResults(nbytes: number): void { // hot: per batch
     const { limit } = this.#parts;
     if (this.#isPaused || (this.#unseen += nbytes) < limit * UNSEEN_SHARE) return;
@@ -130,8 +140,8 @@ export class MemoryMonitor implements Disposable {
     if (isHigh) this.#countIdleCheck(share);
     else this.#stuck = Math.min(this.#stuck, share); // not 0, or a brief dip would cause another pause
     const relief = pressureResponse(share, limit, thresholds, this.#stuck, this.#growthTo(share));
-    // Dropped results are freed by the next collection, so spill that much less, unless the worker is
-    // pausing.
+    // Results that were already dropped will be freed by the next garbage collection, so subtract their size
+    // from the amount to spill. If the worker is pausing, spill the full amount.
     const excess = relief.isPaused ? relief.evict : relief.evict - Math.floor(this.#share(dropped()));
     if (excess > 0) evict?.(excess);
     const isLow = relief.evict > 0 || relief.isPaused;
@@ -158,7 +168,7 @@ export class MemoryMonitor implements Disposable {
   #growthTo(share: number): number {
     const { share: before, wasGrowing } = this.#last;
     const growth = Math.max(share - before, 0);
-    // A pause only interrupts a growth trend, so keep the trend.
+    // Memory stops growing during a pause, but will grow again afterwards, so it still counts as growing.
     const isGrowing = growth > this.#parts.limit * QUIET_GROWTH || (wasGrowing && this.#isPaused);
     this.#last = { share, wasGrowing: isGrowing };
     return wasGrowing ? growth : 0;

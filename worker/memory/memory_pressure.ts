@@ -26,20 +26,25 @@ export interface Relief {
 }
 
 /**
- * Maximum size of one transfer, or of the disk reads for one, as a fraction of the memory limit. It is small
- * because transfers continue during a pause, and their bytes are copied and linger as garbage.
+ * Maximum size of one transfer, as a fraction of the memory limit. It also limits the bytes read from disk
+ * for one transfer. It is small because transfers continue while the worker is paused, and copies of their
+ * data stay in memory until the next garbage collection.
  */
 export const TRANSFER_SHARE = 0.01;
 
 /** Number of checks for which memory keeps growing before a pause takes effect. */
 const PAUSE_LAG_CHECKS = 3;
 
-/** Fraction of the limit by which usage may exceed the unfreeable memory before the worker pauses again. */
+/**
+ * A worker that resumed with nothing left to free pauses again when its memory usage has grown by this
+ * fraction of the limit.
+ */
 const STUCK_MARGIN = 0.05;
 /**
- * Multiple of the limit above which a worker without a nanny stays paused. It is generous because such a
- * worker would otherwise wait forever, and unfreeable memory is mostly retained by the system allocator,
- * which reuses it for new results.
+ * Multiple of the memory limit above which a worker without a nanny stays paused, even if it has nothing left
+ * to free. The value is high for two reasons. No nanny will restart such a worker, so it could stay paused
+ * forever. And memory that can't be freed is mostly held by the system allocator, which reuses it for new
+ * results.
  */
 const HARD_LIMIT = 2;
 

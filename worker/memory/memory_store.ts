@@ -83,7 +83,10 @@ export class MemoryStore implements Store {
   }
 }
 
-/** A {@linkcode Held} for results that the reference alone keeps in memory, so disposal has nothing to do. */
+/**
+ * A {@linkcode Held} for results that are already in memory. Referencing them is enough to keep them there,
+ * so disposing of it does nothing.
+ */
 export class HeldInMemory implements Held {
   /** See {@linkcode Held.values}. */
   readonly values: readonly (readonly [Key, Serialized])[];

@@ -8,11 +8,16 @@
 
 import { Fifo } from "../../internal/collections/fifo.ts";
 
-/** Checks without free memory after which reads proceed anyway: their callers may be holding that memory. */
+/**
+ * Number of consecutive memory checks without free memory after which reads proceed anyway. The callers that
+ * wait for the reads may be the ones that hold the memory.
+ */
 const WAIT_CHECKS_MAX = 20;
-/** Upper bound on that delay, in ms: a closing worker has only seconds to move its results. */
+/**
+ * Maximum milliseconds for which reads are held back. A closing worker has only seconds to move its results.
+ */
 const WAIT_MS_MAX = 2000;
-/** Bytes that may be read per call of `hasRoom`, which costs as much as a small read. */
+/** Bytes that may be read before `hasRoom` is called again. Calling it costs as much as a small read. */
 const BYTES_PER_CHECK = 2 ** 20;
 
 /** Admits disk reads in FIFO order while there is enough memory. */

@@ -1,7 +1,7 @@
 /**
  * Creates, locks and cleans up workers' directories inside the shared scratch directory (`WorkSpace` in
- * `distributed/diskutils.py`). The owner of the shared directory can replace its contents, so ownership is
- * checked on every use: another user may have planted or replaced it in the meantime.
+ * `distributed/diskutils.py`). Whoever owns the shared directory can replace its contents. Another user may
+ * create or replace that directory at any time, so its owner is checked on every use.
  *
  * @module
  */
@@ -50,7 +50,10 @@ export async function makeParent(parent: string): Promise<void> {
   }
 }
 
-/** Deletes the directories that killed workers left in `parent`, recognized by their unheld locks. */
+/**
+ * Deletes the directories that killed workers left in `parent`. A directory is stale if no process holds its
+ * lock.
+ */
 export async function removeStaleDirectories(parent: string): Promise<void> {
   const shared = await sharedToClean(parent);
   if (shared === undefined) return;
@@ -70,8 +73,8 @@ export async function removeStaleDirectories(parent: string): Promise<void> {
 }
 
 /**
- * Returns the shared directory, unless it is missing or belongs to another user, who could plant a named pipe
- * that blocks us forever.
+ * Returns the path of the shared scratch directory; undefined if it is missing or belongs to another user.
+ * Another user could put a named pipe there, and opening that would block forever.
  */
 async function sharedToClean(parent: string): Promise<string | undefined> {
   const mayScan = (folder: string) =>
@@ -85,7 +88,7 @@ async function sharedToClean(parent: string): Promise<string | undefined> {
     const own = await fallbackIn(parent);
     return await mayScan(own) ? own : undefined;
   } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined; // or its owner deleted our probe file
+    if (error instanceof Deno.errors.NotFound) return undefined; // missing, or the probe file was deleted
     throw error;
   }
 }
@@ -100,7 +103,10 @@ async function makeShared(parent: string): Promise<string> {
   throw new Error(`"${own}" belongs to another user, or is read-only: give another --local-directory`);
 }
 
-/** The shared directory is private to its first user, so other users append their uid, as in Dask. */
+/**
+ * Returns the path to use if the shared directory belongs to another user. As in Dask, it has this user's uid
+ * appended.
+ */
 async function fallbackIn(parent: string): Promise<string> {
   return `${parent}/${SHARED}-${await probeUid(parent)}`;
 }
@@ -150,7 +156,7 @@ async function hold(lock: Deno.FsFile, path: string): Promise<void> {
     logger.warning(
       `Cannot lock "${path}", so it will not be cleaned up if this worker is killed: ${messageOf(error)}`,
     );
-    await Deno.remove(lockOf(path)); // or a worker that can lock would delete the directory
+    await Deno.remove(lockOf(path)); // otherwise another worker would see the directory as stale
   }
 }
 

@@ -11,14 +11,14 @@ import { sum } from "../../internal/sum.ts";
 
 /** Minimum time that a buffer stays in the pool, in ms. It expires within twice this time. */
 const KEPT_MS = 500;
-/** Maximum number of buffers. */
+/** Maximum number of buffers in the pool. */
 const COUNT_MAX = 256;
 
 /** A pool of unused buffers. Buffers that it rejects or expires are counted as garbage. */
 export class SpareBuffers {
   readonly #clock: Pick<Clock, "timer">;
   readonly #maxBytes: number;
-  /** Oldest first. */
+  /** The pooled buffers, oldest first. */
   readonly #buffers: Uint8Array[] = [];
   #nbytes = 0;
   /** Number of buffers, from the front, that expire when the timer fires. */
@@ -46,8 +46,9 @@ export class SpareBuffers {
   }
 
   /**
-   * Removes and returns a buffer of about `nbytes`, if there is one. It may be slightly too small: that
-   * signals that sizes vary, so the caller replaces it with an oversized buffer.
+   * Removes and returns a buffer of about `nbytes`, if there is one. The buffer may be slightly too small.
+   * That tells the caller that result sizes vary, and the caller then allocates a new buffer with room to
+   * spare.
    */
   take(nbytes: number): Uint8Array | undefined {
     const best = bestFit(this.#buffers, nbytes);

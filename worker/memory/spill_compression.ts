@@ -14,7 +14,10 @@ export type SpillCompression = Compression | "auto";
 
 /** Size of the sample taken from the middle of a slice. Must be less than `COMPRESS_MIN_BYTES`. */
 const PROBE_BYTES = 8192;
-/** Minimum bytes saved per LZ4 sequence. Below this, even a slow disk is faster than compressing. */
+/**
+ * Minimum average bytes that each LZ4 sequence must save. Data that saves less takes longer to compress than
+ * to write uncompressed, even to a slow disk.
+ */
 const SAVED_BYTES_MIN = 8;
 
 /** Returns the compressed slice, or undefined if it should be written uncompressed. */

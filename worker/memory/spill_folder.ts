@@ -56,7 +56,8 @@ interface Extent {
   /** CRC-32 of all frames. */
   readonly sum: number;
   /**
-   * On-disk size of each slice; a slice that is smaller than in memory is compressed. Undefined if none is.
+   * Size of each slice on disk. A slice is compressed if this size is less than its size in memory. Undefined
+   * if no slice is compressed.
    */
   readonly sizes: readonly number[] | undefined;
 }
@@ -127,7 +128,10 @@ export class SpillFolder implements AsyncDisposable {
     return values.map((value, i) => new SpilledResult(file, value, extents[i] as Extent));
   }
 
-  /** A separate method, so that the callback does not capture the local variables of `write`. */
+  /**
+   * Creates the record of a spill file. This is a separate method so that its callback does not keep the
+   * local variables of `write` alive.
+   */
   #fileOf(path: string, results: number, nbytes: number): SpillFile {
     return new SpillFile(path, results, () => this.#remove(path, nbytes));
   }

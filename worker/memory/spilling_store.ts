@@ -24,7 +24,10 @@ import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-/** Smaller results are never spilled: the record of their location would take as much memory. */
+/**
+ * Results smaller than this many bytes are never spilled: recording their location on disk would take as much
+ * memory as they do.
+ */
 const SPILL_BYTES_MIN = 256;
 
 /** Target size of a spill file, in bytes. */
@@ -36,7 +39,10 @@ const FILE_RESULTS_MAX = 1000;
 /** Milliseconds before spilling is retried after a write error. */
 const RETRY_MS = 10_000;
 
-/** The reply to an upload may be delayed by 1 ms per this many bytes, so small uploads hardly wait. */
+/**
+ * When spilling falls behind, the reply to an upload is delayed by up to 1 ms for every this many bytes
+ * uploaded. Small uploads therefore hardly wait.
+ */
 const UPLOAD_BYTES_PER_MS = 4000;
 /** Maximum delay of an upload's reply, in ms; well below the client's timeout. */
 const UPLOAD_DELAY_MS_MAX = 2000;
@@ -76,7 +82,7 @@ export class SpillingStore implements Store {
   readonly #retries: ReadRetries;
   /** Results that are too small to spill. */
   readonly #small = new KeyTable<Key, Serialized>();
-  /** The other results in memory, least recently used first. */
+  /** The results in memory that are large enough to spill, least recently used first. */
   readonly #large = new KeyTable<Key, Serialized>();
   /** Results on disk. Those that were read back are also in memory. */
   readonly #spilled = new KeyTable<Key, Spilled>();
@@ -106,7 +112,9 @@ export class SpillingStore implements Store {
     this.#retries = new ReadRetries(parts.clock, parts.scope.signal);
   }
 
-  /** See {@linkcode Store.nbytes}. A result that is in both tiers counts only as memory. */
+  /**
+   * See {@linkcode Store.nbytes}. A result that is both in memory and on disk counts only towards `memory`.
+   */
   get nbytes(): StoredBytes {
     return { memory: this.#memory, disk: this.#disk };
   }
@@ -214,7 +222,7 @@ export class SpillingStore implements Store {
   /** Returns a large in-memory result, and marks it as recently used. */
   #use(key: Key): Serialized | undefined {
     const value = this.#large.get(key);
-    // Update the LRU order only when memory is over half the target, so that spilling is near.
+    // To save time, update the LRU order only when spilling may start soon: above half of the target size.
     if (value !== undefined && 2 * this.#memory > this.#parts.target) {
       this.#large.delete(key);
       this.#large.set(key, value);
@@ -270,7 +278,8 @@ export class SpillingStore implements Store {
 
   /** Starts spilling the least recently used results: everything above the target, and at least `nbytes`. */
   evict(nbytes: number): void {
-    // Cap the request at what is in memory now: there may be room again when later results arrive.
+    // Never plan to spill more than is in memory now. Otherwise results that arrive later would be spilled
+    // too, although there may be room for them by then.
     this.#excess = Math.max(this.#excess, Math.min(nbytes, this.#memory));
     if (this.#isWriting) return;
     if (this.#parts.clock.now() < this.#retryAt) return this.#dropWritten();

@@ -8,11 +8,11 @@ import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Recycler } from "./buffer_recycler.ts";
 
-/** Total size of results in each tier, in bytes. */
+/** Total size of the stored results, in bytes, by where they are stored. */
 export interface StoredBytes {
-  /** In memory. */
+  /** Bytes of the results in memory. */
   readonly memory: number;
-  /** On disk. */
+  /** Bytes of the results that are only on disk. */
   readonly disk: number;
 }
 
@@ -46,7 +46,7 @@ export interface Store {
   keys(): Iterable<Key>;
   /** Returns the bytes that taking `keys` would read from disk; absent if the store does not spill. */
   unread?(keys: readonly Key[]): number;
-  /** Whether the store has the result of `key`, in any tier. */
+  /** Whether the store has the result of `key`, in memory or on disk. */
   has(key: Key): boolean;
   /** Stores a result, replacing any older one with the same key. */
   set(key: Key, value: Serialized): void;

@@ -123,7 +123,8 @@ export class WorkerMemory implements AsyncDisposable {
       await removeStaleDirectories(directory).catch((error) =>
         logger.warning(`Cannot clean up leftovers of other workers in "${directory}": ${messageOf(error)}`)
       );
-      if (settings.directory !== undefined) await makeParent(directory); // last: leftovers may fill the disk
+      // after the clean-up, which frees disk space
+      if (settings.directory !== undefined) await makeParent(directory);
     }
     return new WorkerMemory(settings, limit, directory, clock, onLost);
   }

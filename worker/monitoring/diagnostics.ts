@@ -75,7 +75,7 @@ export class Diagnostics {
   /**
    * Measures the throughput of memory, the disk, or the network to a peer.
    *
-   * @param duration Seconds for each size.
+   * @param duration Seconds spent measuring each block size.
    */
   benchmark(what: "memory" | "disk" | Address, duration: number, signal: AbortSignal): Promise<Speeds> {
     const { clock, directory, pool } = this.#parts;

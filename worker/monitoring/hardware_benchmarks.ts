@@ -15,7 +15,7 @@ const MIB = 1024 * KIB;
 /** Milliseconds of measuring between yields to the event loop. */
 const YIELD_MS = 10;
 
-/** Sizes that are measured, with Dask's names. */
+/** The block sizes that are measured, keyed by Dask's names for them. */
 const SIZES: Readonly<Record<string, number>> = {
   "1 kiB": KIB,
   "10 kiB": 10 * KIB,
@@ -27,7 +27,7 @@ const SIZES: Readonly<Record<string, number>> = {
 /** Parameters of a benchmark run. */
 export interface BenchmarkOptions {
   readonly clock: Clock;
-  /** Seconds for each size; 0 measures nothing. */
+  /** Seconds spent measuring each block size; 0 skips the benchmark. */
   readonly duration: number;
   /** Aborts the benchmark. */
   readonly signal: AbortSignal;
@@ -61,7 +61,7 @@ async function repeat(
   return speeds;
 }
 
-/** Copies bytes in memory. */
+/** Measures how fast bytes are copied in memory. */
 async function benchmarkMemory(options: BenchmarkOptions): Promise<Speeds> {
   if (options.duration === 0) return {};
   const source = new Uint8Array(10 * MIB);

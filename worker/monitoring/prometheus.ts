@@ -43,7 +43,7 @@ export interface MeasuredWorker {
   readonly memoryLimit: number | null;
   /** Maps each cancelled task that still occupies a thread to the seconds since its cancellation. */
   heldThreads(): Record<string, number> | undefined;
-  /** The other data sources. */
+  /** The worker's state machine, store and other sources of metrics. */
   readonly numbers: WorkerMetricSources;
 }
 

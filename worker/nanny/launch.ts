@@ -1,7 +1,7 @@
 /**
- * Spawns worker processes. A worker takes longer to load its modules than its nanny takes to load and
- * register, so the first process is spawned early and waits for its start message. This module must not
- * import the nanny's shell, which would delay that spawn.
+ * Spawns worker processes. Loading a worker's modules takes longer than starting and registering its nanny.
+ * To save time, the first worker process is spawned early, and waits for its start message. This module must
+ * not import the nanny's shell, because loading that would delay the spawn.
  *
  * @module
  */
@@ -54,8 +54,8 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     needed: ["net", "read"],
     withheld: ["run"],
     known: optionalPermissions(options, config),
-    // Omitted with `--allow-all`: with a restricted `--allow-run`, Deno spawns nothing if LD_LIBRARY_PATH is
-    // set.
+    // These flags are omitted if the process gets `--allow-all`. They would restrict `--allow-run`, and Deno
+    // then refuses to spawn processes if LD_LIBRARY_PATH is set.
     unlessAll: await executorFlags(options, config),
     given: options.denoFlags ?? [],
   });
@@ -64,7 +64,10 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
   return { flags, env, preparation: preparationOf(options, config) };
 }
 
-/** Validates writes to `env`, so that a bad variable fails the plugin that sets it, not every later spawn. */
+/**
+ * Wraps `env` so that writes to it are validated. A plugin that sets an invalid variable then fails at once,
+ * instead of making every later spawn fail.
+ */
 function guarded(env: Record<string, string>): Record<string, string> {
   return new Proxy(env, {
     set(target, name, value) {
@@ -115,7 +118,7 @@ export class WaitingProcess implements AsyncDisposable {
       onMessage: (message) => this.#listener?.onMessage(message),
       onLine: (line) => {
         if (this.#listener !== undefined) return this.#listener.onLine(line);
-        // Deno's own output
+        // Before the start message is sent, any output comes from Deno itself.
         passOn({ ...line, text: relayedLine(line.text, name ?? `worker ${this.#child.pid}`) });
       },
     });

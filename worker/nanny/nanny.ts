@@ -23,7 +23,10 @@ import type { NannyShell } from "./shell.ts";
 
 export type { NannyOptions } from "./options.ts";
 
-/** The implementation, loaded by the first start, in parallel with the worker process loading its own. */
+/**
+ * The module that implements the nanny. The first `Nanny.start` loads it while the worker process is
+ * starting.
+ */
 let loaded: typeof import("./shell.ts") | undefined;
 
 /**
@@ -158,7 +161,7 @@ export async function startNanny(
 ): Promise<NannyShell> {
   const { config = currentConfig() } = given;
   const options = { ...given, config };
-  // Called for their validation, before a process is spawned.
+  // These calls only validate the options, so that errors are thrown before a process is spawned.
   lifetimeOf(options, config);
   supervisorOptions(options, config);
   applyErrorLength(config);

@@ -112,8 +112,9 @@ const TRIM: readonly string[] = ["MALLOC_TRIM_THRESHOLD_", "MALLOC_TOP_PAD_"];
 
 /**
  * Returns the environment variables for the worker's process. As in Dask, `env` overrides this process's
- * environment, which overrides the configuration. If this process may not read a variable, its built-in
- * default is omitted, unless the memory limit relies on it.
+ * environment, which overrides the configuration. If this process lacks permission to read a variable, it
+ * can't tell whether the variable is already set. The variable's built-in default is then left out, except
+ * for the variables in `TRIM`, which the memory limit relies on.
  *
  * @throws {ConfigError} If a setting is not a string, number or boolean.
  */

@@ -164,7 +164,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const addresses = checkAddresses(address, own, links, config);
     using search = new SchedulerSearch(addresses.scheduler, { signal, timeout, links, platform, logger });
     await using stack = new AsyncDisposableStack();
-    // certificates may rotate during the search
+    // Watch the certificate files already, because they may be rotated while the nanny looks for its
+    // scheduler.
     const credentials = stack.use(new Credentials(links.context));
     const comm = await search.reach();
     stack.defer(() => comm.abort());
@@ -358,7 +359,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       case "spawn":
         return this.#spawn(effect);
       case "ask-to-close":
-        // `closeGracefully` sends it later
+        // For a graceful close, `closeGracefully` sends `close` itself, after the results have been moved.
         return effect.isGraceful ? undefined : this.#send({ op: "close" });
       case "kill":
         return this.#child?.kill("SIGKILL");
@@ -389,7 +390,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const options = workerOptionsOf(this.#options);
     const task: WorkerStartMessage = {
       scheduler: this.#scheduler,
-      // including private keys
+      // The copy of `security` includes the private keys.
       options: { ...options, ...security !== undefined && { security: { ...security } } },
       config: recipeOf(config, launch.env),
       nanny: this.address,

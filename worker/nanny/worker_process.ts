@@ -104,7 +104,7 @@ async function handleCommands(
   // A terminal sends SIGINT to the whole process group. Ignore it: the nanny gets it too, and decides.
   Deno.addSignalListener("SIGINT", () => {});
   if (Deno.build.os !== "windows") {
-    Deno.addSignalListener("SIGHUP", () => {}); // likewise; sent at logout or to reload certificates
+    Deno.addSignalListener("SIGHUP", () => {}); // SIGHUP is also left to the nanny
     Deno.addSignalListener("SIGTERM", () => {
       logger.info("Received signal SIGTERM");
       wasSignalled = true;

@@ -32,7 +32,8 @@ const PLUGIN_NAME = "deno-workers";
 /** The abstract resource by which the plugin restricts JavaScript tasks to Deno workers. */
 const RESOURCE = "deno";
 /**
- * The reason that Dask gives for removing a worker, whether for a restart, a missed heartbeat or retirement.
+ * The close reason that Dask's scheduler sends whenever it removes a worker: for a restart, after missed
+ * heartbeats, or for retirement.
  */
 const REMOVED = "scheduler-remove-worker";
 

@@ -62,6 +62,6 @@ function valueOf(pickle: Uint8Array, frames: readonly Uint8Array[]): unknown {
   try {
     return plainFromPython(decodePickle(pickle, frames), pickle.byteLength);
   } catch {
-    return undefined; // a Python object
+    return undefined; // the pickle holds a Python object, not plain data
   }
 }

@@ -112,7 +112,7 @@ export class Heartbeats {
     } catch (error) {
       if (signal.aborted) return;
       this.#hasFailed = true;
-      // the stream, not this failure, detects a lost scheduler
+      // Only log the failure. A lost scheduler is detected on the worker's stream, not through heartbeats.
       logger.warning(`Heartbeat failed: ${messageOf(error)}`);
     }
   }

@@ -23,9 +23,9 @@ export function announceOwnProcess(): void {
 
 /**
  * Returns the error with which a worker should exit so that a supervisor restarts it, or `undefined` to keep
- * running. A worker exits if it has lost more than `nthreads` cores, or if it cannot start threads and would
- * fail every task. A worker embedded in a user's program never exits, because the cores would stay busy and
- * nothing would replace it.
+ * running. A worker exits if unstoppable tasks occupy more than `nthreads` cores, or if it cannot start
+ * threads and would fail every task. A worker that runs inside a user's program never exits. Closing it would
+ * not free the cores, because the process keeps running, and no supervisor would replace it.
  */
 export function reasonToExit({ lost, lostCount, failure }: Threads, nthreads: number): Error | undefined {
   if (!isDedicatedProcess) return undefined;

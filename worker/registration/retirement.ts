@@ -54,7 +54,7 @@ export async function moveResults(
     const retired = await ask(SCHEDULER_OPERATIONS.retire_workers, {
       workers,
       close_workers: false,
-      remove: options?.blamesTasks !== true, // otherwise the disconnect removes it, as a death
+      remove: options?.blamesTasks !== true, // if not removed, its exit counts as a death
       stimulus_id: `${CLOSES_ANYWAY}-${clock.time()}`,
     }, AbortSignal.any([...signals]));
     const kept = workers.filter((worker) => !Object.hasOwn(retired, worker));

@@ -51,8 +51,8 @@ export class SchedulerStream {
     this.#dask = DaskSchedulerAdapter.ifNeeded(comm);
     this.#stream = new BatchedSend(comm, {
       replace: splitting(WORKER_STREAM, logLost),
-      // Never delay messages to Dask's Python scheduler: it would mistake a late "value freed" report for the
-      // loss of an equal value that was scattered since.
+      // Never delay messages to Dask's Python scheduler. If a `release-worker-data` message arrived after the
+      // same key had been scattered again, that scheduler would consider the new value lost.
       linger: this.#dask ? { clock, mayLinger: () => false } : lingerPolicyFor(WORKER_STREAM, clock),
     });
     this.#clock = clock;

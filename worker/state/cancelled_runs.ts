@@ -13,8 +13,8 @@ import type { TaskState } from "./task_state.ts";
 import { beginTimedRun } from "./task_timeouts.ts";
 
 /**
- * Seconds after which a cancelled task is interrupted, and its thread stops counting as free. Most tasks
- * finish sooner, and some are requested again right away.
+ * Seconds after which a cancelled task is interrupted, and its thread stops counting as free. The interrupt
+ * is delayed because most tasks finish sooner, and the scheduler requests some of them again right away.
  */
 const INTERRUPT_AFTER = 0.1;
 
@@ -34,7 +34,8 @@ export interface CancelledRun {
 export function beginCancelledRun(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.executingRunId !== null, ts, "is cancelled, but is not in the executor");
   m.timedRuns.delete(ts);
-  // Already tracked if it was interrupted, requested again, and now cancelled a second time.
+  // The task is already tracked if it was interrupted, then requested again, and is now cancelled a second
+  // time.
   if (m.cancelledRuns.has(ts)) return;
   m.cancelledRuns.set(ts, { since: m.now, grace: m.cancelGrace, isInterrupted: false, isAbandoned: false });
 }

@@ -1,7 +1,7 @@
 /**
  * Sends ready tasks to the executor. Mirrors `_ensure_computing` of distributed/worker_state_machine.py. Dask
- * calls that during transitions; here it runs after them, so that of all newly ready tasks, the one with the
- * highest priority goes first.
+ * calls that function during transitions. Here it runs after all transitions, so that the newly ready task
+ * with the highest priority starts first.
  *
  * @module
  */
@@ -25,8 +25,9 @@ export function ensureComputing(m: WorkerMachine): void { // hot: per batch
 }
 
 /**
- * Withdraws tasks with a lower user priority than `urgent` from the executor. Threads have a queue of short
- * tasks, all of which `urgent` would have to wait for. Tasks that have started are not affected.
+ * Withdraws the queued tasks that have a lower user priority than `urgent` from the executor. Each thread has
+ * a queue of short tasks, and `urgent` would otherwise wait for all of them. Tasks that have started are not
+ * affected.
  */
 function withdrawFor(m: WorkerMachine, urgent: TaskState): void {
   assert(urgencyOf(urgent) < m.leastUrgent, "Withdrawing tasks for one whose priority is not higher");

@@ -9,13 +9,18 @@
 import type { TaskState } from "./task_state.ts";
 
 /**
- * Size from which a task's inputs count as large, singly or in total. A task that adds less always fits,
- * because even a full queue of such tasks fits in memory.
+ * Bytes from which a task's inputs count as large, singly or in total. A task that adds fewer bytes of inputs
+ * may always be queued, because even a full queue of such tasks fits in memory.
  */
 const LARGE = 1 << 18;
-/** Smaller inputs are never tracked: that would slow down tasks with thousands of inputs. */
+/**
+ * Inputs smaller than this many bytes are never tracked: that would slow down tasks with thousands of inputs.
+ */
 const TINY = 1024;
-/** Once large inputs exceed this total, a task that adds more is not queued until a thread is free. */
+/**
+ * Maximum total bytes of large inputs in the executor. A task whose inputs would exceed it is not queued
+ * ahead of time, but waits until a thread is free.
+ */
 const AHEAD_BYTES = 64 << 20;
 
 /** The size and reference count of one large input. */
@@ -31,7 +36,10 @@ export class LargeInputs {
   readonly #byTask = new Map<TaskState, readonly TaskState[]>();
   #nbytes = 0;
 
-  /** Whether `ts` may be queued in a thread. Inputs shared with tasks already in the executor are free. */
+  /**
+   * Whether `ts` may be queued in a thread. Inputs that it shares with tasks already in the executor do not
+   * count towards the limit.
+   */
   haveRoomFor(ts: TaskState): boolean { // hot: per task
     const least = largeThresholdOf(ts);
     let added = 0;

@@ -42,9 +42,9 @@ export interface WorkerStateOptions {
   /** Seconds that a cancelled or timed-out task has to stop before it is abandoned. Default 1. */
   readonly cancelGrace?: number;
   /**
-   * Whether a cancelled key may later name a different task. Hashed keys do not rule that out, because they
-   * depend on the keys of inputs, which users may choose. Default false, as in Dask, which accepts the result
-   * of a cancelled run or transfer.
+   * Whether the key of a cancelled task may later be used for a different task. This can happen even with
+   * hashed keys, because the hash covers only the keys of the inputs, and users may choose those. If true,
+   * the result of a cancelled run or transfer is not reused. Default false, as in Dask.
    */
   readonly keysAreReused?: boolean;
   /** Whether to check all invariants after each batch of stimuli. Slow. Default false. */
@@ -61,13 +61,16 @@ export interface WorkerStateOptions {
   readonly defaultDataSize?: number;
   /** Number of entries kept for {@linkcode WorkerState.story}. Default 1000. */
   readonly logLength?: number;
-  /** Number of transitions at which to throw, to detect endless loops. Default unlimited. */
+  /** The state machine throws after this many transitions, to detect endless loops. Default unlimited. */
   readonly transitionCounterMax?: number;
 }
 
 /** A request to a peer that is in flight. */
 export interface Transfer {
-  /** The requested tasks, minus those whose values were scattered to this worker since. */
+  /**
+   * The tasks whose results were requested. A task is removed if its value is scattered to this worker before
+   * the reply arrives.
+   */
   tasks: readonly TaskState[];
   /** Expected size in bytes, counted against the transfer limits. */
   readonly nbytes: number;
@@ -149,12 +152,15 @@ export class WorkerMachine {
   readonly prefetchDepth: PrefetchDepth;
   /** The large inputs of the tasks in `executing`. */
   readonly largeInputs = new LargeInputs();
-  /** The lowest user priority (highest {@linkcode urgencyOf}) sent to the executor and not yet withdrawn. */
+  /**
+   * The lowest user priority (highest {@linkcode urgencyOf}) among the tasks that were sent to the executor
+   * and not withdrawn.
+   */
   leastUrgent = -Infinity;
   readonly #chain = new PriorityChain(this.tasks);
   /** When to next ask the scheduler for the holders of missing results. */
   findMissingAt = Infinity;
-  /** False while paused. */
+  /** False while the worker is paused. */
   running = true;
   /** Total size of all results, in bytes. */
   nbytes = 0;
@@ -293,8 +299,8 @@ export class WorkerMachine {
   }
 
   /**
-   * Replaces the holders of a result. Unlike in Dask, every such update moves the task from `MISSING` to
-   * `FETCH` if it gained a holder, and back if it lost the last one.
+   * Replaces the list of peers that hold a result. Unlike in Dask, every such update moves the task from
+   * `MISSING` to `FETCH` if it gained a holder, and from `FETCH` to `MISSING` if it lost its last holder.
    */
   updateHolders(ts: TaskState, workers: readonly Address[]): void { // hot: per dependency
     this.#matchHolders(ts, workers);

@@ -1,10 +1,10 @@
 /**
  * Computes the prefetch depth: how many tasks the worker keeps in its executor at a time.
  *
- * A thread that holds one task at a time idles while the main thread sends the next; for microsecond tasks,
- * that dominates. So each thread's queue is prefilled with about {@linkcode AHEAD_SECONDS} of work, or with
- * one extra task. Tasks that have not started can be withdrawn, so a cancellation or a higher-priority task
- * is delayed by at most that much.
+ * A thread that holds one task at a time is idle while the main thread sends it the next task. For tasks that
+ * take microseconds, this idle time exceeds the run time. So each thread's queue is prefilled with about
+ * {@linkcode AHEAD_SECONDS} of work, or with one extra task. Tasks that have not started can be withdrawn, so
+ * a cancellation or a higher-priority task is delayed by at most that much.
  *
  * @module
  */

@@ -18,7 +18,7 @@ export class PriorityChain {
   /** Key of the current step. Not a reference, so that a forgotten task can be garbage-collected. */
   #step: Key | undefined = undefined;
   #urgency = Infinity;
-  /** Time after which the step counts as long, and no longer blocks prefetching. */
+  /** Time after which the current step is considered a long task, and no longer blocks prefetching. */
   #until = -Infinity;
   /** Whether the last lower-priority task was too short to delay the chain. */
   #areOthersShort = false;

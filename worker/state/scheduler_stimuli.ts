@@ -34,8 +34,8 @@ export function pause(m: WorkerMachine): void {
   m.running = false;
   let threads = m.prefetchDepth.atOnce;
   for (const ts of m.executing) {
-    // Keep one task with inputs per thread: reading those inputs from disk may be what caused the pause, and
-    // a withdrawn task would restart the read after every pause.
+    // Leave one task that has inputs in each thread. Reading its inputs from disk may be what caused the
+    // pause. If the task were withdrawn, it would repeat that read and pause the worker again, and never run.
     if (threads-- > 0 && ts.dependencies.length > 0) continue;
     if (ts.state === State.EXECUTING) m.instructions.push({ op: "withdraw", key: ts.key });
   }
@@ -151,7 +151,8 @@ export function removeReplicas(m: WorkerMachine, stimulus: RemoveReplicas): void
 /** Drops a result, if this worker has it. */
 export function dropResult(m: WorkerMachine, key: Key): void {
   const ts = m.tasks.get(key);
-  // Running tasks already have their inputs, so Dask's check of running dependents is not needed.
+  // Dask refuses to drop a result that a running task needs. Here running tasks already hold their inputs, so
+  // no such check is needed.
   if (ts === undefined || ts.state !== State.MEMORY) return;
   m.note(ts, "remove-replica");
   m.recommend(ts, State.RELEASED);
@@ -162,7 +163,7 @@ export function acquireReplicas(m: WorkerMachine, stimulus: AcquireReplicas): vo
   for (const name in stimulus.who_has) {
     const nbytes = stimulus.nbytes[name];
     const ts = m.ensureTask(name as Key, REPLICA_PRIORITY);
-    if (ts.state === State.MEMORY) { // scattered during registration; Dask would not report it
+    if (ts.state === State.MEMORY) { // Dask would not report a value scattered during registration
       sendAddKeys(m, ts);
       continue;
     }

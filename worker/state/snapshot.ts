@@ -80,7 +80,7 @@ export interface WorkerStateSnapshot {
   readonly transfer_incoming_count_total: number;
   /** See {@linkcode TaskState.generation}. */
   readonly generation: number;
-  /** False while paused. */
+  /** False while the worker is paused. */
   readonly running: boolean;
   /** Number of task runs that have finished. */
   readonly executed_count: number;

@@ -38,7 +38,10 @@ export interface ExecuteSuccess {
   readonly stop: number;
   /** ID of the thread that ran the task. */
   readonly thread: number | null;
-  /** The result as an inline value, if {@linkcode Execute.inline_result} and it is small. */
+  /**
+   * The result as an inline value. Present only if {@linkcode Execute.inline_result} is true and the result
+   * is small.
+   */
   readonly result?: Uint8Array | undefined;
   readonly stimulus_id: string;
 }
@@ -148,7 +151,7 @@ export interface GatherNetworkFailure {
   readonly op: "gather-network-failure";
   /** Echo of {@linkcode GatherDep.worker}. */
   readonly worker: Address;
-  /** Details of the failure, for the scheduler. Default: a generic, non-final fault. */
+  /** Details of the failure, for the scheduler. Default: a generic failure that may be retried. */
   readonly fault?: GatherFailureInfo;
   readonly stimulus_id: string;
 }
@@ -158,7 +161,7 @@ export interface GatherFailure {
   readonly op: "gather-failure";
   /** Echo of {@linkcode GatherDep.worker}. */
   readonly worker: Address;
-  /** Details of the failure, for the scheduler. Default: a generic, non-final fault. */
+  /** Details of the failure, for the scheduler. Default: a generic failure that may be retried. */
   readonly fault?: GatherFailureInfo;
   readonly stimulus_id: string;
 }

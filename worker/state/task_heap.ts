@@ -12,9 +12,9 @@ import type { TaskState } from "./task_state.ts";
 
 /** An item with a priority. */
 export interface Prioritized {
-  /** Smaller runs first. */
+  /** The priority tuple. Items with smaller tuples run first. */
   readonly priority: Priority;
-  /** Breaks ties; smaller runs first. */
+  /** Breaks ties between equal priorities. Items with smaller values run first. */
   readonly generation: number;
 }
 

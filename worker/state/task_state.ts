@@ -87,8 +87,8 @@ export function stateName(state: State): StateName {
 export type Payload = ExecuteSuccess | ExecuteFailure | Secede | null;
 
 /**
- * The generation of replicas. It sorts first: Dask appends no generation to their priority, and a shorter
- * tuple sorts first.
+ * The `generation` of replicas, which sorts before all other generations. This matches Dask, which appends no
+ * generation to a replica's priority tuple, so that the shorter tuple sorts first.
  */
 export const NO_GENERATION: number = -Infinity;
 
@@ -145,7 +145,7 @@ export class TaskState implements HeapItem {
   run: Run | null = null;
   /** Whether a client is waiting for the result, so that a small one is sent with `task-finished`. */
   inlineResult: boolean = false;
-  /** Smaller runs first. */
+  /** The priority tuple. Tasks with smaller tuples run first. */
   priority: Priority;
   /** Breaks priority ties. It decreases with each new task, so the newest runs first. */
   generation: number;
@@ -166,9 +166,10 @@ export class TaskState implements HeapItem {
   /** The peer from which the result is being fetched. */
   comingFrom: Address | null = null;
   /**
-   * Whether the result was ever fetched or scattered to this worker. Such a report can reach the scheduler
-   * after it has freed the result, and unlike `task-finished`, it has no run ID that would show it to be
-   * stale.
+   * Whether the result was ever fetched or scattered to this worker. If so, freeing it is always confirmed to
+   * the scheduler. The reason is that the report of the new copy can reach the scheduler after the scheduler
+   * has freed the result. Unlike `task-finished`, that report has no run ID by which it could be recognized
+   * as stale.
    */
   wasAdded: boolean = false;
   /** Number of consecutive failed transfers. */
@@ -206,8 +207,8 @@ export class TaskState implements HeapItem {
   }
 
   /**
-   * Whether the task is to be computed on this worker or is running, even if a cancelled transfer must end
-   * first.
+   * Whether the task is running on this worker, or is going to. This includes a task that must first wait for
+   * its cancelled transfer to end.
    */
   isProcessing(): boolean {
     if (this.state === State.RESUMED) return this.next === State.WAITING;

@@ -127,7 +127,7 @@ function isEveryHolderBusy(m: WorkerMachine, ts: TaskState): boolean {
  */
 export function gatherNetworkFailure(m: WorkerMachine, { worker, fault }: GatherNetworkFailure): void {
   const tasks = gatherDone(m, worker);
-  // A final fault affects all results that this peer holds, not only the requested ones.
+  // If the failure is permanent, it affects all results that this peer holds, not only the requested ones.
   const others = fault?.isFinal === true ? [...m.hasWhat.get(worker) ?? []] : [];
   for (const ts of tasks) {
     m.note(ts, "missing-dep");

@@ -158,7 +158,7 @@ export function transition(m: WorkerMachine, ts: TaskState, finish: State, paylo
 
 function viaReleased(m: WorkerMachine, ts: TaskState, finish: State, payload: Payload): void {
   transition(m, ts, State.RELEASED, null);
-  const next = takeRecommendation(m, ts); // discard it: the task must reach `finish`, not be forgotten
+  const next = takeRecommendation(m, ts); // discard the recommendation to forget the task
   assertTask(
     next === State.NONE || next === State.FORGOTTEN,
     ts,

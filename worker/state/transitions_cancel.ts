@@ -47,8 +47,8 @@ export function cancelledWaiting(m: WorkerMachine, ts: TaskState): void {
 }
 
 /**
- * The cancelled execution or transfer succeeded: keeps the result, and sends the message that the scheduler's
- * latest request expects.
+ * Handles a resumed task whose original execution or transfer succeeded. Keeps the result, and reports it as
+ * the scheduler's latest request expects: with `add-keys` for a fetch, or `task-finished` for a computation.
  */
 export function resumedMemory(m: WorkerMachine, ts: TaskState, payload: Payload): void {
   assertTask(ts.done, ts, "is in memory before its run or transfer ended");

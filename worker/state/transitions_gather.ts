@@ -61,7 +61,7 @@ export function flightReleased(m: WorkerMachine, ts: TaskState): void {
   toCancelled(m, ts);
 }
 
-/** Fetches a missing result that has a known holder again. */
+/** Queues a missing result for fetching, now that a peer is known to hold it. */
 export function missingFetch(m: WorkerMachine, ts: TaskState): void {
   if (ts.whoHas.size === 0) return;
   assert(m.missing.delete(ts), "A missing task is not in the missing set");
@@ -74,7 +74,10 @@ export function missingWaiting(m: WorkerMachine, ts: TaskState): void {
   releasedWaiting(m, ts);
 }
 
-/** Records a scattered value. The client, not the worker, reports it (`_transition_released_memory`). */
+/**
+ * Records a scattered value. The worker does not report it to the scheduler, because the client does (Dask:
+ * `_transition_released_memory`).
+ */
 export function receiveData(m: WorkerMachine, ts: TaskState): void {
   const { nbytes } = ts;
   m.purge(ts);

@@ -39,7 +39,8 @@ import { validateMachine } from "./validate.ts";
 export type { WorkerStateOptions, WorkerStateSnapshot };
 
 /**
- * With more than this many seconds of ready work, delaying `task-finished` does not leave the worker idle.
+ * If the worker has more than this many seconds of ready work, it may delay `task-finished` for batching
+ * without running out of tasks.
  */
 const BACKLOG_SECONDS = 0.02;
 
@@ -117,14 +118,16 @@ export class WorkerState {
   }
 
   /**
-   * Whether the worker stays busy after task `key`, with one of its dependents or a backlog of ready tasks.
+   * Whether the worker has more work after task `key`: either a dependent of that task, or a backlog of ready
+   * tasks.
    */
   staysBusyAfter(key: Key): boolean { // hot: per task
     const { prefetchDepth, ready, tasks } = this.#machine;
     const ts = tasks.get(key);
     const next = ready.peek();
     if (ts === undefined) return false;
-    // Ignore a backlog of lower priority: this task's dependents must not wait behind it.
+    // A backlog of lower-priority tasks does not count. Delaying the report would make this task's dependents
+    // wait behind those tasks.
     const hasBacklog = next !== undefined && urgencyOf(next) <= urgencyOf(ts) &&
       ready.size >= prefetchDepth.slots;
     if (hasBacklog && prefetchDepth.secondsFor(ready.size) > BACKLOG_SECONDS) return true;

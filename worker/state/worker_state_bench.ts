@@ -1,10 +1,9 @@
 /**
- * The state machine's cost per task, without a driver. Measured with Deno 2.9.6 on a shared machine with two
- * cores: 1 µs for the whole life of a trivial task, from `compute-task` to `free-keys`, in batches of 32; 4
- * µs with three dependencies that peers hold.
+ * Benchmarks the state machine's cost per task, without a driver.
  *
- * Measured with Deno 2.9.6 on a shared machine with two cores: 1 µs for the whole life of a trivial task,
- * from `compute-task` to `free-keys`, in batches of 32; 4 µs with three dependencies that peers hold.
+ * Measured with Deno 2.9.6 on a shared machine with two cores, in batches of 32: the whole life of a trivial
+ * task, from `compute-task` to `free-keys`, takes 1 µs. It takes 4 µs if the task has three dependencies that
+ * peers hold.
  *
  * @module
  */

@@ -21,13 +21,14 @@ import {
 } from "./embedded.generated.ts";
 
 /**
- * Size in bytes from which a buffer is a frame of its own: each enclosing MessagePack layer would copy it.
+ * Buffers of at least this many bytes are sent as separate frames. If they were inlined, each enclosing
+ * MessagePack layer would copy them.
  */
 export const APART_BYTES = 2 ** 16;
 
 /**
- * Size in bytes up to which a request or an answer always passes through a worker. A larger one needs twice
- * its size free under the worker's memory limit, because the worker copies it once.
+ * Requests and replies of up to this many bytes are accepted without checking the worker's free memory. For a
+ * larger message, the worker needs twice the message's size free, because it copies the message once.
  */
 export const ALWAYS_FITS_BYTES = 16 * 2 ** 20;
 
@@ -48,7 +49,10 @@ export const MATERIALISE: string = [
 const READER = pythonConstants({ OUT_OF_MEMORY }) + READER_PROCESS_PY;
 const WORKER = pythonConstants({ ALWAYS_FITS_BYTES, OUT_OF_MEMORY }) + READER_POOL_PY;
 
-/** Key of the module in `sys.modules`. A scheduler of another release may have other sources. */
+/**
+ * Name under which the worker caches the module in `sys.modules`. It includes a hash of the source, because
+ * schedulers of different releases may send different code.
+ */
 const KEY = `dask_graphs_${
   createHash("sha256").update(WORKER + READER + MATERIALISE).digest("hex").slice(0, 16)
 }`;

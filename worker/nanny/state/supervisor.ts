@@ -41,8 +41,8 @@ export type NannyEffect =
     /** Whether the process replaces an earlier one. */
     readonly isReplacement: boolean;
     /**
-     * Whether the earlier process received a termination signal. If this one does too, a task may be the
-     * sender.
+     * Whether the previous process received a termination signal. If the new process receives one too, a task
+     * may be sending the signals.
      */
     readonly followsSignalled: boolean;
   }
@@ -65,13 +65,16 @@ export interface SupervisorOptions {
   readonly hangSeconds: number;
 }
 
-/** Exit codes of a worker's process. The first three are those of `docs/guides/supervisors.md`. */
+/** Exit codes of a worker's process. All except `crashed` are documented in `docs/guides/supervisors.md`. */
 export const ExitCode = { refused: 1, usage: 2, schedulerLost: 3, crashed: 4 } as const;
 /** Exit codes which mean that a restart would not help. */
 const FINAL_CODES: readonly number[] = [ExitCode.refused, ExitCode.usage, ExitCode.schedulerLost];
 /** Seconds allowed until a process's first heartbeat. Its modules may have to be downloaded. */
 const LOADING_SECONDS = 600;
-/** Seconds allowed for a worker to close, as in Dask's `WorkerProcess.kill`, and for a graceful close. */
+/**
+ * Seconds that a worker has to close before it is killed (as in Dask's `WorkerProcess.kill`). A graceful
+ * close gets longer, to move results.
+ */
 const CLOSING_SECONDS = 4;
 const GRACEFUL_SECONDS = 15;
 /** Uptime in seconds after which a worker counts as healthy, which resets the back-off. */
