@@ -42,8 +42,9 @@ import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./submit/argument_copies.ts";
 
 /**
- * Milliseconds for which replies are still accepted after an actor is reported lost. Replies use a different
- * connection than the scheduler's report, and show which calls finished and which never started.
+ * Milliseconds for which replies to calls are still accepted after the scheduler reports an actor as lost.
+ * The replies arrive on another connection, so they may be later than the report. They show which calls
+ * finished and which never started.
  */
 const LAST_REPLIES_MS = 50;
 /** Milliseconds before an unreachable worker is tried again. */
@@ -160,7 +161,10 @@ export class RemoteActor implements ActorCaller {
   #worker: Address | undefined;
   /** Cached `who_has` reply from Dask's scheduler. It is valid while the task's `ends` count is unchanged. */
   #asked: { readonly ends: number; readonly holders: readonly Address[] } | undefined;
-  /** Whether a call got no reply. If the actor is lost, the scheduler is about to report that. */
+  /**
+   * Whether a call ended without a reply. If the cause is that the actor was lost, the scheduler will soon
+   * report the loss.
+   */
   #isLost = false;
   /** The error that terminated the actor's thread. */
   #end: Error | undefined;
@@ -196,7 +200,8 @@ export class RemoteActor implements ActorCaller {
   release(): void {
     sentActors.get(this.#session)?.delete(this);
     this.#future.release();
-    // The state machine does not report releases by this client as changes.
+    // Notify the watchers here, because the state machine does not notify them when this client releases a
+    // key.
     this.#session.changes.notify([stateOf(this.#future)]);
   }
 
@@ -218,8 +223,8 @@ export class RemoteActor implements ActorCaller {
   }
 
   /**
-   * Drops calls whose callers have stopped waiting. They are at the front, as all calls have the same
-   * timeout.
+   * Drops the queued calls whose callers have stopped waiting. All calls have the same timeout, so these
+   * calls are always at the front of the queue.
    */
   #dropAbandoned(): void {
     while (this.#waiting.at(0)?.signal?.aborted === true) this.#waiting.drop();
@@ -296,7 +301,8 @@ export class RemoteActor implements ActorCaller {
   ): Promise<ActorReplies> {
     const { use, platform: { clock } } = this.#session;
     using _wait = use.wait();
-    // A dead machine never replies, and the scheduler reports the loss before the request would time out.
+    // Abort the request when the scheduler reports the actor as lost. A dead machine never replies, and the
+    // report arrives before the request would time out.
     const gone = new AbortController();
     let cancelGrace: (() => void) | undefined;
     const unwatch = this.#whenGone(() => {
@@ -359,8 +365,8 @@ export class RemoteActor implements ActorCaller {
   }
 
   /**
-   * Asks Dask's scheduler where the actor is, which its reports omit. Actors never move, so the reply is
-   * cached.
+   * Asks Dask's scheduler which worker holds the actor, because its task reports do not name the worker.
+   * Actors never move, so the reply is cached.
    */
   async #holders(): Promise<readonly Address[]> {
     const { ends } = stateOf(this.#future);
@@ -386,7 +392,8 @@ export class RemoteActor implements ActorCaller {
           this.#isLost = false;
           return this.#worker = worker;
         }
-        // Both schedulers report a lost actor, but nothing reports that a worker is reachable again: poll.
+        // If the actor is lost, wait for the scheduler to report the loss. If its worker is only unreachable,
+        // poll, because no message says when a worker is reachable again.
         await this.#untilGone(found === "lost" ? Infinity : RETRY_MS);
         continue;
       }

@@ -138,7 +138,9 @@ export class Client implements Submitter, AsyncDisposable {
   readonly #queries: ClusterQueries;
   readonly #admin: ClusterAdmin;
   #closing: Promise<void> | undefined;
-  /** The cluster that was started for this client, if any. */
+  /**
+   * The cluster that was started for this client because no scheduler address was given; otherwise undefined.
+   */
   #cluster: ClusterRoles | undefined;
   /** Called after this client has closed. */
   #onClosed: (() => void) | undefined;
@@ -281,7 +283,10 @@ export class Client implements Submitter, AsyncDisposable {
     fn: F,
     ...args: A & Fitting<A, F>
   ): Future<Awaited<ReturnType<F>>>;
-  /** Overload for parameter types that can't be inferred from the arguments, such as tuples. */
+  /**
+   * Overload of `submit` for functions whose parameter types can't be inferred from the arguments, such as
+   * tuples.
+   */
   submit<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...args: TaskArgs<NoInfer<P>>
@@ -315,17 +320,23 @@ export class Client implements Submitter, AsyncDisposable {
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): Future<Awaited<ReturnType<F>>>[];
-  /** Overload for parameter types that can't be inferred from the elements, such as tuples. */
+  /**
+   * Overload of `map` for functions whose parameter types can't be inferred from the elements, such as
+   * tuples.
+   */
   map<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...iterables: MapArgs<NoInfer<P>>
   ): Future<Awaited<R>>[];
-  /** Overload for async iterables: calls `fn` once per element, as the elements arrive. */
+  /** Overload of `map` for async iterables: calls `fn` once per element, as the elements arrive. */
   map<I extends (Iterable<unknown> | AsyncIterable<unknown>)[], F extends (...args: RowOf<I>) => unknown>(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): AsyncIterableIterator<Future<Awaited<ReturnType<F>>>>;
-  /** Overload for async iterables, and parameter types that can't be inferred from the elements. */
+  /**
+   * Overload of `map` for async iterables, if the parameter types of `fn` can't be inferred from the
+   * elements.
+   */
   map<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...iterables: MapStreamArgs<NoInfer<P>>
@@ -360,7 +371,10 @@ export class Client implements Submitter, AsyncDisposable {
     source: Iterable<T> | AsyncIterable<T>,
     options?: MapStreamOptions,
   ): ResultStream<Awaited<R>>;
-  /** Overload for a parameter type that can't be inferred from the elements, such as a tuple. */
+  /**
+   * Overload of `mapStream` for a function whose parameter type can't be inferred from the elements, such as
+   * a tuple.
+   */
   mapStream<E, R>(
     fn: (element: E) => R,
     source: Iterable<Unresolved<NoInfer<E>>> | AsyncIterable<Unresolved<NoInfer<E>>>,
@@ -486,7 +500,7 @@ export class Client implements Submitter, AsyncDisposable {
    * @throws {ActorLostError} If the worker is lost right after creating the actor, and no `retries` are left.
    */
   actor<P extends unknown[], T extends object>(make: ActorMaker<P, T>, ...args: P): Promise<Actor<T>>;
-  /** Overload for arguments that contain Futures: `make` receives their results. */
+  /** Overload of `actor` for arguments that contain Futures: `make` receives their results. */
   actor<P extends unknown[], T extends object>(
     make: ActorMaker<P, T>,
     ...args: TaskArgs<NoInfer<P>>

@@ -24,7 +24,7 @@ export abstract class ClusterView {
   protected constructor(_session: object) {}
 }
 
-/** The methods, with the signatures and documentation that they have on {@linkcode Client}. */
+/** Declares the methods of `ClusterView`. Their signatures and documentation come from {@linkcode Client}. */
 export interface ClusterView extends
   Pick<
     Client,
@@ -68,7 +68,7 @@ export interface ClusterView extends
  */
 export abstract class Coordinator extends ClusterView {}
 
-/** The methods, with the signatures and documentation that they have on {@linkcode Client}. */
+/** Declares the methods of `Coordinator`. Their signatures and documentation come from {@linkcode Client}. */
 export interface Coordinator extends
   Pick<
     Client,
@@ -103,7 +103,9 @@ export interface Coordinator extends
  */
 export abstract class ClusterControl extends Coordinator {}
 
-/** The methods, with the signatures and documentation that they have on {@linkcode Client}. */
+/**
+ * Declares the methods of `ClusterControl`. Their signatures and documentation come from {@linkcode Client}.
+ */
 export interface ClusterControl extends
   Pick<
     Client,
@@ -116,7 +118,7 @@ export interface ClusterControl extends
     | "restart"
   > {}
 
-/** Gives the prototype of a subset the methods that its type declares. */
+/** Copies the methods `names` from `Client` to the prototype of a subset class, such as `ClusterView`. */
 function borrowMethods<Subset>(prototype: Subset, names: readonly (keyof Subset & keyof Client)[]): void {
   for (const name of names) {
     Object.defineProperty(prototype, name, {

@@ -88,8 +88,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * Resolves worker names to addresses: schedulers silently skip unknown workers, and Dask's accepts no
-   * names.
+   * Resolves worker names to addresses, and throws if a worker is unknown. This is done in the client because
+   * both schedulers silently skip unknown workers, and Dask's scheduler accepts only addresses.
    */
   async #addressesToRestart(workers: readonly string[], limits: WaitOptions): Promise<string[]> {
     const { identity } = SCHEDULER_OPERATIONS;
@@ -138,7 +138,8 @@ export class ClusterAdmin {
         limits,
         "all workers to restart",
       );
-      // The restart report of Dask's scheduler cancels all Futures, so wait for it before new ones are made.
+      // Dask's scheduler also sends a restart report, which cancels all Futures. Wait for that report, so
+      // that it can't cancel Futures that are created after this call.
       if (this.#session.isPython) await this.#session.caughtUp(limits);
     } catch (error) {
       const cause = error instanceof TimeoutError ? error.cause : undefined;
@@ -148,7 +149,7 @@ export class ClusterAdmin {
     }
   }
 
-  /** Returns the `stimulus_id` field, which Dask's scheduler requires in these requests. */
+  /** Returns the `stimulus_id` field, which Dask's scheduler requires in restart requests. */
   #cause(what: string): { readonly stimulus_id: string } {
     return { stimulus_id: `${what}-by-${this.#session.id}` };
   }

@@ -134,11 +134,11 @@ export interface TaskRun {
 
 /** Options of {@linkcode Client.getTaskStream}. */
 export interface TaskStreamOptions extends WaitOptions {
-  /** Returns only runs that ended before this time. Default: all. */
+  /** If set, only task runs that ended before this time are returned. Default: no limit. */
   stop?: Date;
   /**
-   * Maximum number of runs: the latest ones, or with `since` the first ones after that time. Ignored if both
-   * `since` and `stop` are given, as in Dask. Default: all.
+   * Maximum number of task runs to return. Without `since`, the latest runs are returned; with `since`, the
+   * first runs after that time. Ignored if both `since` and `stop` are given, as in Dask. Default: all.
    */
   count?: number;
 }
@@ -437,7 +437,10 @@ function runOf(record: TaskRecord): TaskRun {
 
 const ABOUT: Validator = { ...ANY_KEY, wanted: `a Future, or the key of a task: ${ANY_KEY.wanted}` };
 
-/** Returns the key of a Future, or all keys that a string can denote. */
+/**
+ * Returns the key of a Future. For a string from the user, returns every task key that the string could stand
+ * for.
+ */
 function keysOf(what: string, about: Future<unknown> | string): readonly Key[] {
   if (isFuture(about)) return [keyOfFuture(about)];
   checkArgument(what, "about", about, ABOUT);
@@ -463,7 +466,9 @@ function versionMismatches({ scheduler, workers, client }: ClusterVersions): str
   return lines.length === 0 ? "" : `Versions differ in the cluster:\n${lines.join("\n")}`;
 }
 
-/** Maximum number of roles that are listed per version. */
+/**
+ * Maximum number of cluster members (client, scheduler, workers) that a mismatch warning names per version.
+ */
 const ROLES_LISTED = 3;
 
 function listRoles(roles: readonly string[]): string {

@@ -7,7 +7,7 @@
 import { sum } from "../internal/sum.ts";
 import type { DurationCounts, PerformanceInfo } from "../protocol/messages/types/performance.ts";
 
-/** The total that all workers spent on one activity. */
+/** The total time, bytes or count that all workers together spent on one activity. */
 export interface SpentSum {
   /** `"execute"` for running tasks, `"gather-dep"` for fetching inputs from other workers. */
   readonly context: string;

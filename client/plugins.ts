@@ -189,7 +189,10 @@ export function killWorker(options: KillWorkerOptions = {}): ClusterPlugin {
   );
 }
 
-/** Why Dask's scheduler is refused: it would send TypeScript plugins to Python workers. */
+/**
+ * Ends the error message for plugin calls to Dask's Python scheduler. They are refused because that scheduler
+ * would send TypeScript plugins to Python workers.
+ */
 const NO_PLUGINS = "supports only Python plugins";
 
 /** See `Client.registerPlugin`. */

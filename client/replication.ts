@@ -75,9 +75,13 @@ export async function rebalance(
 }
 
 /**
- * Excludes retiring workers. Dask's scheduler plans its moves, waits for retirements, and then dials the
- * departed workers for 30 s. If no worker is retiring, null ("all workers") stays null, because the request
- * fails if a listed worker has left in the meantime.
+ * Returns the workers to rebalance across, without those that are retiring.
+ *
+ * Dask's scheduler first plans its moves and then waits for retirements to finish. If the plan includes a
+ * retiring worker, it then tries for 30 s to connect to a worker that is gone.
+ *
+ * If no worker is retiring, `named` is returned unchanged. In particular, null ("all workers") is not
+ * expanded into a list, because the request fails if a listed worker has left in the meantime.
  */
 async function withoutRetiring(
   session: Session,

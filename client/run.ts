@@ -100,7 +100,8 @@ export async function runOnWorkers(
   let answers = await ask();
   if (chosen === null && isEmpty(answers)) {
     const { workers: all } = await session.ask(identity, { n_workers: 1 }, deadline, "identity");
-    // Workers exist but none replied: they are Python workers, unless one has just joined. Ask once more.
+    // If the cluster has workers but none replied, they are probably all Python workers. A TypeScript worker
+    // may just have joined, though, so ask once more before failing.
     if (!isEmpty(all) && isEmpty(answers = await ask())) {
       throw refuse(noWorkersMessage(session.schedulerAddress));
     }

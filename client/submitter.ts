@@ -52,7 +52,10 @@ export interface Submitter {
     fn: F,
     ...args: A & Fitting<A, F>
   ): Future<Awaited<ReturnType<F>>>;
-  /** Overload for parameter types that can't be inferred from the arguments, such as tuples. */
+  /**
+   * Overload of `submit` for functions whose parameter types can't be inferred from the arguments, such as
+   * tuples.
+   */
   submit<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...args: TaskArgs<NoInfer<P>>
@@ -62,7 +65,10 @@ export interface Submitter {
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): Future<Awaited<ReturnType<F>>>[];
-  /** Overload for parameter types that can't be inferred from the elements, such as tuples. */
+  /**
+   * Overload of `map` for functions whose parameter types can't be inferred from the elements, such as
+   * tuples.
+   */
   map<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...iterables: MapArgs<NoInfer<P>>
@@ -72,7 +78,10 @@ export interface Submitter {
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): AsyncIterableIterator<Future<Awaited<ReturnType<F>>>>;
-  /** Overload for async iterables, and parameter types that can't be inferred from the elements. */
+  /**
+   * Overload of `map` for async iterables, if the parameter types of `fn` can't be inferred from the
+   * elements.
+   */
   map<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...iterables: MapStreamArgs<NoInfer<P>>
@@ -83,7 +92,10 @@ export interface Submitter {
     source: Iterable<T> | AsyncIterable<T>,
     options?: MapStreamOptions,
   ): ResultStream<Awaited<R>>;
-  /** Overload for a parameter type that can't be inferred from the elements, such as a tuple. */
+  /**
+   * Overload of `mapStream` for a function whose parameter type can't be inferred from the elements, such as
+   * a tuple.
+   */
   mapStream<E, R>(
     fn: (element: E) => R,
     source: Iterable<Unresolved<NoInfer<E>>> | AsyncIterable<Unresolved<NoInfer<E>>>,

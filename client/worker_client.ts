@@ -31,8 +31,9 @@ const ENDED = "This client was closed at the end of the task, call or actor that
   "An actor keeps only a client that it opens while it is being constructed";
 
 /**
- * Options of {@linkcode workerClient}. `timeout` and `signal` limit the wait for the scheduler. By default it
- * has no limit, as other tasks may hold the thread.
+ * Options of {@linkcode workerClient}. `timeout` and `signal` limit the wait for the connection to the
+ * scheduler. There is no default timeout, because other tasks in the same thread may delay the connection for
+ * any length of time.
  */
 export interface WorkerClientOptions extends WaitOptions {
   /**
@@ -101,16 +102,18 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
     reconnect: 0, // the worker restarts its tasks if it loses the scheduler
   }, platform).finally(() => over.signal.aborted && spare());
   const client = clientOf(session);
-  // Fail the client of a stopped task, so that the task can end without killing its thread, where many other
-  // tasks may be waiting. The task keeps its locks until then. `spare` is called as soon as the task gets an
-  // error: from a wait that fails now, or from its next call.
+  // When the task is stopped, make its client fail. The task can then end by itself, and the worker does not
+  // have to kill its thread, in which many other tasks may be waiting. The task keeps its locks until it has
+  // ended. `spare` turns off the task's cancellation checks, so that it can clean up. It is called as soon as
+  // the task receives an error: now if the task is waiting, and otherwise at its next call of the client.
   void stopped.then(() => {
     if (session.use.isAwaited) spare();
     session.halt(STOPPED);
     session.use.onRefused = spare;
   });
   void ended.then(() => closeAfterTask(client, session));
-  // Secede only now. Otherwise all sibling tasks would start before a subtask exists to run ahead of them.
+  // Secede only after the client has connected. Seceding earlier would let all sibling tasks start before
+  // this task has submitted any subtask, although subtasks should run first.
   if (secedes) secede();
   return client;
 }

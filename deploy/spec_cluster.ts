@@ -72,8 +72,8 @@ const SPEC_CLUSTER_OPTIONS: Validators<SpecClusterOptions> = {
  */
 export class SpecCluster extends Cluster {
   /**
-   * Starts the scheduler and the first workers, and waits until they run. If one can't be started, all are
-   * closed.
+   * Starts the scheduler and the initial workers, and waits until they are running. If any of them fails to
+   * start, the others are closed again.
    *
    * @throws {TimeoutError} If `timeout` passes first.
    */

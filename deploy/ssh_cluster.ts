@@ -47,8 +47,9 @@ export interface SSHClusterOptions extends WaitOptions {
    */
   workerOptions?: RemoteWorkerOptions;
   /**
-   * Certificates of the cluster. They are sent over the SSH connections; each role gets only its own key, and
-   * nothing is written to disk. Default: temporary certificates in memory.
+   * Certificates of the cluster. They are sent over the SSH connections. The scheduler and the workers each
+   * get only their own private key, and nothing is written to disk. Default: temporary certificates in
+   * memory.
    */
   security?: Security;
   /** The `deno` command on the machines. Default: `"deno"`. */
@@ -66,7 +67,10 @@ export interface SSHClusterOptions extends WaitOptions {
   remotePackage?: string;
   /** Lowest log level that the scheduler and workers print; `false` for no change. Default: `"warning"`. */
   silenceLogs?: LogLevel | false;
-  /** Configuration of all roles. Default: Dask's files and environment variables of this program. */
+  /**
+   * Configuration of the scheduler and the workers. Default: Dask's files and environment variables of this
+   * program.
+   */
   config?: Config;
 }
 
@@ -107,10 +111,11 @@ const SSH_CLUSTER_OPTIONS: Validators<SSHClusterOptions> = {
  */
 export class SSHCluster extends Cluster {
   /**
-   * Starts the scheduler and the first workers, and waits until they run. If one can't be started, all are
-   * closed.
+   * Starts the scheduler and the initial workers, and waits until they are running. If any of them fails to
+   * start, the others are closed again.
    *
-   * @throws {DistributedError} If `ssh` can't be started, or a role can't.
+   * @throws {DistributedError} If the `ssh` command can't be run, or if the scheduler or a worker fails to
+   * start.
    * @throws {TimeoutError} If `timeout` passes first.
    */
   static async start(options: SSHClusterOptions): Promise<SSHCluster> {
@@ -149,7 +154,7 @@ export class SSHCluster extends Cluster {
   }
 }
 
-/** Starts roles on other machines. */
+/** Starts the scheduler and workers on other machines, through `ssh`. */
 class Machines {
   readonly #options: SSHClusterOptions;
   readonly #security: Security;
@@ -161,7 +166,7 @@ class Machines {
     this.#config = config;
   }
 
-  /** Starts a role on `host`. */
+  /** Starts a scheduler or worker on `host`. `what` names it in errors. */
   async start(host: string, what: string, role: RemoteRoleSpec, signal: AbortSignal): Promise<ClusterRole> {
     const {
       connectOptions = {},
@@ -185,8 +190,9 @@ class Machines {
   }
 
   /**
-   * Returns a function that starts each worker on the host with the fewest. Failed starts count as workers
-   * until a start succeeds on that host; otherwise a host that is down would always be chosen.
+   * Returns a function that starts a worker on the host that currently has the fewest workers. Each failed
+   * start counts as one worker on its host, until a start succeeds there. Otherwise a host that is down would
+   * always be chosen.
    */
   workers(hosts: readonly string[], options: RemoteWorkerOptions): StartWorker {
     const counts = hosts.map(() => 0);
@@ -211,7 +217,8 @@ class Machines {
       } catch (error) {
         change(-1);
         if (!signal.aborted) failures[at] = (failures[at] ?? 0) + 1;
-        // If every host has failed, lower all counts, so that the first to recover doesn't get every worker.
+        // If starts have failed on every host, lower all failure counts. Otherwise the first host to recover
+        // would get all further workers.
         if (!failures.includes(0)) failures = failures.map((count) => count - 1);
         throw error;
       }

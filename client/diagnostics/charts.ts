@@ -12,9 +12,12 @@ import type { TaskRun } from "../cluster_queries.ts";
 
 /** Width of all charts in SVG units; the browser scales them. */
 const WIDTH = 1200;
-/** Maximum number of threads shown. */
+/** Maximum number of worker threads that the task stream chart shows, one per row. */
 const LANES_MAX = 256;
-/** Approximate maximum number of rectangles. Beyond it, short runs are merged with their neighbours. */
+/**
+ * Approximate maximum number of rectangles in the task stream chart. To stay below it, short task runs are
+ * merged with their neighbours.
+ */
 const MARKS_MAX = 20_000;
 /** Number of colours; they repeat if there are more task prefixes. */
 const COLOURS = 12;

@@ -21,7 +21,7 @@ import { WATCH_OPTIONS, type WatchOptions } from "./client_option.ts";
 const MEASURES = ["process", "managed", "spilled"] as const;
 /** Minimum milliseconds between two polls of the workers' memory. */
 const POLL_MS = 1000;
-/** Maximum fraction of the time that is spent on polling. */
+/** Maximum fraction of the elapsed time that may be spent on polling the workers' memory. */
 const SHARE_MAX = 0.02;
 /**
  * Maximum number of samples per worker. Beyond it, every second sample is dropped and the interval doubles.

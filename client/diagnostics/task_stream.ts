@@ -21,9 +21,12 @@ export interface TaskStream extends AsyncDisposable {
   runs(options?: WaitOptions): Promise<readonly TaskRun[]>;
 }
 
-/** Upper bound on the message values per task run: the scheduler keeps up to 100 steps of 9 values each. */
+/**
+ * Upper bound on the number of values that one task run adds to a message. The scheduler keeps up to 100
+ * steps per run, each with 9 values.
+ */
 const RUN_VALUES = 1000;
-/** Number of values per message that every configuration allows. */
+/** The lowest limit on the number of values in one message that can be configured. */
 const VALUES_MIN = 100_000;
 
 const { get_task_stream_index: INDEX } = SCHEDULER_OPERATIONS;
@@ -64,8 +67,9 @@ export async function getTaskStream(options: WatchOptions = {}): Promise<TaskStr
 }
 
 /**
- * Returns the runs from index `first` on. They may not fit into one message, so they are fetched in pages,
- * newest first: the scheduler keeps evicting the oldest runs, and that must not leave a gap.
+ * Returns the task runs from index `first` on. They may not fit into one message, so they are fetched in
+ * pages. The newest page is fetched first: the scheduler keeps evicting the oldest runs, which would
+ * otherwise leave a gap between two pages.
  */
 async function runsFrom(session: Session, first: number, options?: WaitOptions): Promise<readonly TaskRun[]> {
   const request = { start: null, stop: null, count: null, start_index: first };

@@ -20,7 +20,7 @@ export class ReusableBuffer {
   /** Size of `#last` in bytes. */
   #size = 0;
 
-  /** @param isKept Whether in-process workers keep the copies; buffers are never reused then. */
+  /** @param isKept Whether workers in this process keep the copies. If true, buffers are never reused. */
   constructor(isKept: boolean) {
     this.#isKept = isKept;
   }

@@ -13,16 +13,22 @@ import { isolated } from "../../protocol/framing/payload_copies.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** Number of concurrent fetches before coalescing starts. Below it, no result waits for a much larger one. */
+/**
+ * Number of fetches that may be in flight before further fetches are batched. Unbatched fetches have the
+ * advantage that a small result never waits for a much larger one.
+ */
 const UNBATCHED_MAX = 8;
 /** Results of up to this size in bytes are coalesced as soon as one other fetch is in flight. */
 const SMALL_BYTES = 2 ** 14;
-/** A call for more than this number of results gets its own requests. */
+/**
+ * Maximum number of results in a call that may be batched. A call for more results sends its own requests.
+ */
 const BATCHED_CALL_MAX = 32;
 /** Maximum number of results in one batch. */
 const BATCH_MAX = 256;
 /**
- * Maximum bytes in a batch whose callers have different signals: each may wait for data that others aborted.
+ * Maximum size in bytes of a batch whose callers have different abort signals. The size is limited because
+ * the remaining callers must also wait for the results of callers that have aborted.
  */
 const SHARED_BYTES = 2 ** 20;
 /** Maximum bytes copied for callers that want the same result. All copies are made in one event-loop turn. */
@@ -48,7 +54,7 @@ interface Batch {
   readonly states: Set<KeyState>;
   /** Number of callers that have not received their result yet, by key. */
   readonly waiters: Map<Key, number>;
-  /** The signal of all callers; null if they have different ones. */
+  /** The abort signal that all callers in the batch share; null if they have different signals. */
   signal: AbortSignal | undefined | null;
   /** Aborted when all callers have aborted. */
   readonly givenUp: AbortController;
@@ -73,7 +79,9 @@ export class FetchBatcher {
     this.#fetch = fetch;
   }
 
-  /** See {@linkcode Fetch}. With `isSmall`, the results are batched even if few fetches are in flight. */
+  /**
+   * See {@linkcode Fetch}. If `isSmall` is true, the results are batched even if few fetches are in flight.
+   */
   readonly fetch = async (
     states: readonly KeyState[],
     fetched: Fetched,
@@ -125,7 +133,7 @@ export class FetchBatcher {
       const value = batch.fetched.get(state);
       const left = removeWaiter(batch, key);
       if (value === undefined) return missing.includes(state) ? [state] : [];
-      // Each caller may mutate its buffer, so all but the last need a copy.
+      // Each caller may mutate the result's buffer, so all callers except the last get a copy.
       if (left > 0) batch.copied += value.nbytes;
       if (left > 0 && batch.copied > COPIED_BYTES) return undefined;
       fetched.set(state, left === 0 ? value : isolated(value));

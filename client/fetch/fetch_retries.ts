@@ -8,7 +8,7 @@
 import { CommClosed } from "../../comm/core/errors.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** Number of consecutive failed attempts with the same holders after which a fetch fails. */
+/** Maximum number of consecutive attempts to fetch a result from the same workers, before the fetch fails. */
 const ATTEMPTS_MAX = 10;
 /** Milliseconds before the third attempt; later attempts wait longer. */
 const PAUSE_MS = 100;

@@ -81,13 +81,13 @@ async function listed(value: unknown, signal: AbortSignal | undefined): Promise<
   const items: unknown[] = [];
   try {
     for (;;) {
-      signal?.throwIfAborted(); // before the read, whose rejection would otherwise be unhandled
+      signal?.throwIfAborted(); // check before the read, or the read's rejection would be unhandled
       const step = await orAborted(Promise.resolve(source.next()), signal);
       if (step.done === true) return items;
       items.push(step.value);
     }
   } catch (error) {
-    source.stop(error).catch(() => {}); // the caller gets the first error
+    source.stop(error).catch(() => {}); // ignore a failure to stop: the caller gets `error`
     throw error;
   }
 }

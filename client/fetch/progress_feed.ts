@@ -70,7 +70,8 @@ export async function* follow(
       comm = await network.connect(host.schedulerAddress, options);
       const keys = states.map(({ key }) => key);
       await comm.write({ op: "feed", setup: { progress: keys }, interval: intervalMs / 1000, reply: false });
-      // The scheduler waits for keys that it does not know, so stop waiting if the tasks were released.
+      // The scheduler sends no report while it waits for keys that it does not know. If the client has
+      // released the tasks, that wait would never end, so stop waiting for the first report in that case.
       const given = new AbortController();
       const gone = givenUp(host, states, intervalMs, given.signal).catch(() =>
         new Promise<undefined>(() => {})
@@ -103,7 +104,8 @@ export async function* follow(
 }
 
 /**
- * Returns `report`, but throws instead of reporting a failure that is only due to the client having closed.
+ * Returns `report`. If the report shows a failure and the client has closed, throws the client's closing
+ * error instead.
  */
 function checked(host: FollowHost, report: ProgressReport): ProgressReport {
   if (report.status === "error") host.checkOpen();
@@ -193,7 +195,7 @@ class ProgressSleep implements Disposable {
       await clock.sleep(milliseconds, signal === undefined ? due : AbortSignal.any([signal, due]));
     } catch (error) {
       if (error !== due.reason) throw error;
-      this.#due = new AbortController(); // reports continue if a result was lost meanwhile
+      this.#due = new AbortController(); // re-arm: reports go on if a result was lost meanwhile
     }
   }
 

@@ -31,14 +31,17 @@ import type { KeyState } from "../state/key_state.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Maximum number of keys in a check whether a worker still holds results. */
+/** Maximum number of keys in a request that asks the scheduler whether a worker still holds results. */
 const CHECKED_KEYS_MAX = 100;
-/** Once this number of checks is in flight, fetches from the same worker share one check. */
+/**
+ * Maximum number of such `who_has` checks in flight before fetches from the same worker start to share one
+ * check.
+ */
 const CHECKS_MAX = 8;
 
 /**
- * Serializers that clients can read. Python workers try them in this order and stop at `error`, so they never
- * reach the last one, which they don't know.
+ * Names of the serializers that clients can read. Python workers try them in this order, and stop at `error`.
+ * They therefore never reach `javascript`, which they don't know.
  */
 const SERIALIZERS: readonly string[] = ["dask", "pickle", "error", "javascript"];
 
@@ -56,7 +59,7 @@ export class ResultFetcher {
   readonly #routes: WorkerRoutes;
   /** The last error from each worker that failed to reply, by address. */
   #failures = new Map<Address, Error>();
-  /** Checks in flight of whether a worker still holds results. */
+  /** The requests in flight that ask the scheduler whether a worker still holds results. */
   readonly #checks = new Set<{ readonly worker: Address; readonly holds: Promise<boolean> }>();
   readonly #batcher = new FetchBatcher((...args) => this.#fetch(...args));
 
@@ -113,7 +116,8 @@ export class ResultFetcher {
     if (wanted.size === 0) return [];
     if (this.#routes.shouldGather(nbytes, holder)) await this.#tryScheduler(wanted, fetched, signal);
     if (wanted.size > 0) await this.#directly(wanted, fetched, signal);
-    // These keys were probably released. The scheduler would log an error, and the other callers would wait.
+    // Drop the keys whose callers have all aborted, because these keys were probably released. Asking the
+    // scheduler for them would make it log an error, and would delay the other callers.
     for (const key of wanted.keys()) if (isAbandoned?.(key) === true) wanted.delete(key);
     const missing: KeyState[][] = [];
     while (wanted.size > 0) missing.push(await this.#fromScheduler(wanted, fetched, signal));
@@ -137,7 +141,8 @@ export class ResultFetcher {
     const routes = this.#routes;
     const holders = new StringMap<Key, Address[]>();
     for (const [key, [state]] of wanted) {
-      // One holder is enough: the scheduler knows the others, and whether they are reachable.
+      // Try only one holder. If it fails, the scheduler is asked, which knows the other holders and whether
+      // they are reachable.
       const worker = state?.workers.find((one) => routes.shouldDial(one) && !routes.isUnresponsive(one));
       if (worker !== undefined) holders.set(key, [worker]);
     }
@@ -170,7 +175,10 @@ export class ResultFetcher {
     this.#keep(data, wanted, fetched);
   }
 
-  /** Returns one holder for each key that has a holder not known to be unresponsive. */
+  /**
+   * Asks the scheduler which workers hold `keys`. Returns one holder per key, skipping workers that are known
+   * to be unresponsive.
+   */
   async #otherHolders(keys: readonly Key[], signal: AbortSignal | undefined): Promise<Map<Key, Address[]>> {
     const holders = new StringMap<Key, Address[]>();
     await inParts(keys, async (some) => {
@@ -210,8 +218,7 @@ export class ResultFetcher {
     } catch (error) {
       if (signal.aborted || !isConnectionFailure(error)) throw error;
       if (error instanceof CommTimeoutError) this.#routes.markUnresponsive(worker, error);
-      // A refused certificate stays refused until it is replaced, and every fetch is rerouted: warn only
-      // once.
+      // A refused certificate causes the same error on every fetch until it is replaced, so warn only once.
       const isNews = looksRefused(error) && this.failureOf(worker) !== error.message;
       this.#failures.set(worker, error);
       logger[isNews ? "warning" : "debug"](
@@ -225,9 +232,13 @@ export class ResultFetcher {
     return this.#routes.call(worker, WORKER_OPERATIONS.get_data, { keys, who: null }, signal, SHORT_DIAL);
   }
 
-  /** Returns why waiting for a worker is pointless; undefined if the worker still holds the keys. */
+  /**
+   * Checks whether a worker still holds any of `keys`. Returns undefined if it does, and otherwise the error
+   * with which to abort the fetch.
+   */
   async #check(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Error | undefined> {
-    // Thousands of fetches may wait for one worker. If it holds the keys of one fetch, it is alive for all.
+    // Thousands of fetches may wait for one worker, so share a check that is already in flight. If the worker
+    // still holds the keys of another fetch, it is alive, and this fetch can keep waiting too.
     const other = this.#checks.size < CHECKS_MAX
       ? undefined
       : this.#checks.values().find((one) => one.worker === worker);
@@ -243,7 +254,10 @@ export class ResultFetcher {
     return keys.some((key) => holders[key]?.includes(worker) === true);
   }
 
-  /** Removes at least one key from `wanted`. Returns the tasks whose results could not be fetched. */
+  /**
+   * Fetches results through the scheduler, and removes at least one key from `wanted`. Returns the tasks
+   * whose results could not be fetched.
+   */
   async #fromScheduler(
     wanted: Wanted,
     fetched: Fetched,

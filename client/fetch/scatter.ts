@@ -52,14 +52,21 @@ const SMALL_BYTES = 2 ** 20;
 /** Maximum size in bytes of a batch of values for a worker or scheduler of this package. */
 const BATCH_BYTES = 256 * 1024;
 /**
- * Seconds that Dask's scheduler waits for a worker before it logs an error; the same as for Python clients.
+ * Seconds that Dask's scheduler waits for a worker to scatter to, before it logs an error. Python clients use
+ * the same timeout.
  */
 const WORKER_WAIT_SECONDS = 2;
-/** Number of attempts to store a value when the workers that took it leave, or free it. */
+/**
+ * Maximum number of attempts to store a value. An attempt is repeated if the workers that received the value
+ * leave or free it.
+ */
 const TRIES = 6;
 /** Milliseconds before the second attempt, doubled before each further one. */
 const PAUSE_MS = 10;
-/** Larger values are hashed in chunks, so that hashing does not block the event loop. */
+/**
+ * Values of more than this number of bytes are hashed in chunks, so that hashing does not block the event
+ * loop.
+ */
 const HASHED_AT_ONCE_BYTES = 4 * 2 ** 20;
 
 /** Options of {@linkcode Client.scatter}. */
@@ -101,7 +108,10 @@ export interface ScatterHost {
   readonly id: ClientId;
   /** Address of the scheduler, which is informed of the workers that received each value. */
   readonly schedulerAddress: Address;
-  /** Whether the scheduler is Dask's, which forwards values to workers itself and reports no unknown keys. */
+  /**
+   * Whether the scheduler is Dask's Python scheduler. That scheduler forwards scattered values to workers
+   * itself, and does not reply when it is asked for an unknown key.
+   */
   readonly isPython: boolean;
   /** Decides whether values go to workers directly or through the scheduler. */
   readonly routes: WorkerRoutes;
@@ -125,7 +135,10 @@ export interface ScatterHost {
   desire(key: Key): KeyState;
   /** Registers a Future of a value that was stored on workers, and informs the scheduler. */
   announce(value: Omit<Announce, "op">): KeyState;
-  /** Waits until `count` workers run, counting only `names` if given. Returns their addresses. */
+  /**
+   * Waits until `count` workers are running, and returns their addresses. If `names` is given, only those
+   * workers count.
+   */
   runningWorkers(
     count: number,
     names: readonly string[] | null,
@@ -164,12 +177,13 @@ export class Scatterer {
   readonly #sharedUploads: SharedUploads<Future<unknown>>;
   readonly #uploads = new Uploads();
   /**
-   * Round-robin position. It starts at random, or all clients (such as those of tasks) would fill the same
-   * workers.
+   * Position in the round-robin over workers. It starts at a random value, so that different clients (such as
+   * the clients inside tasks) do not all fill the same workers.
    */
   #turn: number;
   /**
-   * Whether the last value went to Python workers. Such values need converting, so they skip the fast relay.
+   * Whether the last scattered value went to Python workers. Values for Python workers must be converted
+   * first, so they can't use the single-request relay through the scheduler.
    */
   #isForPython = false;
   /** A pending request for the list of TypeScript workers, shared by the calls of one microtask. */
@@ -219,7 +233,8 @@ export class Scatterer {
     this.#host.checkOpen();
     const { routes, isPython } = this.#host;
     const isRelayed = (routes.isFar || routes.isCutOff) && !isPython && !this.#isForPython;
-    // Asking whether the cluster has a small value takes as long as sending it.
+    // Send a small value without first asking whether the cluster has it: asking would take as long as
+    // sending.
     const isQuick = isRelayed && sent.nbytes <= SMALL_BYTES && this.#host.get(key) === undefined;
     if (isQuick) {
       const stored = await this.#tryThroughScheduler(key, sent, options, deadline.signal);
@@ -271,7 +286,8 @@ export class Scatterer {
         ? await this.#toRelay.store(options.broadcast ?? false, key, payload)
         : await this.#relay({ [key]: payload }, options, signal);
       if (!keys.includes(key)) return undefined;
-      // The scheduler's report follows by itself, unless the value overtook earlier messages: so ask for it.
+      // The scheduler normally reports the key unprompted, but not if the value overtook earlier messages of
+      // this client. Ask for the report to be sure.
       return await this.#find(key, signal);
     } catch (error) {
       this.#disown(key);
@@ -338,8 +354,9 @@ export class Scatterer {
   }
 
   /**
-   * Releases a value that the scheduler may have stored although the request failed. The release is sent one
-   * round trip later: by then the scheduler has seen the request's connection close, and stores nothing more.
+   * Releases a value that the scheduler may have stored although the scatter request failed. The release is
+   * sent one round trip later. By then the scheduler has noticed that the request's connection closed, so it
+   * can't store the value after the release.
    */
   #disown(key: Key): void {
     const host = this.#host;
@@ -353,7 +370,7 @@ export class Scatterer {
     host.waitFor([stateOf(asked)], undefined).then(release, release);
   }
 
-  /** Waits for the scheduler's report. */
+  /** Waits until the scheduler reports on the key of `future`. Releases the Future if the wait fails. */
   async #ended(future: Future<unknown>, signal: AbortSignal | undefined): Promise<void> {
     try {
       await this.#host.waitFor([stateOf(future)], { signal });
@@ -381,7 +398,8 @@ export class Scatterer {
     if (now !== null) return [now, payload, true];
     const all = await host.runningWorkers(1, names, { signal });
     const later = await this.#ofTypescript(names, signal);
-    // Python workers may be about to free the same key. The scheduler knows that and waits, so go through it.
+    // Values for Python workers go through the scheduler. Such a worker may be about to free the same key,
+    // and only the scheduler knows this and can wait for it.
     return later === null ? [all, convertForPython(payload), false] : [later, payload, true];
   }
 
@@ -414,7 +432,8 @@ export class Scatterer {
     mayChooseAgain = true,
   ): Promise<Future<unknown>> {
     const { broadcast = false, workers: names = null, copy = true } = options;
-    // With `copy: false` the caller may reuse its buffer after an abort, while a batch still reads it.
+    // Batch only if `copy` is true. Otherwise the caller could reuse its buffer after an abort, while the
+    // batch is still reading it.
     if (this.#host.isPython && isAnywhere(options) && copy && value.nbytes <= SMALL_BYTES) {
       const stored = await this.#tryJointly(key, value, signal);
       if (stored !== undefined) return stored;
@@ -461,8 +480,8 @@ export class Scatterer {
     const give = async (worker: Address, values: Values) => {
       if (failure !== undefined || !routes.shouldDial(worker)) return false;
       try {
-        // An abort closes the request's connection, which would fail a whole batch: don't batch with a
-        // signal.
+        // Don't batch a call that has an abort signal. An abort closes the request's connection, which would
+        // fail the whole batch.
         const taken = await (signal === undefined
           ? this.#toWorkers.store(worker, key, payload)
           : this.#sendTo(worker, values, signal));
@@ -497,24 +516,24 @@ export class Scatterer {
     { broadcast = false, workers: names }: ScatterOptions,
     signal: AbortSignal | undefined,
   ): Promise<boolean> {
-    await this.#ended(future, signal); // the request must not overtake the announcement
+    await this.#ended(future, signal); // the scheduler must know the key before it is asked to replicate
     const { pool, schedulerAddress } = this.#host;
     const { replicate, who_has } = SCHEDULER_OPERATIONS;
     const { key } = stateOf(future);
     try {
-      // List the workers again: the first uploads took a while, and naming a departed worker fails the
-      // request.
+      // List the workers again. Some may have left during the first uploads, and the `replicate` request
+      // fails if it names a worker that has left.
       const workers = await this.#ofTypescript(names ?? null, signal);
       if (workers === null) return true;
       const n = copiesOf(broadcast, workers.length);
       const request = { keys: [key], n, workers, delete: false };
       const reply = await pool.call(schedulerAddress, replicate, request, signal);
       const holders = new Set((await pool.call(schedulerAddress, who_has, { keys: [key] }, signal))[key]);
-      if (holders.size === 0) return false; // Dask's scheduler reports success even then
+      if (holders.size === 0) return false; // Dask's scheduler reports success even if the value is lost
       if (reply?.status !== "partial-fail") return true;
       const lacking = workers.filter((worker) => !holders.has(worker));
       const missing = Math.max(n - (workers.length - lacking.length), 0);
-      // `future` keeps these replicas alive.
+      // The Future of this upload can be released, because `future` keeps the new replicas alive.
       (await this.#giveDirectly(key, payload, lacking, missing, signal))?.release();
     } catch (error) {
       if (signal?.aborted === true || !(isConnectionFailure(error) || error instanceof RpcError)) {
@@ -527,8 +546,8 @@ export class Scatterer {
   }
 
   /**
-   * The last attempt goes through the scheduler, which waits for `free-keys` messages that are still in
-   * flight.
+   * Makes the last attempt to store a value. It goes through the scheduler, because the scheduler first waits
+   * for any `free-keys` messages that are still on their way to the workers.
    */
   async #giveLast(
     key: Key,
@@ -540,7 +559,10 @@ export class Scatterer {
     return await this.#throughScheduler(key, payload, candidates, options, signal);
   }
 
-  /** Whether to send a large value through the scheduler. For a small value that was tried already. */
+  /**
+   * Whether to send a value through the scheduler instead of directly to workers. Always false for small
+   * values, because `#store` has already tried to relay those.
+   */
   #shouldRelay({ nbytes }: Serialized, [worker]: readonly Address[], copies: number): boolean {
     const { routes } = this.#host;
     if (nbytes <= SMALL_BYTES) return false;
@@ -549,7 +571,10 @@ export class Scatterer {
     return worker !== undefined && routes.relaysWhileProbing(nbytes, worker);
   }
 
-  /** Has the scheduler store the payload on `candidates`, as the last resort: a failure is thrown. */
+  /**
+   * Has the scheduler store the payload on `candidates`. There is no further fallback, so a failure is
+   * thrown.
+   */
   async #throughScheduler(
     key: Key,
     payload: Serialized,
@@ -598,7 +623,8 @@ export class Scatterer {
  * @throws {SerializationError} If a part of the value has no Python equivalent.
  */
 function serializeForBoth(value: unknown): Serialized {
-  // This step also rejects values that pickling would accept, such as shared memory.
+  // Serialize first even if the value is then pickled: this rejects values that pickling would wrongly
+  // accept, such as shared memory.
   const payload = serializeWithoutColumns(value);
   return payload.header["serializer"] === "dask" ? payload : pickleValue(value);
 }

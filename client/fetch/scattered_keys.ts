@@ -14,7 +14,8 @@ import type { KeyState } from "../state/key_state.ts";
 import { keyOf } from "../submit/token.ts";
 
 /**
- * Maximum number of remembered values. Once one is evicted, every unknown value counts as recently released.
+ * Maximum number of values whose last key is remembered. Once an entry has been evicted, every value that is
+ * not remembered is treated as if it had been released, and gets a new key.
  */
 const REMEMBERED = 10_000;
 
@@ -38,8 +39,8 @@ interface Storing {
 }
 
 /**
- * Chooses the keys of a client's scattered values. Unless noted, its maps are indexed by the value's hash
- * key.
+ * Chooses the keys of a client's scattered values. Unless noted otherwise, its maps are indexed by the key
+ * that is derived from the value's hash.
  */
 export class ScatteredKeys {
   readonly #host: Host;
@@ -74,7 +75,7 @@ export class ScatteredKeys {
         this.#underWay.delete(storing.key);
         if (storing.isDisowned) this.release(storing.key);
       }
-      // A failure releases the key, so no later call may join.
+      // A failed upload releases the key, so later calls must not share this upload.
       const isOver = isLast || future === undefined;
       if (isOver && this.#storing.get(hashed) === storing) this.#storing.delete(hashed);
     }
@@ -88,8 +89,9 @@ export class ScatteredKeys {
   }
 
   /**
-   * Like `release`, for a value that may not have been stored. No Future is held meanwhile: the client
-   * releases a key that the scheduler reports as unknown, and by then another call may have stored it.
+   * Like `release`, for a value that may or may not have been stored. Unlike `release`, it holds no Future
+   * while other calls are storing the value. If it did, the scheduler could report the key as unknown, and
+   * the client would then release a key that another call has just stored.
    */
   disown(key: Key): void {
     const storing = this.#underWay.get(key);

@@ -7,7 +7,10 @@
 import { onAbort } from "../../internal/async/abort.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 
-/** Wakes a waiting call: with its own reference to the value, or with undefined if it must upload itself. */
+/**
+ * Wakes a call that waits for another call's upload. The argument is its own reference to the stored value,
+ * or undefined if that upload failed and the call must upload the value itself.
+ */
 type Follower<Hold> = (hold: Hold | undefined) => void;
 
 /** Uploads the value of one call. */
@@ -23,7 +26,11 @@ export class SharedUploads<Hold> {
     this.#hold = hold;
   }
 
-  /** Calls `store`, unless a call with the same `order` (value and placement) is in flight and succeeds. */
+  /**
+   * Uploads a value by calling `store`. If an upload with the same `order` (a string that identifies the
+   * value and its target workers) is already in flight, waits for that upload instead, and calls `store` only
+   * if it fails.
+   */
   async store(order: string, store: Store<Hold>, signal: AbortSignal | undefined): Promise<Hold> {
     const followers = this.#followers.get(order);
     if (followers === undefined) return await this.#lead(order, store);
@@ -31,7 +38,8 @@ export class SharedUploads<Hold> {
     const { promise, resolve, reject } = Promise.withResolvers<Hold | undefined>();
     followers.add(resolve);
     const stop = signal && onAbort(signal, () => followers.delete(resolve) && reject(signal.reason));
-    // The first call may have failed by its own timeout or signal. All others then try concurrently.
+    // The shared upload may have failed only because of its caller's timeout or signal. In that case each
+    // waiting call uploads the value itself.
     return await promise.finally(stop) ?? await store();
   }
 

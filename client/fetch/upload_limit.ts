@@ -12,7 +12,10 @@ import type { Address } from "../../protocol/messages/types/fields.ts";
 
 /** Maximum number of concurrent uploads to one worker. */
 export const UPLOADS_MAX = 16;
-/** An upload takes one slot per 8 MiB, because a worker can't spill data that is still arriving. */
+/**
+ * An upload takes one concurrency slot per this number of bytes. Large uploads take more slots because a
+ * worker can't spill data to disk while it is still arriving.
+ */
 const UPLOAD_BYTES = 8 * 2 ** 20;
 /** Maximum number of slots for one upload, so that a single large one does not block all others. */
 const WEIGHT_MAX = UPLOADS_MAX / 2;
@@ -44,8 +47,8 @@ export class Uploads {
       queue.taken++;
       return reply;
     } catch (error) {
-      // Fail the queue too, or the timeouts would add up. A caller's own timeout says nothing about the
-      // worker.
+      // Also fail the queued uploads, so that they don't each wait for their own timeout in turn. Don't do
+      // that if the caller aborted, because an abort does not mean that the worker is at fault.
       const isSlowFailure = error instanceof TimeoutError || error instanceof CommAuthError;
       if (isSlowFailure && queue.taken === taken && signal?.aborted !== true) gate.rejectWaiters(error);
       throw error;

@@ -10,7 +10,7 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 
-/** Milliseconds between checks. */
+/** Milliseconds between two checks of whether the scheduler still has the worker. */
 const POLL_MS = 2000;
 
 /**
@@ -29,7 +29,8 @@ export async function whileWorkerAlive<T>(
 ): Promise<T> {
   const over = new AbortController();
   const given = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
-  // Most calls finish before the first check. They skip the abort, which would build an error with a stack.
+  // Most calls finish before the first check. For those calls `over` is never aborted, which saves building
+  // an error with a stack trace.
   let watching: Promise<void> | undefined;
   const cancelTimer = clock.timer(POLL_MS, () => watching = watch(check, over, given, clock));
   try {

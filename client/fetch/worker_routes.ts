@@ -22,10 +22,14 @@ export const SHORT_DIAL: DialLimits = { timeout: 2000, tries: 1 };
 /** Number of failed dials before all workers count as unreachable. A single worker may just be gone. */
 const FAILURES_MIN = 2;
 /**
- * Maximum bytes per fetch that a high-latency client relays, which is faster than opening a new connection.
+ * Maximum size in bytes of a fetch that a high-latency client sends through the scheduler. Up to this size,
+ * that is faster than opening a new connection to a worker.
  */
 const RELAYED_BYTES = 8 * 2 ** 20;
-/** Maximum bytes that are relayed, in either direction, before any worker was reached: a dial may fail. */
+/**
+ * Maximum size in bytes of a fetch or upload that goes through the scheduler while no worker has been reached
+ * yet. Until then, it is not known whether dialling a worker can succeed.
+ */
 const UNTRIED_BYTES = 64 * 2 ** 20;
 /** Milliseconds for which an unresponsive worker is not asked for results. */
 const UNRESPONSIVE_MS = 60_000;
@@ -44,7 +48,7 @@ export interface RouteParts {
   readonly mayDial?: boolean;
   /** Whether the scheduler can relay requests to workers. Default: false. */
   readonly relays?: boolean | undefined;
-  /** The latency class of the scheduler. Default: low latency. */
+  /** Tells whether the latency to the scheduler is high. Default: it is low. */
   readonly distance?: Pick<Latency, "isFar"> | undefined;
 }
 
@@ -74,7 +78,8 @@ export class WorkerRoutes {
   }
 
   /**
-   * Whether a failed dial may mean that only the scheduler can reach workers, because none was reached yet.
+   * Whether it is still unknown if this client can reach workers directly: the scheduler can relay requests,
+   * and no worker has been reached yet.
    */
   get isInDoubt(): boolean {
     return this.#parts.relays === true && !this.#hasReached;
@@ -93,8 +98,8 @@ export class WorkerRoutes {
   }
 
   /**
-   * Whether to fetch results of this size through the scheduler first. May probe `holder`, one of their
-   * workers.
+   * Whether to try fetching results of `nbytes` bytes through the scheduler before asking workers. May start
+   * a background probe of `holder`, a worker that holds one of the results.
    */
   shouldGather(nbytes: number, holder: Address | undefined): boolean {
     if (!this.isFar || this.isCutOff || this.#isGatherRefused) return false;
@@ -107,8 +112,9 @@ export class WorkerRoutes {
   }
 
   /**
-   * Whether a high-latency client that has reached no worker yet relays `nbytes` through the scheduler. If
-   * so, `worker` is probed in the background, for later transfers.
+   * Whether to send a transfer of `nbytes` bytes through the scheduler, because latency is high and no worker
+   * has been reached yet. If so, `worker` is probed in the background, so that later transfers can go
+   * directly.
    */
   relaysWhileProbing(nbytes: number, worker: Address): boolean {
     if (!this.isFar || !this.isInDoubt || nbytes > UNTRIED_BYTES) return false;
@@ -123,10 +129,12 @@ export class WorkerRoutes {
   }
 
   /**
-   * Dials again, because a dial also times out if either side is busy. A reply marks the worker responsive.
+   * Dials a worker once more after a timeout, because the timeout may only mean that one side was busy. If
+   * the worker replies, it is marked as responsive again.
    */
   #dialOnceMore(worker: Address): void {
-    // Bypass `call`: a second failure of the same worker says nothing about the others.
+    // Use the pool directly, because `this.call` would count a second failure of this worker as evidence that
+    // no worker is reachable.
     this.#parts.pool.call(worker, WORKER_OPERATIONS.get_data, NO_RESULTS, undefined, SHORT_DIAL).then(() => {
       this.#hasReached = true;
       this.#unresponsive.delete(worker);
@@ -151,14 +159,15 @@ export class WorkerRoutes {
       return reply;
     } catch (error) {
       if (isFailedDial(error)) this.#noteFailure(worker, began, error);
-      // An early abort says nothing about reachability, so probe.
+      // The call was aborted before it showed whether the worker is reachable, so probe the worker.
       else if (signal?.aborted === true && this.isInDoubt) this.#probe(worker);
       throw error;
     }
   };
 
   #noteFailure(worker: Address, began: number, error: Error): void {
-    // Earlier requests to this worker may still be in flight, and congest the network so that dials time out.
+    // An open connection to this worker proves that it is reachable. The dial may have timed out only because
+    // earlier requests congest the network.
     this.#hasReached ||= this.#parts.pool.openComms.some(({ peerAddress }) => peerAddress === worker);
     const last = this.#lastFailure;
     if (last?.worker === worker && began <= last.time) return; // concurrent dials count as one failure

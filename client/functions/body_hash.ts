@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import type { FunctionHash } from "../../protocol/messages/types/fields.ts";
 
-/** Returns the SHA-256 of a body in hexadecimal. */
+/** Returns the SHA-256 of a serialized function, in hexadecimal. */
 export function bodyHash(body: Uint8Array): FunctionHash {
   return createHash("sha256").update(body).digest("hex") as FunctionHash;
 }

@@ -23,9 +23,15 @@ const SITES_MAX = 10_000;
 const PREFIX = 14;
 /** Maximum number of files that are searched for a function. */
 const FILES_MAX = 1000;
-/** Number of stack frames to capture: up to four of this package, then those of user code. */
+/**
+ * Number of stack frames to capture at a submit: up to four frames of this package, followed by those of user
+ * code.
+ */
 const FRAMES_MAX = 6;
-/** Number of stack frames to capture when a function is refused, which happens deeper in the stack. */
+/**
+ * Number of stack frames to capture when a function can't be sent. That error is raised deeper inside this
+ * package, so more frames are needed.
+ */
 const REFUSAL_FRAMES_MAX = 30;
 /**
  * Number of hash digits in a function's script name; see `worker/executor/guest/functions/load_function.ts`.
@@ -50,7 +56,10 @@ interface Site {
   readonly text: string;
   /** Number of characters before `text` in the source that was sent: a class is wrapped in a function. */
   readonly before: number;
-  /** The distinct places where the first functions with this source were submitted. */
+  /**
+   * The distinct positions in user code where a function with this source was submitted. Only the first few
+   * are recorded.
+   */
   readonly calls: Call[];
   /** Number of function objects with this source whose call sites were captured. */
   captured: number;
@@ -68,17 +77,18 @@ interface Call {
 
 type Places = (line: number, column: number) => string | undefined;
 
-/** Maximum number of captured stacks that wait to be read; reading them takes a few milliseconds. */
+/** Maximum number of captured stacks that may wait to be read. Reading this many takes a few milliseconds. */
 const UNREAD_MAX = 100;
 
-/** Defers a function until it can't delay a message that was just sent. */
+/** Runs `act` later, after the pending messages have been sent, so that it does not delay them. */
 export type Later = (act: () => void) => void;
 
 const sites = new Map<string, Site>();
 /** Sites whose stacks have not been read yet. A stack keeps user objects alive, so it is read soon. */
 let unread: (readonly [site: Site, stack: Stack])[] = [];
 /**
- * Maximum number of captured call sites per source. A function literal in a loop is a new object each time.
+ * Maximum number of call sites that are captured for one function source. A limit is needed because a
+ * function literal in a loop creates a new function object in each iteration.
  */
 const CALLS_MAX = 8;
 
@@ -199,7 +209,8 @@ function placeOf(site: Site | undefined, line: number, column: number): string {
  */
 function find({ text, before, calls, captured }: Site): Places | null {
   const files = calls.map(urlOf);
-  // Later call sites were not captured, and can be anywhere in the program.
+  // The limit on captured call sites was reached, so the function may also have been submitted from any other
+  // module. Search from the main module too.
   if (captured === CALLS_MAX && files.length > 0) files.push(runtime.mainModule);
   const [found, second] = occurrencesOf(text, files).take(2);
   if (found === undefined || second !== undefined) return null;
@@ -262,8 +273,8 @@ function* startsIn(code: string, text: string): Generator<number> {
 }
 
 /**
- * Yields the offsets of `text` in TypeScript `code` on Node, which replaces types by spaces and moves
- * nothing.
+ * Yields the offsets at which the function source `text` occurs in the TypeScript `code`. This is for Node,
+ * which strips types by overwriting them with spaces, so a space in `text` matches any character.
  */
 function* blankedIn(code: string, text: string): Generator<number> {
   for (let at = 0; at + text.length <= code.length; at++) {

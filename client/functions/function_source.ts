@@ -94,7 +94,7 @@ export interface NamedFunctionBody extends FunctionBody {
   readonly impurity?: string | undefined;
   /** Tests whether the function reads a given property of itself; absent if it reads none. */
   readonly usesProperty?: PropertyTest | undefined;
-  /** Code in the function whose meaning depends on strict mode, if there is any. */
+  /** A description of code in the function that behaves differently in strict mode, if there is any. */
   readonly strictDifference?: string | undefined;
   /**
    * Undeclared names that the function uses only after `typeof`. They may be variables of the enclosing
@@ -177,7 +177,8 @@ function checkProperties(fn: (...args: never[]) => unknown, isUsed: PropertyTest
 }
 
 /**
- * Refuses a function that applies `typeof` to an enclosing variable: on a worker that would be "undefined".
+ * Throws if a function applies `typeof` to a variable of its enclosing scope. On a worker that variable does
+ * not exist, so `typeof` would silently give "undefined".
  */
 function checkTestedNames({ name, testedNames = [] }: NamedFunctionBody, text: string): void {
   const use = testedNames.length === 0 ? undefined : findTestedVariable(text, testedNames);
@@ -190,8 +191,8 @@ function placeIn(source: string, name: string, offset: number): SourcePlace {
 }
 
 /**
- * Whether a function is known to be in sloppy mode. Only a plain `function` shows it; for others `caller`
- * throws.
+ * Whether a function is known to be in sloppy (non-strict) mode. This can only be detected for a plain
+ * `function`: reading `caller` throws for strict functions and for all other kinds.
  */
 function isSloppy(fn: (...args: never[]) => unknown): boolean {
   try {
@@ -204,7 +205,10 @@ function isSloppy(fn: (...args: never[]) => unknown): boolean {
 /** The cache entry for a class. */
 interface KnownClass {
   readonly maker: (...args: never[]) => unknown;
-  /** Computed only once the class has a static property: most have none, and need no parsing for this. */
+  /**
+   * Tests whether the class reads a given static property. It is computed only if the class has static
+   * properties, which saves parsing most classes again.
+   */
   usesProperty?: PropertyTest;
 }
 
@@ -308,7 +312,7 @@ function standaloneSource(name: string, source: string): Standalone {
     if (text !== source) return standaloneSource(name, text);
   }
   const placeOf = ({ name, start }: NameUse) => placeIn(source, name, start - offset);
-  for (const use of free) { // before the check of `this`, which a compiler may also have injected
+  for (const use of free) { // checked before `this`, because a compiler may have injected `this` too
     const advice = adviceForCompiled(source.slice(use.start - offset));
     if (advice === undefined) continue;
     throw refusal(
@@ -348,15 +352,19 @@ function standaloneSource(name: string, source: string): Standalone {
 }
 
 /**
- * Rewrites a method as a function expression, and returns the offset in the parsed string at which that would
- * start. The expression is anonymous, because a method can't refer to its own name.
+ * Rewrites a method as a function expression. Returns the new source, and the offset to subtract from
+ * positions in the parsed method to get positions in the new source. The expression is anonymous, because a
+ * method can't refer to itself by name.
  */
 function asExpression(source: string, method: SyntaxNode, offset: number): [text: string, shift: number] {
   const begin = `${method["async"] === true ? "async " : ""}function`;
   return [begin + source.slice(method.start - offset), method.start - begin.length];
 }
 
-/** Parses a function that can be sent, and refuses others. */
+/**
+ * Parses a function's source. Throws a `FunctionSourceError` if it is not a kind of function that can be
+ * sent.
+ */
 function parseSendable(name: string, source: string): ParsedFunction {
   let parsed: ParsedFunction | undefined;
   try {
@@ -388,8 +396,8 @@ function parseSendable(name: string, source: string): ParsedFunction {
 }
 
 /**
- * Builds the error with the call site in its message: programs often log nothing else, and many functions are
- * anonymous.
+ * Builds a `FunctionSourceError` whose message includes where the function was submitted. Many functions are
+ * anonymous, and programs often log only the message, so the function would otherwise be hard to find.
  */
 function refusal(message: string, place?: SourcePlace, options?: ErrorOptions): FunctionSourceError {
   const call = currentCall();

@@ -1,5 +1,6 @@
 /**
- * The function of a fused task, whose body has the bodies of its steps (`docs/wire.md`).
+ * Builds the function of a fused task (a chain of tasks that runs as one). Its serialized form contains the
+ * serialized functions of all steps of the chain (`docs/wire.md`).
  *
  * @module
  */
@@ -13,8 +14,8 @@ import { type NamedFunctionBody, registerBody } from "./function_source.ts";
 const PART_LENGTH_MAX = 20;
 
 /**
- * Returns a placeholder function that can only be submitted. `steps` lists each body once, the first step's
- * first.
+ * Returns a placeholder for the function of a fused task. It can be submitted, but throws if it is called
+ * locally. `steps` lists each distinct function of the chain once, starting with that of the first step.
  */
 export function fusedPlaceholder(steps: readonly NamedFunctionBody[]): () => never {
   const name = fusedName([...new Set(steps.map(({ name }) => name))]);
@@ -27,8 +28,8 @@ export function fusedPlaceholder(steps: readonly NamedFunctionBody[]): () => nev
 }
 
 /**
- * Joins the step names without dashes, since a key's group may end at any dash. Drops middle steps if too
- * long.
+ * Builds the name of a fused task from the names of its steps. They are joined by underscores, because a
+ * key's prefix may be cut off at any dash. If the name is too long, steps in the middle are left out.
  */
 function fusedName(names: readonly string[]): string {
   const parts = names.map((name) => name.slice(0, PART_LENGTH_MAX).toWellFormed());

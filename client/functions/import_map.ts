@@ -29,7 +29,8 @@ interface Scope {
 }
 
 /**
- * Match the JSONC extensions: comments and trailing commas. Both match strings first, to leave those intact.
+ * Patterns for what JSONC adds to JSON: comments and trailing commas. Each pattern also matches string
+ * literals, so that their contents can be left unchanged.
  */
 const COMMENT = /("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g;
 const LAST_COMMA = /("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g;
@@ -61,10 +62,14 @@ export function readScopes(): ScopedNames {
 }
 
 /**
- * Returns the npm specifier for `name`, if Deno resolves `name` to a file of an npm package. Such a file URL
- * is useless to workers: other machines lack this cache, and without this configuration Deno does not treat
- * `node_modules` as packages, so CommonJS would not load. A file in `node_modules` is left as it is if its
- * version is unknown, or if it may belong to a linked package, which no registry has.
+ * Returns the `npm:` specifier for `name`, if Deno resolves `name` to a file of an npm package.
+ *
+ * Workers can't use the URL of such a file. Other machines don't have this machine's cache. Also, without
+ * this program's configuration, Deno does not treat `node_modules` as packages, so CommonJS modules would not
+ * load.
+ *
+ * Returns undefined for a file in `node_modules` if its version is unknown, or if it may belong to a linked
+ * package, which no registry has.
  */
 function cachedPackage(name: string, root: Config, scope: Scope, importer: string): string | undefined {
   const target = lookUp(name, scope);
@@ -82,8 +87,8 @@ export function remapped(url: string): string | undefined {
 }
 
 /**
- * Whether the program resolves local imports as this configuration does. A flag may have selected another
- * one.
+ * Whether `config` appears to be the configuration that the program runs with, judging by how local imports
+ * resolve. A command-line flag may have selected a different configuration.
  */
 function isInUse(config: Config): boolean {
   const { url, fields: { imports } } = mapOf(config);

@@ -21,7 +21,10 @@ const IMPURE: ReadonlySet<string> = new Set([
 /** Names of the global object. */
 const GLOBAL_OBJECTS: ReadonlySet<string> = new Set(["globalThis", "global"]);
 
-/** A function that uses none of these globals has no impure call. */
+/**
+ * The globals through which an impure function can be reached. A function that uses none of them needs no
+ * further scan.
+ */
 const ROOTS: readonly string[] = [
   "Date",
   ...GLOBAL_OBJECTS,
@@ -40,7 +43,7 @@ export function findImpurity(fn: SyntaxNode, globals: ReadonlySet<string>): stri
   for (let node = stack.pop(); node !== undefined; node = stack.pop()) {
     const use = impureUse(node, globals);
     if (use !== undefined) return use;
-    // a large literal has too many children to spread
+    // Push one by one: a large literal has too many children to spread into arguments.
     for (const child of childrenOf(node)) stack.push(child);
   }
   return undefined;

@@ -35,8 +35,8 @@ const ANY_IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*["'`]([^"'`$\n]+)["'`]/g;
 /** A module and its local dependencies, as they appear in a serialized function (`docs/wire.md`). */
 export interface ModuleGraph {
   /**
-   * By file URL: the file's version, which changes with any of its dependencies, and its SHA-256. The SHA-256
-   * is empty for a file that is imported but does not exist.
+   * For each file URL: the file's version, which changes whenever the file or one of its dependencies does,
+   * and the SHA-256 of its content. The SHA-256 is empty for a file that is imported but does not exist.
    */
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
   /** URLs by specifier, from the program's import map; packages have their exact versions. */
@@ -110,7 +110,8 @@ export function readModuleGraph(
     if (files.has(at)) continue;
     const bytes = readBytes(at);
     if (!(bytes instanceof Uint8Array)) {
-      // A missing import is part of the version. Otherwise workers would keep the source they loaded first.
+      // Record a missing import in the version, so that the version changes once the file is created.
+      // Otherwise workers would keep the source that they loaded first.
       if (bytes.isAbsent && at !== url) files.set(at, ABSENT);
       else if (!isUploaded || at !== url) warnOfUnreadable(at, bytes);
       continue;
@@ -358,7 +359,8 @@ function versionsOf(files: ReadonlyMap<string, File>): ModuleGraph["files"] {
     const reached = reach(url, (at) => files.get(at)?.imported ?? [], files);
     const lines = Array.from(reached, (at) => `${at} ${files.get(at)?.needs}`).sort();
     const version = sha256(lines.join("\n")).slice(0, 16);
-    // Files in an import cycle have the same version. Reuse it: an index file can link thousands of them.
+    // All files in an import cycle have the same version, so compute it only once. An index file can put
+    // thousands of files into one cycle.
     const cycle = reach(url, (at) => incoming.get(at)?.map(({ from }) => from) ?? [], reached);
     for (const at of cycle) known.set(at, version);
     return version;

@@ -11,7 +11,10 @@ import { bodyHash } from "./body_hash.ts";
 import { shareSite } from "./call_sites.ts";
 import { functionBody, type NamedFunctionBody, registerBody } from "./function_source.ts";
 
-/** Cache of marked bodies, by unmarked body. User code may call {@linkcode readOnly} for each task. */
+/**
+ * Maps each serialized function to its variant with the read-only mark. It is cached because user code may
+ * call {@linkcode readOnly} for each task.
+ */
 const promised = new WeakMap<NamedFunctionBody, NamedFunctionBody>();
 
 /**

@@ -15,7 +15,8 @@ export interface RequiredNames {
   /** Arguments of calls that are known to load a module. */
   readonly sure: readonly SyntaxNode[];
   /**
-   * Arguments of calls that probably load one, such as a bundler's `__require`, or an alias like `this.load`.
+   * Arguments of calls that probably load a module, such as calls of a bundler's `__require`, or of an alias
+   * like `this.load`.
    */
   readonly likely: readonly SyntaxNode[];
 }

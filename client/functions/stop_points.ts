@@ -1,8 +1,10 @@
 /**
- * Finds the stop points of a function, where the worker inserts cancellation checks: in each loop iteration,
- * and at each call of an inner function. The function's own code can't run for long without passing one.
- * There is another at the length of a new array, because V8 does not interrupt loops that allocate arrays of
- * constant length, even if the heap is full.
+ * Finds the stop points of a function: the positions at which the worker inserts cancellation checks.
+ *
+ * There is a stop point in each loop iteration and at each call of an inner function, so the function's own
+ * code can't run for long without passing one. The length argument of `new Array(n)` is a stop point too.
+ * Without it, V8 would not interrupt a loop that allocates arrays of constant length, even if the heap is
+ * full.
  *
  * @module
  */
@@ -34,7 +36,8 @@ const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$/;
  */
 export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
   const found: (readonly [offset: number, kind: StopPoint])[] = [];
-  // The function itself is called once per task, unless it can call itself.
+  // The task function itself needs a stop point only if it is recursive. Otherwise it is entered just once
+  // per task.
   if (callsItself(fn)) visit(fn, found);
   else if (nodesIn(fn).some(hasStopPoint)) childrenOf(fn).forEach((child) => visit(child, found));
   else return [];
@@ -48,7 +51,8 @@ function hasStopPoint(node: SyntaxNode, index: number): boolean {
 }
 
 /**
- * Adds the stop points in `node`. Of two at the same offset, the inner one comes first.
+ * Adds the stop points in `node` to `found`. If two stop points have the same offset, the inner one comes
+ * first.
  *
  * @param around End offset of the statement that contains the node.
  */
@@ -69,7 +73,10 @@ function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoi
   if (!isBlock) found.push([body.end, isLoop ? StopPoint.afterStatement : StopPoint.afterExpression]);
 }
 
-/** Like {@linkcode visit}, for a body whose end must stay unchanged: the check wraps its first operand. */
+/**
+ * Like {@linkcode visit}, for the body of an arrow function after which nothing may be inserted (see
+ * `endsStatement`). The cancellation check wraps only the body's first operand.
+ */
 function visitOperands(
   body: SyntaxNode,
   found: (readonly [offset: number, kind: StopPoint])[],
@@ -85,9 +92,9 @@ function visitOperands(
 }
 
 /**
- * Whether the body of an arrow function ends in `x++` or `() => {}`. A following line that starts with a
- * bracket is then a new statement, even without a semicolon. After the `)` of an inserted check it would not
- * be.
+ * Whether the body of an arrow function ends in `x++` or `() => {}`. After such an ending, a line that starts
+ * with a bracket is a new statement, even without a semicolon. Wrapping the body in a cancellation check
+ * would add a `)`, and that line would then continue the expression.
  */
 function endsStatement(body: SyntaxNode): boolean {
   if (body.type === "BlockStatement") return false;

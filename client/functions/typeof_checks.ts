@@ -15,8 +15,8 @@ import { callingFile, type Occurrence, occurrencesOf } from "./call_sites.ts";
 const CACHE_MAX = 1000;
 
 /**
- * Cached results by calling file and function source. A function in a loop is a new object each time, and a
- * search is slow.
+ * Cached results of `findTestedVariable`, by calling file and function source. The search is slow, and a
+ * function literal in a loop would otherwise repeat it in each iteration.
  */
 const cache = new Map<string, NameUse | undefined>();
 

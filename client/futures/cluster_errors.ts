@@ -23,7 +23,7 @@ const LAST_WORKER = /The last (?:one|worker that attempt to run the task) was (\
  * ```
  */
 export class KilledWorker extends TaskError {
-  /** `"KILLED_WORKER"`. */
+  /** The error code: always `"KILLED_WORKER"`. */
   override readonly code: string = "KILLED_WORKER";
   /** Address of the last worker that died, if the scheduler's message names it. */
   readonly lastWorker: Address | undefined;
@@ -51,7 +51,7 @@ export class KilledWorker extends TaskError {
  * ```
  */
 export class TaskTimeoutError extends TaskError {
-  /** `"TASK_TIMEOUT"`. */
+  /** The error code: always `"TASK_TIMEOUT"`. */
   override readonly code: string = "TASK_TIMEOUT";
   /** The timeout in milliseconds. */
   declare readonly timeout: number;
@@ -78,7 +78,7 @@ export class TaskTimeoutError extends TaskError {
  * ```
  */
 export class NoWorkerError extends TaskError {
-  /** `"NO_WORKER"`. */
+  /** The error code: always `"NO_WORKER"`. */
   override readonly code: string = "NO_WORKER";
 
   /** Not for user code: the client creates these errors. */
@@ -100,7 +100,7 @@ export class NoWorkerError extends TaskError {
  * ```
  */
 export class ThreadEndedError extends TaskError {
-  /** `"THREAD_ENDED"`. */
+  /** The error code: always `"THREAD_ENDED"`. */
   override readonly code: string = "THREAD_ENDED";
 
   /** Not for user code: the client creates these errors. */
@@ -124,7 +124,7 @@ export class ThreadEndedError extends TaskError {
  * ```
  */
 export class ProcessEndedError extends TaskError {
-  /** `"PROCESS_ENDED"`. */
+  /** The error code: always `"PROCESS_ENDED"`. */
   override readonly code: string = "PROCESS_ENDED";
 
   /** Not for user code: the client creates these errors. */
@@ -147,7 +147,7 @@ export class ProcessEndedError extends TaskError {
  * ```
  */
 export class FunctionLoadError extends TaskError {
-  /** `"FUNCTION_LOAD"`. */
+  /** The error code: always `"FUNCTION_LOAD"`. */
   override readonly code: string = "FUNCTION_LOAD";
 
   /** Not for user code: the client creates these errors. */
@@ -174,7 +174,7 @@ export class FunctionLoadError extends TaskError {
  * ```
  */
 export class TaskPermissionError extends TaskError {
-  /** `"TASK_PERMISSION"`. */
+  /** The error code: always `"TASK_PERMISSION"`. */
   override readonly code: string = "TASK_PERMISSION";
 
   /** Not for user code: the client creates these errors. */

@@ -156,7 +156,7 @@ function disposingOf<Step>(
   return {
     next: () => steps.next(),
     return(): Promise<IteratorResult<Step>> {
-      ends[Symbol.dispose](); // a generator that never started would not dispose of it
+      ends[Symbol.dispose](); // `steps` would not dispose of `ends` if it never started
       return steps.return(undefined);
     },
     [Symbol.asyncIterator]() {

@@ -72,7 +72,7 @@ export class TaskError extends DistributedError {
   declare readonly worker?: unknown;
   /** Same as `remoteTask.attempt`, unless the error has an `attempt` of its own. */
   declare readonly attempt?: unknown;
-  /** The own fields of the error in the task, and no others. */
+  /** Only the own properties of the error that the task threw, without those that the client adds. */
   declare readonly remoteFields: Readonly<Record<string, unknown>>;
 
   /** Not for user code: the client creates these errors. */
@@ -134,7 +134,7 @@ export class CancelledError extends DistributedError {
  * ```
  */
 export class SchedulerClosed extends CommClosed {
-  /** `"SCHEDULER_CLOSED"`. */
+  /** The error code: always `"SCHEDULER_CLOSED"`. */
   override readonly code: string = "SCHEDULER_CLOSED";
 
   /** Not for user code: the client creates these errors. */

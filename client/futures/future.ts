@@ -46,11 +46,17 @@ export interface FutureOwner {
   readonly platform: Pick<Platform, "clock" | "isSimulated">;
   /** Address of the scheduler that has the tasks. */
   readonly schedulerAddress: Address;
-  /** Starts a wait that lasts until the result is disposed of; `what` names it in errors. */
+  /**
+   * Returns the deadline of a wait, which the caller must dispose of. `what` names the awaited thing in the
+   * timeout error.
+   */
   deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   /** Resolves when the tasks have ended; rejects if the wait is cancelled or times out. */
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
-  /** Returns the values of tasks, in order, when all have ended. A stream passes its window as `ahead`. */
+  /**
+   * Waits until all tasks have ended, and returns their values in order. A result stream passes its prefetch
+   * window as `ahead`.
+   */
   fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]>;
   /** Cancels the tasks; see {@linkcode Future.cancel}. */
   cancel(states: readonly KeyState[], options: CancelOptions | undefined): Promise<void>;
@@ -87,8 +93,8 @@ export let stateOf: (future: Future<unknown>) => KeyState;
 const holders = new WeakMap<readonly KeyState[], readonly Future<unknown>[]>();
 
 /**
- * Returns the states of Futures. The list keeps the Futures alive, so that none is garbage collected, which
- * would cancel its task, while a call waits for it.
+ * Returns the states of Futures. The returned array keeps the Futures alive. Otherwise a Future could be
+ * garbage collected while a call waits for its state, which would cancel its task.
  */
 export function statesOf(futures: readonly Future<unknown>[]): KeyState[] {
   const states = futures.map((future) => stateOf(future));
@@ -135,8 +141,8 @@ export function futuresOf<T>(what: string, futures: Iterable<Future<T>>): Future
 }
 
 /**
- * Waits for tasks. Returns the error of the first that failed or was cancelled; undefined once all have a
- * result at the same time.
+ * Waits for tasks, and returns the error of the first one that failed or was cancelled. Returns undefined
+ * once all tasks have their results at the same time.
  */
 export async function firstError(
   owner: Pick<FutureOwner, "waitFor" | "errorOf">,
@@ -154,7 +160,10 @@ export async function firstError(
 /** The key reference to release when a Future is garbage collected. */
 interface Held {
   readonly owner: FutureOwner;
-  /** Undefined once the Future is released: V8 keeps this record until its next full collection. */
+  /**
+   * The Future's state. It is cleared when the Future is released, because V8 keeps this record until its
+   * next full garbage collection.
+   */
   state: KeyState | undefined;
 }
 
@@ -169,8 +178,8 @@ export function markObserved(state: KeyState): void {
 }
 
 /**
- * Records that a task is running, perhaps again: a new failure of it, or of the input that failed it, is
- * unobserved.
+ * Records that a task is running, possibly for a second time. If the task fails again, that counts as a new,
+ * unobserved failure, even if user code observed an earlier error of this task or of its input.
  */
 export function noteRun(state: KeyState): void { // hot: per task
   waitedFor.delete(state);
@@ -238,7 +247,10 @@ export class Future<out T> implements Disposable {
   #owner: FutureOwner;
   #state: KeyState;
   readonly #held: Held;
-  /** Callbacks for this Future's release, which does not end the state if another Future shares it. */
+  /**
+   * Callbacks to run when this Future is released. The state's watchers are not enough, because the state
+   * does not end while another Future shares it.
+   */
   #watchers: Set<() => void> | undefined;
 
   private constructor(owner: FutureOwner, state: KeyState) {

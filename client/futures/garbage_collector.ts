@@ -14,14 +14,20 @@ export interface Collector {
   request(): void;
 }
 
-/** Bun only collects synchronously, so after a collection wait 20 times as long as it took. */
+/**
+ * Bun's garbage collection blocks the thread. The next collection may start only after this many times the
+ * duration of the last one.
+ */
 const BUN_PAUSE_FACTOR = 20;
 
 class RuntimeCollector implements Collector {
   count = 0;
   #isRequested = false;
   #restsUntil = 0;
-  /** Loaded on demand, because the Node modules that it needs would slow every client's start. */
+  /**
+   * The function that triggers a V8 garbage collection. It is loaded on demand, because the Node modules that
+   * it needs would slow the start of every client.
+   */
   #collectInV8: Promise<() => void> | undefined = undefined;
 
   request(): void {

@@ -11,15 +11,18 @@ import type { Key } from "../../protocol/messages/types/fields.ts";
 import { CLIENT_COLLECTOR, type Collector } from "./garbage_collector.ts";
 
 /**
- * Smaller results are not tracked one by one: their sizes are summed, and each 64 KiB is booked on the last
- * key.
+ * Results below this size in bytes are not tracked individually. Their sizes are summed, and whenever the sum
+ * reaches this size, it is recorded under the key of the latest result.
  */
 const LARGE_BYTES = 2 ** 16;
-/** Minimum growth, in bytes and in number of results, that triggers a collection. */
+/**
+ * Minimum growth of the held results that triggers a garbage collection: in bytes, and in number of results.
+ */
 const GROWTH_BYTES = 128 * 2 ** 20;
 const GROWTH_COUNT = 4;
 /**
- * Minimum growth as a fraction of the bytes held. Garbage as large as a big data set would not fit beside it.
+ * Minimum growth that triggers a garbage collection, as a fraction of the bytes already held. It is well
+ * below 1, because workers that hold a large data set have no room for as much garbage again.
  */
 const GROWTH_PART = 1 / 4;
 
@@ -31,10 +34,13 @@ export class GcTrigger {
   #collections: number;
   /** Result sizes in bytes, by key. Some results may have been released since the last check. */
   readonly #sizes = new StringMap<Key, number>();
-  /** Summed bytes of the small results that are not booked in `#sizes` yet. */
+  /** Total bytes of the small results that are not yet recorded in `#sizes`. */
   #smallBytes = 0;
   #bytesUntilCheck = 0;
-  /** The minimum that was held since the last collection: the baseline for growth. */
+  /**
+   * The smallest total size and number of results held since the last garbage collection. Growth is measured
+   * from this baseline.
+   */
   #least = { bytes: 0, count: 0 };
 
   constructor(isWanted: (key: Key) => boolean, collector: Collector = CLIENT_COLLECTOR) {

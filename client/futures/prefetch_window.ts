@@ -7,9 +7,9 @@
 
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 
-/** Window size at the start, and whenever results are large. */
+/** Number of results to prefetch at the start of a stream, and whenever results are large. */
 const AHEAD_MIN = 8;
-/** Maximum window size. It bounds memory if large results follow small ones. */
+/** Maximum number of results to prefetch. It bounds memory use if large results follow small ones. */
 const AHEAD_MAX = 64;
 /** Maximum size in bytes of a "small" result, whose request costs more than its transfer. */
 const SMALL_BYTES = 64 * 1024;
@@ -35,7 +35,8 @@ export class FetchWindow {
   room(ahead: number): number {
     if (!this.areSmall) return Math.max(AHEAD_MIN - ahead, 0);
     const limit = Math.min(AHEAD_MIN + this.#fetched, AHEAD_MAX);
-    // Refill at half: refilling each slot as it frees up would take one request per result.
+    // Refill the window only when it is half empty. Refilling after every result would take one request per
+    // result.
     return ahead <= limit / 2 ? limit - ahead : 0;
   }
 }

@@ -26,7 +26,7 @@ export class ProgressBars {
   /** Number of lines that the next drawing overwrites. */
   #drawn = 0;
 
-  /** Elapsed time is measured from this call. */
+  /** Creates the display. The elapsed time that it shows is measured from now. */
   constructor(isTerminal: boolean, clock: Clock) {
     this.#isTerminal = isTerminal;
     this.#clock = clock;

@@ -18,7 +18,7 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
   const culprit = blame?.path[0] ?? key;
   const options = CLIENT_ERRORS.causeOf(info);
   const nearest = CLIENT_ERRORS.classOf(info);
-  // Every task error is an instance of these two classes anyway.
+  // Ignore `TaskError` and `DistributedError`: every task error is an instance of both anyway.
   const known = nearest === TaskError || nearest === DistributedError ? undefined : nearest;
   const ours = known === undefined ? clusterErrorClass(info.name) : undefined;
   const error = ours !== undefined
@@ -33,7 +33,10 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
     ...blame?.attempt !== undefined && { attempt: blame.attempt },
   };
   const own = ownFields(info);
-  /** A field of the error itself takes precedence over the task's. `dressed` sets fields that hold errors. */
+  /**
+   * Returns the remote error's own field `name` if it has one, and otherwise that field of `task`. Fields
+   * that hold errors are left to `withRemoteFields`.
+   */
   const field = (name: keyof RemoteTask): unknown => {
     if (info.errorFields?.[name] !== undefined) return undefined;
     return own[name] === undefined ? task[name] : own[name];

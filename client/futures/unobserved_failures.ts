@@ -17,9 +17,15 @@ const logger = getLogger("distributed.client");
 
 /** Maximum number of failures of one kind that are logged per period. */
 const LOGGED_MAX = 5;
-/** Maximum number of distinct stacks per period. A recursive function can have a new one for each failure. */
+/**
+ * Maximum number of distinct stack traces that are tracked per period. A recursive function can have a
+ * different stack trace for each failure.
+ */
 const PLACES_MAX = 20;
-/** Length of a period in milliseconds. Logging resumes after it, as later failures may have another cause. */
+/**
+ * Length of a rate-limiting period in milliseconds. Logging resumes in the next period, because later
+ * failures may have another cause.
+ */
 const PERIOD_MS = 60_000;
 /** Matches a frame of a JavaScript or Python stack trace. */
 const FRAME = /^ +(?:at|File) .*/gm;

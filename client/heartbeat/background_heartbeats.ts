@@ -21,8 +21,8 @@ const logger = getLogger("distributed.client");
 const START_AFTER_MS = 1000;
 
 /**
- * The background heartbeats of one client. If no thread can run, the client does not announce them, so the
- * scheduler never mistakes a busy client for a dead one.
+ * The background heartbeats of one client. The client announces them to the scheduler only if the heartbeat
+ * thread can run. Otherwise the scheduler would expect them, and mistake a busy client for a dead one.
  */
 export class BackgroundHeartbeats {
   readonly #task: Omit<HeartbeatSettings, "security">;
@@ -59,7 +59,8 @@ export class BackgroundHeartbeats {
     }
     const thread = HeartbeatThread.join((message) => {
       logger.debug(`No background heartbeats while the event loop is blocked: ${message}`);
-      // Withdraw only after the announcement below has arrived: the two may use different connections.
+      // Withdraw the announcement of heartbeats (`promised`, below) only after the scheduler has received it.
+      // The two requests may use different connections, and could otherwise arrive out of order.
       void promised.then(() => this.#promise(false));
     });
     const context = this.#context;

@@ -69,7 +69,8 @@ const clients = new Map<number, Served>();
 async function beat(served: Served): Promise<void> {
   const { task: { scheduler, ip, client, secret, intervalMs }, end: { signal } } = served;
   const route = new SchedulerRoute();
-  // The stream counts as open, because this function is stopped when the stream closes.
+  // Tell the route that the client's main connection is open. That holds for as long as this function runs,
+  // because it is stopped when that connection closes.
   route.follow({ peerAddress: scheduler, peerIp: ip, closed: false });
   const load = () => commOptions(served.task.security, "client", new Config());
   for (let links: CommOptions = await load();;) {

@@ -89,7 +89,8 @@ export function registerOpenClient(client: ClientActivity): () => void {
 }
 
 /**
- * A program may continue in callbacks after its main module, so warn only if no client is used for `IDLE_MS`.
+ * Schedules the warning about unclosed clients. A program may keep working in callbacks after its main module
+ * has finished, so the warning is logged only if no client is used for `IDLE_MS`.
  */
 function scheduleIdleCheck(): void {
   const before = new Map(Array.from(open, (client) => [client, client.calls]));

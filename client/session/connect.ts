@@ -79,8 +79,8 @@ export async function connectAndRegister(
   }
   const reconnect = options.reconnect ?? config.milliseconds("distributed.client.reconnect") ?? 0;
   const reconnectMs = timeoutMs(reconnect);
-  // Warm up TLS while certificates are read and the first packets travel. A task's client uses its worker's
-  // TLS.
+  // Warm up TLS in the background, while certificates are read and the connection is opened. A client inside
+  // a task skips this, because it uses the TLS state of its worker.
   const needsSeed = task === undefined && platform.isSimulated !== true && hasAuthority(security, config);
   const seeding = needsSeed ? seedTls() : undefined;
   await using _seeding = { [Symbol.asyncDispose]: async () => await seeding };

@@ -32,7 +32,10 @@ export interface DriverParts {
   readonly clock: Clock;
   /** The initial connection to the scheduler. */
   readonly connection: MessageSink;
-  /** Whether time is virtual. The garbage collector releases no Futures then. */
+  /**
+   * Whether the client runs in a simulation with virtual time. If true, the driver never triggers garbage
+   * collection.
+   */
   readonly isSimulated?: boolean | undefined;
 }
 
@@ -132,7 +135,10 @@ export class Driver {
     for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
   };
 
-  /** Resolves when the scheduler has acknowledged all messages up to these effects, or is gone. */
+  /**
+   * Resolves when the scheduler has acknowledged all messages up to the last one in the given effects, or
+   * when the scheduler is gone.
+   */
   answered({ last, answered }: ClientEffects): Promise<void> {
     if (answered >= last) return Promise.resolve();
     const wait = { number: last, ...Promise.withResolvers<void>() };

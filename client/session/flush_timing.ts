@@ -9,7 +9,8 @@
  */
 
 /**
- * Number of flushes in a burst that are not delayed. A single task causes two: its submit and its release.
+ * Number of flushes at the start of a burst that are not delayed. It is 2 because a single task causes two
+ * flushes: one for its submit and one for its release.
  */
 const PROMPT_FLUSHES = 2;
 /** Flushes within this number of milliseconds form a burst. It is also the maximum delay of a flush. */

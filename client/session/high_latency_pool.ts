@@ -1,7 +1,7 @@
 /**
  * The connection pool of a client with high latency to its scheduler. In a burst of concurrent calls, such as
- * queue puts, each would need its own connection or wait a round trip for one. This pool multiplexes them as
- * channels of one connection instead.
+ * queue puts, each call would normally open its own connection, or wait a round trip until one is free. This
+ * pool multiplexes such calls as channels of one connection instead.
  *
  * @module
  */

@@ -30,8 +30,9 @@ const logger = getLogger("distributed.client");
 /** Milliseconds before the next attempt, if the scheduler accepted a connection and then closed it. */
 const PAUSE_MS = 200;
 /**
- * Milliseconds to wait for the reply to the first attempt: a new connection may be dead, as behind a proxy.
- * The wait doubles with each attempt, because a busy scheduler is slow to reply too.
+ * Milliseconds to wait for the scheduler's reply in the first reconnect attempt. A timeout is needed because
+ * even a new connection may be dead, for example behind a proxy. It doubles with each attempt, because the
+ * scheduler may only be busy.
  */
 const ANSWER_MS = 2000;
 
@@ -57,7 +58,9 @@ export class Reconnector {
   connection: SchedulerConnection;
   /** The client's id on that connection. */
   id: ClientId;
-  /** Set during a reconnect; resolves when that has succeeded or failed. Never rejects. */
+  /**
+   * The reconnect in progress, if any. Resolves when the reconnect has succeeded or failed; never rejects.
+   */
   pending: Promise<void> | undefined;
   /** Resolves when reading from the current connection has finished. */
   reading: Promise<void> | undefined;
@@ -189,8 +192,9 @@ async function reconnectWithRetries(
 class Unanswered extends Error {}
 
 /**
- * Registers on `comm`. Without a ticket the client takes a new id: when Dask's scheduler eventually notices
- * that the old connection broke, it removes whichever client has that connection's id.
+ * Registers again, on the new connection `comm`. A client without a ticket (as with Dask's scheduler) takes a
+ * new id. If it kept its id, Dask's scheduler would remove the newly registered client as soon as it notices
+ * that the old connection broke.
  */
 async function registerAgain(
   comm: Comm,
@@ -209,9 +213,9 @@ async function registerAgain(
 }
 
 /**
- * Whether a failure may be transient: the connection broke again, or a proxy accepted it but can't reach the
- * scheduler. A connection that closes after the TLS handshake was closed by the scheduler itself, which
- * refuses this client.
+ * Whether a reconnect failure may be transient, so that another attempt is worthwhile: the connection broke
+ * again, or a proxy accepted it but can't reach the scheduler. A close right after the TLS handshake is not
+ * transient, because it means that the scheduler itself refuses this client.
  */
 function mayPass(error: unknown): boolean {
   if (error instanceof Unanswered) return true;

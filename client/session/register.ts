@@ -68,7 +68,10 @@ export interface RegisteredConnection {
 
 /** The connection of a first registration. */
 export interface FirstConnection extends RegisteredConnection {
-  /** The latency to the scheduler; undefined on the same machine, where only load slows round trips. */
+  /**
+   * The latency to the scheduler. Undefined if the scheduler is on the same machine, where slow round trips
+   * would indicate load and not distance.
+   */
   readonly distance: Latency | undefined;
 }
 

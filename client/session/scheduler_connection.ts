@@ -90,7 +90,7 @@ export class SchedulerConnection {
 
   /** Starts heartbeats from a background thread. `secret` proves that they are this client's. */
   startHeartbeats(client: ClientId, secret: string, context: TlsContext | undefined): void {
-    if (sharesEventLoop(this.comm.peerInfo)) return; // a busy client blocks such a scheduler too
+    if (sharesEventLoop(this.comm.peerInfo)) return; // if this client blocks, so does the scheduler
     const intervalMs = this.#pool.liveness.beatMs(this.comm);
     if (intervalMs === Infinity) return;
     const task = { scheduler: this.address, ip: this.comm.peerIp, client, secret, intervalMs };

@@ -109,7 +109,7 @@ export class Session implements FutureOwner {
   #closing: Promise<void> | undefined;
   /** Aborted when the client closes. */
   readonly #closed = new AbortController();
-  /** Pending while requests are held back behind a message of `sayAhead`. */
+  /** Set while requests must wait for the scheduler to acknowledge a message that `sayAhead` sent. */
   #ahead: Promise<void> | undefined;
   /** Why the scheduler was lost or the session was halted; undefined until then. */
   #lost: Error | undefined;
@@ -311,7 +311,7 @@ export class Session implements FutureOwner {
       if (error instanceof CommClosed) this.checkOpen();
       throw error;
     } finally {
-      wait[Symbol.dispose](); // `using` is slower
+      wait[Symbol.dispose](); // called explicitly, because `using` is slower
     }
   }
 
@@ -367,11 +367,13 @@ export class Session implements FutureOwner {
   }
 
   /**
-   * Defers work that is not urgent by `DEFER_MS`, or until the session ends, so that the receiver of the last
-   * message gets the CPU: the operating system tends to wake the receiver on the sender's core.
+   * Defers work that is not urgent by `DEFER_MS`, or until the session ends. This leaves the CPU to the
+   * process that receives the message just sent: the operating system tends to wake that process on the
+   * sender's core.
    */
   readonly later = (act: () => void): void => {
-    // A simulated cluster has no cores to compete for, and the same seed must set the same timers.
+    // Don't set a timer in a simulated cluster. It has no cores to compete for, and runs with the same seed
+    // must set the same timers.
     if (this.platform.isSimulated === true) return queueMicrotask(act);
     const cancel = this.platform.clock.timer(DEFER_MS, () => {
       disown();
@@ -385,7 +387,7 @@ export class Session implements FutureOwner {
     });
   };
 
-  /** Disposes of `resource` when the session ends. The returned function cancels that. */
+  /** Disposes of `resource` when the session ends. The returned function unregisters the resource. */
   own(resource: Disposable): () => void {
     if (this.#owned === undefined) resource[Symbol.dispose]();
     this.#owned?.add(resource);
@@ -425,7 +427,7 @@ export class Session implements FutureOwner {
 
   /** Resolves when all reports that the scheduler has sent so far have arrived, or the scheduler is gone. */
   caughtUp(options: DeadlineOptions): Promise<void> {
-    this.say({ op: "client-desires-keys", keys: [] }); // a no-op with a sequence number
+    this.say({ op: "client-desires-keys", keys: [] }); // a no-op that the scheduler must acknowledge
     return this.answered(options);
   }
 
@@ -448,15 +450,16 @@ export class Session implements FutureOwner {
         );
       };
       await inParts(retrying.map((state) => state.key), ask);
-      await this.caughtUp(deadline); // also receive the reports that their dependents run again
+      await this.caughtUp(deadline); // wait for the reports that dependent tasks also run again
     } finally {
       this.#driver.handleNow([{ op: "retry-answer", keyRefs: retrying, running: answers.flat() }]);
     }
   }
 
   /**
-   * Resolves when each task has ended once; the result of an early one may be lost by then. First waits for
-   * any pending cancellation, which may still affect these tasks.
+   * Resolves when each task has ended at least once. The result of a task that ended early may be lost again
+   * by then. If a cancellation is pending, waits for its confirmation first, because it may also cancel these
+   * tasks.
    */
   async waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
     const { confirmation, watchers } = this.#driver;
@@ -491,7 +494,10 @@ export class Session implements FutureOwner {
     return this.#lost ?? new CancelledError(state.key, state.reason);
   }
 
-  /** Starts a wait that lasts until the result is disposed of; `what` names it in errors. */
+  /**
+   * Returns the deadline of a wait, which the caller must dispose of. `what` names the awaited thing in the
+   * timeout error.
+   */
   deadline(options: DeadlineOptions | undefined, what: string): Deadline {
     const gaveUp = (ms: number) => new TimeoutError(`Gave up waiting for ${what} after ${ms} ms`);
     return new Wait(options, gaveUp, this.platform.clock, this.use);

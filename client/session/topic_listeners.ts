@@ -23,7 +23,8 @@ export class TopicListeners {
   }
 
   /**
-   * Throws if the scheduler would refuse another topic. Its own refusal would look like an ordinary event.
+   * Throws if subscribing to `topic` would exceed the scheduler's limit on topics per client. The client
+   * checks this itself, because the scheduler's refusal would look like an ordinary event.
    */
   checkRoom(topic: string): void {
     if (this.#byTopic.size < SUBSCRIPTIONS_MAX || this.#byTopic.has(topic)) return;

@@ -97,7 +97,10 @@ export class NoWorkerWarning {
     this.#host = host;
   }
 
-  /** Schedules a check: once for tasks, but repeatedly for actors, because user code blocks on each actor. */
+  /**
+   * Schedules a check for TypeScript workers. For tasks, the check runs once per client. For actors it runs
+   * again for later actors, because user code blocks until each actor is created.
+   */
   scheduleCheck(waiting: Waiting): void {
     if (this.#scheduled.has(waiting)) return;
     this.#scheduled.add(waiting);

@@ -81,7 +81,8 @@ export class Dataset<T> {
       return new PyObject(FUTURE, [pythonKey(key)]);
     }, WITHOUT_PATHS);
     const payload = pickleValue(described);
-    // The request itself waits for this client's messages. Tasks of other clients may be in flight too.
+    // The scheduler must know the tasks before they are published. The request below waits only for this
+    // client's earlier messages, so first wait for those of the other clients that own some of the Futures.
     for (const owner of new Set(futures.values().map(ownerOf))) {
       if (owner !== this.#host as object) await owner.answered(options);
     }
@@ -118,7 +119,8 @@ export class Dataset<T> {
     const late = (ms: number) => new TimeoutError(`Gave up waiting for ${what} after ${ms} ms`);
     using deadline = new Deadline(options, late, this.#host.platform.clock);
     let lost: string | undefined;
-    // retry: the dataset may be replaced before the scheduler learns that this client wants its keys
+    // Read again if a Future turns out to be cancelled: the dataset may have been replaced, and its keys
+    // freed, before the scheduler learned that this client wants them.
     for (;;) {
       using held = new DisposableStack();
       const futures: Future<unknown>[] = [];

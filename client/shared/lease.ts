@@ -108,7 +108,8 @@ function renewPeriodically(
       if (hadEnded) lose("the lease had expired on the scheduler");
       else if (renewal.number > confirmed.number) confirmed = renewal;
     }, () => {}); // a failed renewal stays unconfirmed
-    // Count renewals, not time: this package's scheduler keeps the lease of a client that is only busy.
+    // Count unconfirmed renewals instead of elapsed time, because this package's scheduler keeps the lease of
+    // a client that is only busy. Dask's scheduler does not, so elapsed time counts there too.
     const isLate = asked - confirmed.number >= RENEWALS - 1 ||
       (host.isPython && renewal.at - confirmed.at >= termMs);
     if (isLate) {

@@ -20,15 +20,18 @@ export type PlainValue =
   | readonly PlainValue[]
   | { readonly [name: string]: PlainValue };
 
-/** Maximum nesting depth. A message allows 511 levels, of which its own fields need some. */
+/**
+ * Maximum nesting depth of a shared value. A message may be nested 511 levels deep, and some of those levels
+ * are taken by the message itself.
+ */
 const DEPTH_MAX = 500;
 
 /** The path to a nested value: the root's name, then property names and indices. Only errors format it. */
 type Path = (string | number | symbol)[];
 
 /**
- * Validates a value and returns a copy: the request may wait for a connection, while user code mutates the
- * original.
+ * Validates a value and returns a deep copy. The copy is needed because user code could mutate the original
+ * while the request waits for a connection.
  *
  * @param name Name of the value in errors.
  * @throws {SerializationError} If other clients could not read the value, or would read a different one.

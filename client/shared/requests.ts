@@ -58,13 +58,14 @@ export interface SharedHost {
   listen(topic: string, listener: TopicListener): () => void;
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void;
-  /** Disposes of `resource` when the session ends. The returned function cancels that. */
+  /** Disposes of `resource` when the session ends. The returned function unregisters the resource. */
   own(resource: Disposable): () => void;
 }
 
 /**
- * Milliseconds past a timeout for which the client still waits for the scheduler's own timeout reply. The
- * scheduler may just be busy, and its reply is better: some replies say what was done in time.
+ * Milliseconds after a timeout for which the client keeps waiting for the scheduler's own timeout reply. The
+ * scheduler may only be busy, and its reply is more useful than a local timeout, because some replies say
+ * which part of the work was finished.
  */
 const REPLY_GRACE_MS = 30_000;
 /** A shorter grace period in milliseconds, for waits that lose nothing without the scheduler's reply. */
@@ -83,8 +84,9 @@ export function isSchedulerTimeout(error: unknown): error is RpcError {
 }
 
 /**
- * Sends a request that may block on the scheduler. The timeout is passed along, because Dask's scheduler does
- * not notice that the caller has left, and would hand a lock or an item to nobody.
+ * Sends a request that may block on the scheduler. The timeout is sent with the request, because Dask's
+ * scheduler does not notice when a caller stops waiting. It would otherwise hand a lock or a queue item to a
+ * caller that is gone.
  *
  * @param graceMs How long to wait for an unresponsive scheduler after `timeout` has passed.
  * @throws {TimeoutError} If `timeout` passes first.
@@ -122,7 +124,8 @@ function fallbackDeadline(
   graceMs: number,
 ): Deadline {
   const { clock } = host.platform;
-  // Two timers in a row: a single one could expire while user code blocks, before the reply is read.
+  // Start the grace period only after the timeout's timer has fired. With a single timer for both, user code
+  // that blocks the event loop could let it expire before the scheduler's reply is read.
   const timer = (milliseconds: number, end: () => void) => {
     let cancel = clock.timer(milliseconds, () => cancel = clock.timer(graceMs, end));
     return () => cancel();
@@ -147,11 +150,12 @@ export async function orRelease<Reply>(
   }
 }
 
-/** Maximum number of attempts to release if the connection breaks. */
+/** Maximum number of attempts to release a lock or lease when the connection keeps breaking. */
 const RELEASE_TRIES = 3;
 
 /**
- * Releases a shared resource, with retries. A release names its lease, so repeating it frees nothing else.
+ * Releases a lock or lease, and retries if the connection breaks. Retrying is safe, because the request names
+ * one specific lease and can't free another.
  */
 export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
   for (let tries = 1;; tries++) {

@@ -92,9 +92,9 @@ export class Semaphore {
       using deadline = new Deadline(options, tooLate, clock);
       await gate.enter(deadline.signal);
     }
-    // Dask's scheduler can't cancel a request, so it continues after an abort, and keeps its slot in `gate`.
-    // Repeated short requests would each go to the back of the scheduler's queue, and might never get a
-    // contended lock.
+    // With Dask's scheduler, which can't cancel a request, the request keeps running after an abort and keeps
+    // its slot in `gate`. Polling with short requests is no alternative: each would go to the back of the
+    // scheduler's queue, and might never get a contended lock.
     const asking = this.#ask(this.#host.isPython ? undefined : options?.signal, until).finally(() => {
       gate.leave();
       if (gate.inside === 0) gates.delete(id);

@@ -49,7 +49,8 @@ export type TaskLine = {
   /** Address of the worker that runs the task. */
   readonly worker: string;
   /**
-   * The level for the `console` method: `debug`, `warn` and `error` have their own; all others are `"info"`.
+   * The log level. `console.debug`, `console.warn` and `console.error` give `"debug"`, `"warning"` and
+   * `"error"`; all other methods give `"info"`.
    */
   readonly level: "debug" | "info" | "warning" | "error";
   /** The output, as `console` formats it. */
@@ -136,7 +137,7 @@ function entryOf<T>([time, message]: TopicEvent): TopicEntry<T> {
   return { time: new Date(time * 1000), message: message as T };
 }
 
-/** A subscription: buffers unread events, and reads that wait for events. */
+/** A subscription to a topic. It buffers events until they are read, and queues reads until events arrive. */
 class TopicSubscription<T> implements Subscription<T> {
   /** Why the scheduler refused the subscription, if it did. */
   refusal: RpcError | undefined;

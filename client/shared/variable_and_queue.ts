@@ -30,9 +30,14 @@ const logger = getLogger("distributed.client");
 
 /** Milliseconds that the scheduler waits for the task of a shared Future to arrive. */
 const ARRIVAL_MS = 30_000;
-/** Milliseconds between two checks of whether that task was cancelled meanwhile. */
+/**
+ * Milliseconds between two checks of whether the task of a Future that is being shared has been cancelled.
+ */
 const CANCEL_POLL_MS = 1000;
-/** Timeout in milliseconds of one `queue_get` on Dask's scheduler, in case another caller took the item. */
+/**
+ * Timeout in milliseconds of one `queue_get` request to Dask's scheduler. It is short because another client
+ * may take the item first, and the request can't be cancelled.
+ */
 const ROUND_MS = 500;
 /** Initial and maximum milliseconds between two polls of an empty queue on Dask's scheduler. */
 const POLL_MS = { first: 5, most: 250 };
@@ -45,14 +50,18 @@ function fieldsOf(host: SharedHost, value: unknown): { key: Key | null; data: un
   return { key: null, data: takePlain(value, "value") };
 }
 
-/** Returns a token for a request, by which its outcome is reported later. Dask's scheduler accepts none. */
+/**
+ * Returns a unique token for a `get` request. The client later quotes the token to tell the scheduler how the
+ * request ended. Undefined for Dask's scheduler, which accepts no tokens.
+ */
 function newToken({ id, isPython, platform }: SharedHost): string | undefined {
   return isPython ? undefined : `${id}/${platform.ids.uuid()}`;
 }
 
 /**
- * Returns the limits for waiting until the scheduler knows the task of a Future. The scheduler can't
- * distinguish a task in flight from one that it has forgotten, as after a restart, but this client can.
+ * Returns the timeout and signal for waiting until the scheduler knows the task of a Future. The signal
+ * aborts if the task is cancelled, for example by a restart. The client must detect that, because the
+ * scheduler can't tell a forgotten task from one that has not arrived yet.
  */
 function arrivalOf(
   host: SharedHost,
@@ -133,7 +142,8 @@ export class Variable<T extends PlainValue | Future<unknown>> {
   }
 
   /**
-   * Reads the variable. If the reply is lost, informs the scheduler, which would keep a task for this reader.
+   * Reads the variable. If no reply arrives, tells the scheduler that the read has ended. The scheduler would
+   * otherwise keep the task of a stored Future alive for this reader.
    */
   async #read(name: Key, options: WaitOptions | undefined): Promise<SharedRecord> {
     const { variable_get: operation } = SCHEDULER_OPERATIONS;
@@ -237,7 +247,10 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     return this.#itemOf(await this.#take(this.name as Key, limits));
   }
 
-  /** Dask's scheduler can't cancel a request, so an item that arrives after an abort is put back. */
+  /**
+   * Implements `get` with an abort signal on Dask's scheduler. That scheduler can't cancel a request, so an
+   * item that arrives after an abort is put back into the queue.
+   */
   async #getFromDask(timeout: number, aborted: AbortSignal): Promise<T> {
     const { clock } = this.#host.platform;
     const tooLate = () => gaveUp(`queue "${this.name}"`, { timeout });
@@ -255,8 +268,9 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   }
 
   /**
-   * Takes an item with short requests, and sends none after an abort. It polls the size first, because Dask
-   * logs each request that times out as an error.
+   * Takes an item from a queue on Dask's scheduler by polling with short requests, and stops polling after an
+   * abort. Each round first checks that the queue is not empty, because Dask logs an error for every
+   * `queue_get` that times out.
    */
   async #takeInRounds(milliseconds: number, signal: AbortSignal): Promise<SharedRecord> {
     const { queue_get: get, queue_qsize: size } = SCHEDULER_OPERATIONS;
@@ -319,9 +333,10 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       got = true;
       return record as SharedRecord;
     } finally {
-      // This must throw if the client is closing: the scheduler then puts the item back, even one that
-      // arrived. An aborted wait must end on the scheduler before the next one starts, or it would take the
-      // first item.
+      // Tell the scheduler how the request ended. If the client is closing, this throws, and it must: the
+      // scheduler then puts the item back, so the caller may not receive it too. After an abort, `sayAhead`
+      // makes the scheduler end this wait before it handles the next `get`. Otherwise the aborted wait would
+      // take the next item.
       const method = !got && options?.signal?.aborted === true ? "sayAhead" : "say";
       if (token !== undefined) this.#host[method]({ op: "queue-get-ended", name, token, got });
     }
@@ -342,7 +357,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   #whileOpen(options: WaitOptions | undefined): WaitOptions | undefined {
     const { signal: closed } = this.#closed;
     closed.throwIfAborted();
-    if (this.#host.isPython) return options; // Dask would hand an item to an aborted wait
+    if (this.#host.isPython) return options; // Dask can't abort a wait, and would lose an item to it
     const signal = options?.signal === undefined ? closed : AbortSignal.any([options.signal, closed]);
     return { ...options, signal };
   }

@@ -35,7 +35,10 @@ export class Cancellations {
   /** Sequence number of the last cancellation; 0 if there was none. */
   last = 0;
   readonly #open = new Fifo<Cancellation>();
-  /** Indexed by the input's key, because the scheduler may report each cancelled key in its own message. */
+  /**
+   * The possibly cancelled inputs, indexed by the input's key, because the scheduler may report each
+   * cancelled key in a separate message.
+   */
   readonly #suspects = new StringMap<Key, Set<SuspectInput>>();
 
   /** Adds a cancellation. Waiters of `keyRefs` are notified when it is confirmed. */
@@ -107,7 +110,9 @@ export class Cancellations {
 const BY_INPUT = ", which was cancelled";
 
 /**
- * Returns the cancellation reason for a task whose input was cancelled. A chain keeps only the root cause.
+ * Returns the cancellation reason for a task whose input was cancelled. If that input was itself cancelled
+ * because of its own input, only the original reason is kept, so that the string does not grow along a chain
+ * of tasks.
  */
 export function reasonByInput(input: Key, reason: string | undefined): string {
   const at = reason?.startsWith('it takes "') === true ? reason.indexOf(BY_INPUT) : -1;

@@ -100,18 +100,22 @@ export class ClientState {
   #heard: number;
   readonly #cancellations = new Cancellations();
   /**
-   * Only key references from messages after this number can be shared. A flush, a cancellation or a new
-   * signal advances it.
+   * A new Future may share a key reference only if the message that requested it has a sequence number above
+   * this one. The fence advances at each flush, at each cancellation, and when tasks start using another
+   * abort signal.
    */
   #fence = 0;
-  /** The `canceller` of the last task. */
+  /** The abort signal (`canceller`) of the most recently submitted task. */
   #canceller: object | undefined = undefined;
   readonly #mayResume: boolean;
   /** Unacknowledged messages, which are sent again after a reconnect. */
   readonly #sent = new SentLog();
   /** Whether the connection broke, and the client has not reconnected yet. */
   #isReconnecting = false;
-  /** After a reconnect: the keys that the scheduler had received, but has not yet listed as still wanted. */
+  /**
+   * After a reconnect: the keys that the scheduler knew before the disconnect, but has not yet confirmed in a
+   * `still-wanted` message.
+   */
   #unlisted: Set<KeyRecord> | undefined = undefined;
   /** Why the connection to the scheduler closed for good, if it did. */
   #disconnected: string | undefined = undefined;
@@ -273,7 +277,7 @@ export class ClientState {
   }
 
   #acknowledge(number: number): void {
-    if (number < this.#heard) return; // a refused message is acknowledged before earlier ones
+    if (number < this.#heard) return; // the ack of a refused message overtakes those of earlier ones
     this.#heard = number;
     this.#sent.heard(number);
     this.#notify(this.#cancellations.confirm(number));
@@ -296,8 +300,9 @@ export class ClientState {
     // Futures of the same task can inherit different signals from their inputs, so each needs its own
     // reference.
     if (this.#isShared(key, canceller, canceller !== undefined && inputs.length > 0)) return;
-    // Two references to one key can end differently, by a refusal or a signal, so they need separate
-    // messages.
+    // Start a new graph message if the current one already requests this key. Two references to one key can
+    // end differently (one may be refused, or aborted by its signal), so they need different sequence
+    // numbers.
     const mayGetSecondWant = this.#isCancelling || this.#fence === this.#outbox.last;
     if (mayGetSecondWant && this.#keys.get(key)?.last === this.#outbox.last) this.#outbox.endGraph();
     this.#outbox.addTask(fn, row, annotations, this.#functions.has(fn.hash));
@@ -313,7 +318,9 @@ export class ClientState {
   #desire({ key, canceller, isComing = false }: Desire): void {
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
     if (this.#isShared(key, canceller)) return;
-    // Naming a key that has not arrived would cancel it. The empty message's number marks later reports.
+    // Don't request a key whose value is still being uploaded, because the scheduler would cancel it as
+    // unknown. Send an empty request instead: its sequence number determines which later reports apply to
+    // this key.
     this.#outbox.desire(isComing ? [] : [key]);
     this.#keyRef(key, undefined);
     if (isComing) this.#fence = this.#outbox.last; // the next reference to the key must request it
@@ -361,7 +368,8 @@ export class ClientState {
     assert(since > 0, "A key reference has no message that requested the key");
     let record = this.#keys.get(key);
     if (record === undefined) this.#keys.set(key, record = new KeyRecord(key, since));
-    // The task may have been cancelled meanwhile.
+    // A pending cancellation may have cancelled this ended task, so treat it as pending until the next
+    // report.
     else if (this.#isCancelling && record.ended) this.#changing(record)?.restart();
     record.last = since;
     const keyRef = new KeyRef(record, this.#keyRefs++, since, functionHash);
@@ -410,7 +418,8 @@ export class ClientState {
   }
 
   /**
-   * Cancels keys. The status changes immediately; waiters, also those of dependents, wake on confirmation.
+   * Cancels keys. Their status changes immediately. Callers that wait for them, or for their dependents, are
+   * woken once the scheduler confirms the cancellation.
    */
   #cancelKeys({ keyRefs, force, reason }: Cancel): void {
     if (this.#disconnected !== undefined) return;
@@ -472,7 +481,8 @@ export class ClientState {
         this.#cancelAlone(keyRef, reason);
       }
     }
-    // A caller may be waiting for this number to be acknowledged, so send a later one.
+    // The scheduler will never acknowledge the unsent message, but a caller may be waiting for that. Send an
+    // empty numbered message, whose acknowledgement also covers the earlier number.
     if (number !== undefined) this.#outbox.pushNumbered({ op: "client-desires-keys", keys: [] });
   }
 
@@ -565,9 +575,13 @@ export class ClientState {
   }
 
   /**
-   * Cancels the key references that the scheduler knew of. Newer references start over with a new record. If
-   * a later message requested the key and no reference is left, the scheduler has recreated the task, so the
-   * key is released. Dask's scheduler sends no acknowledgements, so it always gets the release.
+   * Handles the scheduler's report that keys were cancelled.
+   *
+   * Only the key references that the scheduler knew of are cancelled. Newer references get a fresh record.
+   *
+   * If no reference is left although a later message requested the key, that message has made the scheduler
+   * recreate the task, so the key is released. Dask's scheduler sends no acknowledgements from which to tell
+   * this, so it is always sent the release.
    */
   #cancelledKeys({ keys, reason, msg }: CancelledKeys): void {
     const why = [reason, msg].filter(Boolean).join(": ") || undefined;
@@ -575,7 +589,9 @@ export class ClientState {
     for (const key of keys) {
       const record = this.#reported(key);
       if (record === undefined) continue;
-      // Scattered values arrive by separate requests, which can overtake a heartbeat.
+      // For a submitted task, the next unanswered heartbeat limits which messages Dask's scheduler can have
+      // handled. That limit does not hold for scattered values: they arrive by separate requests, which can
+      // overtake a heartbeat.
       const bound = record.newest?.functionHash === undefined ? Infinity : this.#outbox.handledAtMost;
       const newer = record.keyRefs.filter(({ since }) => since > Math.min(this.#heard, bound));
       if (newer.length > 0) record.keyRefs = record.keyRefs.slice(0, -newer.length);

@@ -13,8 +13,8 @@ export function isSameData(a: unknown, b: unknown): boolean { // hot: per task
     return Array.isArray(b) && a.length === b.length && a.every((item, i) => isSameData(item, b[i]));
   }
   if (!isRecord(a) || !isRecord(b)) return false;
-  // Compare all fields, not a fixed list: with a field missing there, a task would get its neighbour's
-  // options.
+  // Compare all fields instead of a fixed list. If such a list missed a field, tasks with different options
+  // would count as equal, and one would be sent with the other's options.
   const names = Object.keys(a);
   return names.length === Object.keys(b).length &&
     names.every((name) => Object.hasOwn(b, name) && isSameData(a[name], b[name]));

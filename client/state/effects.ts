@@ -29,7 +29,10 @@ export interface ClientEffects {
    * Sequence number of the last acknowledged message; `Infinity` if the scheduler sends no acknowledgements.
    */
   readonly heard: number;
-  /** Like `heard`, but with Dask's scheduler it is the last message before an answered heartbeat. */
+  /**
+   * Sequence number of the last message that the scheduler is known to have handled. It equals `heard`,
+   * except with Dask's scheduler, where it is the last message sent before a heartbeat that was answered.
+   */
   readonly answered: number;
   /** Time at which a `tick` is due, on the clock of `now`; `Infinity` if never. */
   readonly nextDeadline: number;

@@ -114,12 +114,17 @@ export class KeyRecord {
    * about a released task with the same key.
    */
   readonly since: number;
-  /** Sequence number of the last message that requested the key; its reference may be gone. */
+  /**
+   * Sequence number of the last message that requested the key. The reference that this message created may
+   * have been released since.
+   */
   last: number;
   /**
-   * The references, oldest first. There is nearly always one, so the array has no spare capacity. Removed
-   * references are swept lazily, as there may be 100,000 to shift; they point to another record, and are
-   * never last.
+   * The references to this key, oldest first. There is nearly always just one, so the array is allocated
+   * without spare capacity.
+   *
+   * Removed references stay in the array until the next sweep, because deleting one could mean shifting
+   * 100,000 others. A removed reference points to another record, and is never the last element.
    */
   #keyRefs: readonly KeyRef[] = NO_KEY_REFS;
   #count = 0;
@@ -174,7 +179,8 @@ export class KeyRecord {
   }
 
   /**
-   * Removes one of several references. It gets a snapshot of this record, since it receives no more updates.
+   * Removes a reference, which must not be the only one. The removed reference gets its own copy of this
+   * record, so that it keeps its current state and sees no further updates.
    */
   remove(keyRef: KeyRef): void {
     assert(this.#count > 1, "The only reference to a key is removed from its record");
@@ -195,7 +201,8 @@ export class KeyRecord {
   }
 
   /**
-   * Binary search: a loop that keeps submitting one task and keeps its Futures has thousands of references.
+   * Returns the index of the reference with this number, by binary search. There can be thousands of
+   * references, if a loop keeps submitting the same task and keeps its Futures.
    */
   #indexOf(number: number): number { // hot: per task
     let low = 0;

@@ -32,13 +32,13 @@ import { isSameData } from "./deep_equal.ts";
 const FIFO_TIMEOUT = 0.1;
 
 /**
- * Maximum number of keys in the graphs that a release may overtake. Larger graphs are worth separate
- * messages.
+ * Maximum number of keys in the queued graph messages that a release of keys may be moved ahead of. Beyond
+ * it, the release gets a new message, whose cost is small compared with such graphs.
  */
 const PASSED_MAX = 1000;
 /**
- * Tasks restricted to more workers than this get their own graph, so that an oversized message fails no other
- * task.
+ * Maximum length of a task's `workers` list for the task to share a graph message with tasks that have other
+ * options. A longer list may make the message too large, which would fail the other tasks too.
  */
 const SHARED_NAMES_MAX = 100;
 
@@ -64,7 +64,10 @@ export class Outbox {
   /** For Dask's scheduler: the value of {@linkcode Outbox.last} at each unanswered heartbeat. */
   #beats: number[] = [];
   #answered = 0;
-  /** Whether a heartbeat must follow, so that a report is not attributed to later messages. */
+  /**
+   * Whether a heartbeat must be added at the next flush. With Dask's scheduler, the heartbeat's reply
+   * separates the reports about earlier messages from those about later ones.
+   */
   #isBeatDue = false;
   /** Sequence number of the last graph. */
   #lastGraph = -1;
@@ -161,7 +164,8 @@ export class Outbox {
 
   /** Adds a heartbeat, so that {@linkcode Outbox.last} is acknowledged once all messages are handled. */
   askForAnswer(): void {
-    // A split graph is acknowledged with its first part, so add a numbered message after it.
+    // A graph that is split into parts is acknowledged as soon as its first part arrives. Add a numbered
+    // message after it, whose acknowledgement shows that the whole graph was handled.
     if (this.#sendsAcks && this.last === this.#lastGraph) this.desire([]);
     this.beat();
   }
@@ -179,8 +183,8 @@ export class Outbox {
   }
 
   /**
-   * For Dask's scheduler: an upper bound on the messages it had handled when it sent a report that arrives
-   * now.
+   * For Dask's scheduler: the highest sequence number that it can have handled before it sent the report that
+   * is arriving now. That is the last message before the oldest unanswered heartbeat.
    */
   get handledAtMost(): number {
     return this.#beats[0] ?? Infinity;
@@ -193,7 +197,9 @@ export class Outbox {
    */
   cancel(message: CancelKeys, wanted: readonly Key[]): void {
     if (this.#sendsAcks) return this.pushNumbered(message);
-    // Dask's scheduler drops the connection for a key that nobody wants, and keeps a key that others want.
+    // Cancel only the keys that this client holds, because Dask's scheduler drops the connection if asked to
+    // cancel a key that no client wants. Then release them, because it does not cancel a key that other
+    // clients want.
     this.pushNumbered(message.force ? message : { ...message, keys: wanted });
     for (const key of wanted) this.releaseKey(key);
     this.beat();

@@ -26,7 +26,8 @@ export class SentLog {
   }
 
   /**
-   * Drops the messages before `number`. That message itself stays: the scheduler may have only a part of it.
+   * Drops the messages that were sent before the one with sequence number `number`. That message itself is
+   * kept, because the scheduler may have received only a part of it.
    */
   heard(number: number): void { // hot: per batch
     let count = 0;

@@ -57,8 +57,9 @@ export interface Desire {
   /** See {@linkcode Submit.canceller}. */
   readonly canceller?: object | undefined;
   /**
-   * Whether the key is of a value that is being uploaded over another connection. The Future then gets the
-   * report of its arrival, unless the upload overtakes the client's earlier messages. Default: false.
+   * Whether the key belongs to a value that is still being uploaded over another connection. If true, the key
+   * is not requested. The Future instead gets the report that the scheduler sends when the value arrives,
+   * unless the upload overtakes the client's earlier messages. Default: false.
    */
   readonly isComing?: boolean;
 }

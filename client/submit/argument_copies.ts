@@ -18,8 +18,9 @@ export function sharesMemory(address: Address): boolean {
 }
 
 /**
- * Detaches freshly serialized arguments from user buffers, which may change before the message is sent. Large
- * plain arguments become a separate frame, or every hop would copy them into a message body.
+ * Copies freshly serialized arguments if they still refer to the user's buffers, which may change before the
+ * message is sent. Large plain arguments are put into a separate frame, so that they are not copied into a
+ * message body at every hop.
  */
 export function argumentsToSend(args: TaskArguments, sharesMemory: boolean): TaskArguments { // hot: per task
   if (args instanceof Serialized) return sharesMemory || isBorrowed(args) ? isolated(args) : args;

@@ -101,7 +101,8 @@ export function referenceAt(key: Key, path: readonly PathStep[]): Reference { //
       "a name in its path has half of a surrogate pair, or begins with U+0001",
     );
   }
-  // Avoid a spread, which allocates room for 17 steps: nearly all paths have one or two.
+  // Nearly all paths have one or two steps. Build those arrays directly, because a spread allocates room for
+  // 17 elements.
   if (path.length === 1) return [key, path[0] as PathStep];
   return path.length === 2 ? [key, path[0] as PathStep, path[1] as PathStep] : [key, ...path];
 }

@@ -75,7 +75,8 @@ export class Cancellation {
     expose(state, this.signal);
     this.#host.watch(state, () => {
       this.#pending.delete(state);
-      // A released task may still run for other callers.
+      // Keep a cancelled task in `exposed`: it may only have been released, and may still run for other
+      // callers.
       if (state.status !== "cancelled") exposed.delete(state);
       if (this.#pending.size === 0) this.#stopListening?.();
     });

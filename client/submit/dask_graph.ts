@@ -30,16 +30,20 @@ import { SentTasks } from "./sent_tasks.ts";
 
 const LOADS = new PyGlobal("pickle", "loads");
 const EXPRESSION = new PyGlobal("dask._expr", "LLGExpr");
-/** Builds an expression with a given token. Without one, the scheduler hashes all tasks and arguments. */
+/**
+ * The Python function that builds a Dask expression with a given token. Without a token, the scheduler would
+ * compute one by hashing all tasks and arguments.
+ */
 const RECONSTRUCT = new PyGlobal("dask._expr", "Expr._reconstruct");
 /**
- * A resource that only this package's workers have. Dask's scheduler learns the runtime annotation from those
- * workers, so this resource keeps tasks waiting until the first one joins.
+ * A resource that only this package's workers have, and that every TypeScript task requires. Dask's scheduler
+ * only honours the runtime annotation once such a worker has joined. Until then, this resource keeps the
+ * tasks from being sent to Python workers.
  */
 const NEEDED = { deno: 1 };
 /**
- * A header whose `compression` field keeps the frame as it is: Dask's scheduler neither joins nor
- * decompresses graphs.
+ * The header of a pickled graph. Its `compression` field prevents the frame from being split or compressed,
+ * because Dask's scheduler neither joins nor decompresses the frames of a graph.
  */
 const WHOLE_PICKLE = { "serializer": "pickle", "writeable": [], "compression": [null], "num-sub-frames": 1 };
 
@@ -85,7 +89,8 @@ export class DaskMessages {
         for (const key of message.keys) this.#sent.release(key);
         return [message as unknown as RawMessage];
       case "cancel-keys": {
-        // Dask's scheduler drops the connection if it meets a dependent that nobody wants.
+        // Dask's scheduler drops the connection if a cancellation reaches a dependent task that no client
+        // wants. So request such dependents before the cancellation, and release them again afterwards.
         const keys = this.#sent.releasedDependents(message.keys);
         const cancel = message as unknown as RawMessage;
         if (keys.length === 0) return [cancel];

@@ -26,7 +26,7 @@ const logger = getLogger("distributed.client");
 /** Maximum number of steps in a chain, because a lost chain is recomputed from its start. */
 const STEPS_MAX = 100;
 
-/** Tasks that each take the result of the one before. */
+/** A linear chain of tasks, in which each task takes the result of the previous one. */
 interface Chain {
   readonly first: GraphNode;
   readonly later: GraphNode[];
@@ -103,7 +103,10 @@ function useOf(fn: NamedFunctionBody): InputUse {
   return use;
 }
 
-/** Builds the fused calls of one graph. Similar calls share function and option objects, and so a message. */
+/**
+ * Builds the fused calls of one graph. Calls with the same functions and options get the same function and
+ * options objects, so that they can be sent in one message.
+ */
 class FusedCalls {
   readonly #functions = new Map<string, DelayedCall["fn"]>();
   readonly #options = new Map<TaskOptions, TaskOptions>();

@@ -23,7 +23,8 @@ interface OpenTask extends LinkedArguments, HandlesAt {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
   /**
-   * One per handle, filled up to `linked`. Sized exactly, because it is retained until the scheduler has it.
+   * One reference per handle; the first `linked` entries are filled. The array is allocated at its exact
+   * size, because it stays in memory until the scheduler has acknowledged the task.
    */
   readonly references: Reference[];
   /** Number of handles that have their reference. */
@@ -52,8 +53,8 @@ export class GraphSubmission {
   /** Submitters by the options of the tasks: tasks with the same options share a message. */
   readonly #submitters = new Map<TaskOptions, TaskSubmitter>();
   /**
-   * The submitted tasks; `null` while a task's inputs are being submitted. Few get a Future, which costs
-   * more.
+   * The state of each submitted task; `null` while the task's inputs are still being submitted. States are
+   * stored instead of Futures, because Futures cost more and only the requested tasks need one.
    */
   readonly #states = new Map<Delayed<unknown>, KeyState | null>();
   /** The definitions of the tasks with a user-chosen key, by that key. */
@@ -100,8 +101,9 @@ export class GraphSubmission {
   }
 
   /**
-   * Releases a graph's intermediate tasks. The client gets reports only for keys that it holds, so tasks with
-   * a signal are held until they have ended, or all `results` have.
+   * Releases a graph's intermediate tasks. A task with its own abort signal is released later: once it has
+   * ended, or all `results` have. The client must know whether such a task is still pending, and it gets
+   * reports only for keys that it holds.
    */
   #release(inner: KeyState[], results: ReadonlyMap<unknown, Future<unknown>>): void {
     const host = this.#host;
@@ -138,7 +140,8 @@ export class GraphSubmission {
   }
 
   /**
-   * Submits depth first, so that results are used before more are computed. Iterative, as chains can be long.
+   * Submits a task and its inputs depth first, so that results are consumed before more are computed. It uses
+   * an explicit stack instead of recursion, because chains can be very long.
    */
   #submitWithInputs(first: Delayed<unknown>): void { // hot: per task
     const plan = planOf(first);

@@ -33,7 +33,10 @@ export interface GraphNode {
   /** The task's own options, merged over those of the graph. */
   readonly options: TaskOptions;
   readonly isPure: boolean;
-  /** Equal for tasks that would get the same key (`#prepare` in `submit.ts`), and for a few others. */
+  /**
+   * Identifies the task within the graph. Tasks that would get the same key (see `#prepare` in `submit.ts`)
+   * have the same id. In rare cases, tasks with different keys do too.
+   */
   readonly id: string;
   /** Number of dependents of all tasks with this `id`; infinite if user code requested the result. */
   readonly uses: { count: number };
@@ -84,7 +87,8 @@ class Graph {
   }
 
   /**
-   * Adds a requested task and its dependencies. Returns false at a cycle. Iterative, as chains can be long.
+   * Adds a requested task and its dependencies. Returns false if they contain a cycle. It uses an explicit
+   * stack instead of recursion, because chains can be very long.
    */
   addWanted(task: Delayed<unknown>): boolean {
     const stack: OpenTask[] = [];
@@ -145,7 +149,8 @@ class Graph {
   }
 
   /**
-   * Returns the reference to an input. An unusable Future is refused here, before fusion changes its path.
+   * Returns the reference to an input. Throws for an unusable Future already here, so that the error shows
+   * the Future's path in the user's arguments and not in those of the fused task.
    */
   #referenceTo(handle: Handle, path: readonly PathStep[]): Reference {
     const plan = isDelayed(handle) ? planOf(handle) : handle;

@@ -7,7 +7,10 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 
-/** Milliseconds that a source with a pending read gets to clean up. That read may never finish. */
+/**
+ * Maximum milliseconds to wait for a source to close while a read from it is pending. The wait is limited
+ * because that read may never finish.
+ */
 const GRACE_MS = 1000;
 
 type Step<E> = IteratorResult<E, unknown>;
@@ -24,7 +27,10 @@ export class Source<E> {
   #isReading = false;
   #isStopped = false;
 
-  /** Prefers the asynchronous iterator, if there are both. */
+  /**
+   * Opens the iterable. If it has both an asynchronous and a synchronous iterator, the asynchronous one is
+   * used.
+   */
   constructor(iterable: Iterable<E> | AsyncIterable<E>) {
     this.#reader = isPlainStream(iterable) ? streamReader(iterable) : iteratorReader(iterable);
   }
@@ -58,7 +64,10 @@ function isPlainStream<E>(iterable: Iterable<E> | AsyncIterable<E>): iterable is
     iterable[Symbol.asyncIterator] === ReadableStream.prototype[Symbol.asyncIterator];
 }
 
-/** Uses the stream's reader, which unlike its iterator can cancel a pending read. */
+/**
+ * Reads a stream through its reader instead of its iterator, because only the reader can cancel a pending
+ * read.
+ */
 function streamReader<E>(stream: ReadableStream<E>): Reader<E> {
   const reader = stream.getReader();
   let hasEnded = false;
@@ -74,7 +83,7 @@ function streamReader<E>(stream: ReadableStream<E>): Reader<E> {
 }
 
 function iteratorReader<E>(iterable: Iterable<E> | AsyncIterable<E>): Reader<E> {
-  // `in` would throw for a string.
+  // Check for an object first, because the `in` operator throws for a string.
   const isAsync = typeof iterable === "object" && Symbol.asyncIterator in iterable;
   const iterator = isAsync ? iterable[Symbol.asyncIterator]() : (iterable as Iterable<E>)[Symbol.iterator]();
   const stop = () => iterator.return?.();
@@ -88,7 +97,7 @@ export interface StreamHost {
   readonly platform: { readonly clock: Clock };
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void;
-  /** Disposes of `resource` when the session ends. The returned function cancels that. */
+  /** Disposes of `resource` when the session ends. The returned function unregisters the resource. */
   own(resource: Disposable): () => void;
 }
 

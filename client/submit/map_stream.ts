@@ -27,7 +27,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   readonly #submit: (row: readonly unknown[]) => Future<T>;
   readonly #pace: UploadBackpressure;
   readonly #change = new Change();
-  /** Admits one reader at a time, or each element would wake all readers. */
+  /** Lets only one `next` call wait at a time. Otherwise each new element would wake all waiting calls. */
   readonly #readers = new ConcurrencyLimiter(1);
   #ready: Future<T>[] = [];
   #end: End | undefined = undefined;
@@ -101,7 +101,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
       await this.#stopSources(undefined);
       this.#finish({});
     } catch (error) {
-      await this.#stopSources(error).catch(() => {}); // the loop gets the first error
+      await this.#stopSources(error).catch(() => {}); // ignore a failure to stop: the loop gets `error`
       this.#finish({ error });
     }
   }

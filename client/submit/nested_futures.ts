@@ -87,13 +87,14 @@ interface Parts {
 
 const NO_PARTS: Parts = { values: [] };
 /**
- * Longer arrays are checked for holes first, because visiting each index of a sparse array could take too
- * long.
+ * Arrays longer than this are checked for holes before they are traversed, because visiting every index of a
+ * large sparse array could take too long.
  */
 const DENSE_MAX = 65_536;
 /**
- * Maximum total number of steps in the paths of all handles; a linked list can have billions. It equals the
- * default of `distributed.comm.limits.message-values`, and applies even if a connection allows more.
+ * Maximum total number of steps in the paths to all handles in one value. In a linked list the total can
+ * reach billions. The limit equals the default of `distributed.comm.limits.message-values`, and applies even
+ * if a connection allows more.
  */
 const STEPS_MAX = 10_000_000;
 
@@ -132,7 +133,9 @@ function hasHandles(value: object, isHandle: IsHandle<object>): boolean { // hot
   return false;
 }
 
-/** A container, and the first place where it was found. */
+/**
+ * A container (array, object, Map or Set) in the traversed value, and the first position where it was found.
+ */
 interface Node {
   readonly container: object;
   readonly parts: Parts;

@@ -20,9 +20,11 @@ const PARSE_INPUT = new PyGlobal("dask._task_spec", "parse_input");
 export const TASK: PyGlobal = new PyGlobal("dask._task_spec", "Task");
 
 /**
- * The task as an expression for `eval`, which every Python has. Schedulers and workers unpickle tasks while
- * they read messages, so anything that can fail, such as an import, is in the inner pickle, where it fails
- * only this task.
+ * The Python expression that runs a task. It is passed to `eval`, which is available in every Python process.
+ *
+ * Schedulers and workers unpickle a task while they read its message, so an error at that point would affect
+ * the whole message. Anything that can fail, such as an import, is therefore in an inner pickle that this
+ * expression loads. An error there fails only this task.
  */
 const EXPRESSION = `(exec(${JSON.stringify(RUN_CALL_PY)}, globals()), run(call, results))[1]`;
 

@@ -44,7 +44,7 @@ export const MAP_STREAM_OPTIONS: Validators<MapStreamOptions> = {
 /** The results of `Client.mapStream`. Leaving the loop, or disposing of the stream, stops the work. */
 export interface ResultStream<T> extends AsyncIterableIterator<T, undefined>, AsyncDisposable {}
 
-/** A task whose result was not read. */
+/** A task whose result the consumer has not read yet. */
 interface Unread<T> {
   readonly future: Future<T>;
   /** The task's result, once its fetch has started. */
@@ -100,7 +100,7 @@ export class Results<E, T> implements ResultStream<T> {
       void this.#run();
     }
     const next = (this.#last ?? Promise.resolve()).then(() => this.#read());
-    this.#last = next.catch(() => {}); // its own caller gets the error
+    this.#last = next.catch(() => {}); // the caller of `next` gets the error
     return next;
   }
 
@@ -138,7 +138,8 @@ export class Results<E, T> implements ResultStream<T> {
       }
       return { done: true, value: undefined };
     } catch (error) {
-      // Leaving the loop cancels the task that a pending read waits for: that is no failure.
+      // If the consumer left the loop, the task that this read waited for was cancelled. End the stream
+      // normally instead of throwing.
       if (this.#isOver && signal?.aborted !== true) return { done: true, value: undefined };
       await this.#stop(error);
       this.#reason = undefined; // it is thrown here, so don't throw it again

@@ -343,7 +343,9 @@ export function ownStates(host: object, futures: readonly Future<unknown>[]): re
   return futures.filter((future) => ownerOf(future) === host).map(stateOf);
 }
 
-/** Returns a check whether tasks of `host` can take a Future. */
+/**
+ * Returns a function that says why a Future can't be an argument of a task of `host`, or undefined if it can.
+ */
 export function refusalBy(host: Pick<SubmitHost, "schedulerAddress">): Refusal {
   return (future) => whyUnusable(future, host.schedulerAddress);
 }

@@ -159,8 +159,8 @@ export function withSignal<Options extends { readonly signal?: AbortSignal }>(
 }
 
 /**
- * Converts task options to annotations for the scheduler. There is one object per set of options: tasks that
- * share it share a message.
+ * Converts task options to annotations for the scheduler. Callers reuse the returned object for all tasks
+ * with these options, so that those tasks are sent in one message.
  */
 export function annotationsOf(options: TaskOptions): GraphAnnotations {
   const { priority, workers, allowOtherWorkers, retries, resources = {}, annotations = {} } = options;

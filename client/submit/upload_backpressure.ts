@@ -1,12 +1,14 @@
 /**
- * Backpressure that keeps a stream from reading its source faster than the scheduler receives the tasks. A
- * file is read faster than it is sent, and a connection is closed if 1 GiB is queued for it.
+ * Backpressure that keeps a stream from reading its source faster than the scheduler receives the tasks.
+ * Without it, a fast source such as a file would fill the connection's send queue, and a connection is closed
+ * once 1 GiB is queued for it.
  *
  * @module
  */
 
 /**
- * Unacknowledged argument bytes at which a stream waits. Sending them takes much longer than a round trip.
+ * Number of unacknowledged argument bytes at which a stream pauses. Sending this much takes far longer than a
+ * round trip, so the pause costs little throughput.
  */
 const UNACKED_BYTES = 64 * 2 ** 20;
 
@@ -27,7 +29,10 @@ export class UploadBackpressure {
     this.#host = host;
   }
 
-  /** Whether the stream has to wait. Never for Dask's scheduler: some versions would not answer. */
+  /**
+   * Whether the stream must pause until the scheduler has acknowledged its tasks. Always false with Dask's
+   * scheduler, because some of its versions would never send the acknowledgement.
+   */
   get isAhead(): boolean { // hot: per task
     return this.#unacked >= UNACKED_BYTES && !this.#host.isPython;
   }

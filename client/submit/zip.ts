@@ -32,7 +32,8 @@ function has(value: unknown, method: symbol): boolean {
 }
 
 /**
- * Zips iterables, and applies `take` to each row before reading the next: a generator may reuse its objects.
+ * Zips iterables, and applies `take` to each row. Each row is processed before the next one is read, because
+ * a generator may reuse the objects that it yields.
  */
 export function zip<T>(iterables: readonly Iterable<unknown>[], take: (row: unknown[]) => T): T[] {
   const [first] = iterables;
