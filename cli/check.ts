@@ -27,7 +27,8 @@ import { type CommandTarget, parseCommand, type Subcommand } from "./subcommand.
 
 const DAY_MS = 86_400_000;
 /**
- * Number of attempts before a peer that closes the connection counts as refusing it (`comm/core/retry.ts`).
+ * Number of connection attempts. A peer that closes the connection in all of them is assumed to refuse our
+ * certificate (see `comm/core/retry.ts`).
  */
 const TRIES = 3;
 
@@ -82,7 +83,10 @@ export async function checkConnection(
   }
 }
 
-/** Returns why client and scheduler would refuse each other because of their roles. */
+/**
+ * Tries to register as a client. Returns why the client and the scheduler refuse each other, or undefined if
+ * the registration succeeds.
+ */
 async function clientRefusal(comm: Comm, options: ConnectOptions): Promise<string | undefined> {
   const { signal } = options;
   try {
@@ -137,7 +141,8 @@ async function reach(address: string, signal: AbortSignal): Promise<void> {
   try {
     (await dialTcp({ hostname: host, port, signal })).abort();
   } catch (cause) {
-    if (runtime.faultOf(cause) === "unpermitted") throw cause; // its message says which flag to add
+    // A permission error is rethrown, because its message already says which flag to add.
+    if (runtime.faultOf(cause) === "unpermitted") throw cause;
     throw new Error(
       `Nothing accepts connections at "${address}": ${messageOf(cause)}; ` +
         `check that the role is running, its host and port, and any firewalls`,

@@ -8,7 +8,7 @@ import { type ClusterDump, readDump } from "./dump.ts";
 import { type Flags, type ParsedFlags, parseFlags, UsageError } from "./flags.ts";
 import { type CommandArguments, parseCommand, type ParsedCommand } from "./subcommand.ts";
 
-/** Parsed arguments of such a command: a cluster to connect to, or a loaded dump. */
+/** Parsed arguments of an inspection command: either a cluster to connect to, or a loaded dump file. */
 export type ClusterOrDump =
   | ParsedCommand & { readonly dump?: undefined }
   | { readonly dump: ClusterDump; readonly operand: string; readonly flags: ParsedFlags };

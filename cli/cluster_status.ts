@@ -20,9 +20,11 @@ import type { TlsInfo } from "../security/peer.ts";
 
 /** Status of a cluster. */
 export interface ClusterStatus {
-  /** Scheduler and workers. */
+  /** The scheduler's `identity` reply, which describes the scheduler and its workers. */
   readonly identity: CamelCased<SchedulerIdentity>;
-  /** Number of tasks by state, by prefix of their keys; absent if the scheduler does not report it. */
+  /**
+   * Number of tasks by key prefix, then by state; undefined if the scheduler does not report these counts.
+   */
   readonly tasks: Readonly<Record<string, Readonly<Record<string, number>>>> | undefined;
   /** The scheduler's connections; undefined if it does not report them. */
   readonly links: readonly LinkFacts[] | undefined;

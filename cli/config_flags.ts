@@ -32,6 +32,7 @@ export const CONFIG_FLAGS: Flags = {
 export function configFromFlags({ text }: ParsedFlags): Config {
   const format = text["log-format"];
   if (format === undefined) return loadConfig({ path: text["config"] });
-  setLogFormat(choiceFrom("log-format", format, ["text", "json"])); // now, so that start-up errors use it too
+  // Apply the log format immediately, so that errors during start-up use it too.
+  setLogFormat(choiceFrom("log-format", format, ["text", "json"]));
   return loadConfig({ path: text["config"], settings: { "distributed.admin.log-format": format } });
 }

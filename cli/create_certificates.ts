@@ -134,7 +134,7 @@ function filesOf(name: string, { cert, key }: Pair): NewFile[] {
 }
 
 async function makeFiles(name: string, days: number, pairs: ReadonlySet<string>): Promise<NewFile[]> {
-  // A unique name, so that a new CA can be told apart from the old one.
+  // Add a random id to the CA's name, so that a new CA can be told apart from an old one.
   const id = toHex(crypto.getRandomValues(new Uint8Array(3)));
   const authority = await Authority.make([["O", name], ["CN", `${name} CA ${id}`]], days);
   const files = [filesOf("ca", { cert: authority.cert, key: await authority.key() })];
@@ -201,7 +201,7 @@ function path(folder: string): (name: string) => string {
   return (name) => `${folder.replace(/\/+$/, "")}/${name}`;
 }
 
-/** Checks permissions without a prompt. */
+/** Throws if the permission to read or write `folder` is missing. Never prompts the user for it. */
 function checkPermissions(folder: string): void {
   const missing = (["read", "write"] as const)
     .filter((name) => Deno.permissions.querySync({ name, path: folder }).state !== "granted")
@@ -223,7 +223,8 @@ async function writeFiles(folder: string, files: readonly NewFile[], force: bool
   }
   for (const { name, text, isSecret } of files) {
     const path = `${folder}/${name}`;
-    if (present.includes(name)) await Deno.remove(path); // an existing file would keep its mode
+    // Delete an existing file first, because overwriting it would keep its old file mode.
+    if (present.includes(name)) await Deno.remove(path);
     await Deno.writeTextFile(path, text, { createNew: true, mode: isSecret ? 0o600 : 0o644 });
   }
 }

@@ -32,7 +32,7 @@ const FORMAT = "dask-distributed-dump-1";
 const EXPLAINED_MAX = 1000;
 /** Number of tasks per `explain` request. */
 const AT_ONCE = 10;
-/** States of unfinished or failed tasks, the most useful to explain first. */
+/** States of unfinished or failed tasks, in the order in which such tasks are chosen for explanations. */
 const OPEN_STATES = ["no-worker", "erred", "processing", "queued", "waiting"];
 
 /** Contents of a dump file. */

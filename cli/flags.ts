@@ -23,13 +23,15 @@ export interface Flag {
   readonly value?: string;
   /** One line for `--help`. */
   readonly help: string;
-  /** Whether the flag can be repeated. */
+  /** Whether the flag can be given more than once. */
   readonly isList?: boolean;
   /** Whether an empty value means the same as no flag, as in Dask. */
   readonly mayBeEmpty?: boolean;
   /** Why this Dask flag is unsupported. `--no-flag` is still accepted, because the feature is off anyway. */
   readonly refused?: string;
-  /** Values accepted for an unsupported flag, because they match the actual behaviour. */
+  /**
+   * Values that are accepted even though the flag is unsupported, because they ask for what happens anyway.
+   */
   readonly accepted?: readonly string[];
 }
 
@@ -37,8 +39,8 @@ export interface Flag {
 export type Flags = Readonly<Record<string, Flag>>;
 
 /**
- * Defines a Dask flag that this command does not support. Only the `accepted` values pass, because they match
- * the actual behaviour.
+ * Defines a Dask flag that this command does not support. Using the flag is an error, unless its value is in
+ * `accepted`: those values ask for what the command does anyway.
  */
 export function refusedFlag(type: Flag["type"], why: string, accepted: readonly string[] = []): Flag {
   return { type, help: "", refused: why, accepted };

@@ -9,7 +9,7 @@ import { interfaceAddress } from "../comm/core/network_interfaces.ts";
 import { messageOf } from "../internal/errors.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 
-/** The flag that names a network interface. */
+/** Definition of `--interface`, which names the network interface to listen on. */
 export const INTERFACE_FLAG: Flags = {
   interface: {
     type: "string",

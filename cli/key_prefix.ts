@@ -11,7 +11,7 @@ import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { call } from "../comm/rpc/call.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
 
-/** Default end of the error message when no similar key exists. */
+/** Default suffix of the "There is no task" error, used when there is no similar key to suggest. */
 const SEE_STORY = ' now. If it is gone, "client story" with its full key shows its history';
 
 /**
@@ -33,7 +33,8 @@ async function similar(comm: Comm, text: string, signal: AbortSignal | undefined
   try {
     return await call(comm, SCHEDULER_OPERATIONS.similar_keys, { text }, signal);
   } catch (error) {
-    if (error instanceof RpcError || error instanceof MessageError) return []; // Python's scheduler
+    // Python's scheduler does not have this operation.
+    if (error instanceof RpcError || error instanceof MessageError) return [];
     throw error;
   }
 }

@@ -7,7 +7,7 @@
 import { messageOf } from "../internal/errors.ts";
 import type { Flags, ParsedFlags } from "./flags.ts";
 
-/** The flag that names the file. */
+/** Definition of `--pid-file`. */
 export const PID_FILE_FLAG: Flags = {
   "pid-file": {
     type: "string",
@@ -33,7 +33,8 @@ export async function withPidFile<Role>({ text }: ParsedFlags, start: () => Prom
   globalThis.addEventListener("unload", () => {
     try {
       if (restored === undefined) Deno.removeSync(path);
-      else Deno.writeFileSync(path, restored, { create: false }); // if the file is gone, its owner has exited
+      // Do not recreate a missing file: the process that owned it has exited and removed it.
+      else Deno.writeFileSync(path, restored, { create: false });
     } catch {
       // Another process has removed the file.
     }

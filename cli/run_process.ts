@@ -72,7 +72,8 @@ export async function runProgram(
   } catch (error) {
     if (isUnread(error)) runtime.exit(0);
     code = exitCodeOf(error);
-    if (code !== EXIT_CODES["SCHEDULER_LOST"]) printError(name, error); // a worker logs that itself
+    // A worker that loses its scheduler has already logged that error.
+    if (code !== EXIT_CODES["SCHEDULER_LOST"]) printError(name, error);
   }
   // Exit explicitly: a thread stuck in a task's endless loop would keep the process alive.
   runtime.exit(code);
@@ -97,7 +98,8 @@ export async function runRole(
     systemClock.timer(CLEAN_UP_MS, () => runtime.exit(0)); // no need to cancel: the process exits
   };
   const removeListeners = END_SIGNALS.map((signal) => runtime.onSignal(signal, () => giveUp(signal)));
-  // Without a listener, SIGHUP would end the process. A role notices changed certificates by itself.
+  // Without a listener, SIGHUP would end the process. No reload is needed here, because a role polls its
+  // certificate files for changes.
   onHangUp(() => giveUp("SIGHUP"), () => {});
   return await runProgram(name, async (args) => {
     needsDeno(`A ${name}`);
@@ -139,12 +141,13 @@ async function untilEnd(role: RunningRole, removeListeners: (() => void)[]): Pro
     if (!isFirst) stopListening(); // a third signal ends the process, even if it hangs
     logger.info(`Received signal ${signal}`);
     const end = isFirst && role.closeGracefully !== undefined ? role.closeGracefully() : role.close();
-    end.catch(() => {}); // `finished` reports it
+    end.catch(() => {}); // an error is reported through `role.finished`
     isFirst = false;
   };
   for (const signal of END_SIGNALS) removeListeners.push(runtime.onSignal(signal, () => onSignal(signal)));
   if (role.reloadSecurity !== undefined) {
-    const reload = () => void role.reloadSecurity?.().catch(() => {}); // it logs failures
+    // `reloadSecurity` logs its own errors.
+    const reload = () => void role.reloadSecurity?.().catch(() => {});
     removeListeners.push(onHangUp(() => onSignal("SIGHUP"), reload));
   }
   await role.finished; // the process exits next, with the role's exit code

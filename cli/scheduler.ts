@@ -110,7 +110,7 @@ export async function startScheduler(
   };
   checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
   const scheduler = await withPidFile(flags, () => SchedulerShell.start(options, { isAlone: true }));
-  // Warm up TLS for the first peer. Not awaited: it ends with the process.
+  // Warm up the TLS library, so that the first handshake is fast. Nothing needs to wait for the warm-up.
   if (hasAuthority(security, config)) void seedTls();
   return scheduler;
 }

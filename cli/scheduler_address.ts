@@ -9,7 +9,7 @@ import type { Config } from "../runtime/config/config.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 import { readableAddress } from "./host_flags.ts";
 
-/** The flag for the file with the scheduler's address. */
+/** Definition of `--scheduler-file`, which names the file that holds the scheduler's address. */
 export const SCHEDULER_FILE_FLAG: Flags = {
   "scheduler-file": {
     type: "string",

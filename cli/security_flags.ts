@@ -45,8 +45,8 @@ const CERTIFICATES = {
 } as const;
 
 /**
- * Returns the {@linkcode Security} of the flags; `undefined` if there are none. It does not include values of
- * `config`, so that these can change while the role runs.
+ * Returns the {@linkcode Security} record that the TLS flags specify; `undefined` if no such flag is given.
+ * Values from `config` are left out of the record, so that they can be reloaded while the role runs.
  *
  * @throws {UsageError} If flags and `config` together lack a part that TLS needs.
  */

@@ -101,7 +101,7 @@ export async function parseCommand(
   return { ...question, address: await search.locate(), file: place.file };
 }
 
-/** Starts a search for the scheduler that the command addresses. */
+/** Starts looking for the scheduler at the command's address, or through its scheduler file. */
 export function searchOf(question: CommandTarget): SchedulerSearch {
   const { address, file } = question;
   return searchFor(file === undefined ? { address, isPlainByDefault: false } : { file }, question);

@@ -45,7 +45,7 @@ export const TOP: Subcommand = {
 
 /** One sample of the cluster's activity. */
 export interface Sample {
-  /** Scheduler, workers and tasks. */
+  /** Status of the scheduler, its workers and its tasks. */
   readonly status: ClusterStatus;
   /** Task durations by prefix; undefined with Python's scheduler. */
   readonly durations: PerformanceMetrics["durations"] | undefined;

@@ -35,7 +35,10 @@ import { printText, type RunningRole, VERSION } from "./run_process.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
 
-/** Upper limits, so that a typo does not freeze the machine. */
+/**
+ * Maximum values of `--nworkers`, `--nthreads` and `--tasks-per-thread`, so that a typo does not freeze the
+ * machine.
+ */
 const [WORKERS_MAX, THREADS_MAX, TASKS_MAX] = [1024, 1024, 1000];
 
 /** The worker's flags, including Dask's unsupported ones. */
@@ -462,7 +465,7 @@ function checked(flag: string, text: string, { accepts, wanted }: Validator): st
 /** A worker, or a nanny with its worker. */
 type Member = Pick<Worker | Nanny, "finished" | "close" | "reloadSecurity">;
 
-/** Waits until all have started. If one fails, the others are closed. */
+/** Waits until all workers have started. If one fails to start, closes the others and throws its error. */
 async function startAll<T extends Member>(starting: readonly Promise<T>[]): Promise<T[]> {
   const started = await Promise.allSettled(starting);
   const members = started.flatMap((result) => result.status === "fulfilled" ? [result.value] : []);
@@ -485,7 +488,7 @@ function together<T extends Member>(
   };
 }
 
-/** Resolves when all have ended. If one fails, the others are closed. */
+/** Resolves when all workers have finished. If one fails, closes the others and throws its error. */
 async function untilAllEnded(members: readonly Member[]): Promise<void> {
   try {
     await Promise.all(members.map((member) => member.finished));

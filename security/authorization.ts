@@ -100,8 +100,8 @@ function checkRule(rule: unknown, path: string): void {
         }`,
       );
     }
-    // Reject an explicit `undefined`: the field was meant to narrow the rule, which might otherwise match
-    // anyone.
+    // Reject a field that is explicitly `undefined`. The field was meant to restrict the rule, and without it
+    // the rule might match every certificate.
     if (typeof value !== "string" || value === "") {
       throw new SecurityError(`"${path}.${field}" must be a non-empty string`);
     }
@@ -164,7 +164,8 @@ function named({ subject }: Certificate, type: string): string[] {
 function pattern(text: string | undefined, star: string, flags: string): RegExp | undefined {
   if (text === undefined) return undefined;
   const [first, ...others] = text.split("*").map(RegExp.escape);
-  // Match each part between two stars atomically at its first occurrence, which leaves the most for the rest.
+  // Match each literal part between two stars at its first occurrence, without backtracking. The first
+  // occurrence is always a safe choice, because it leaves the longest remainder for the later parts.
   // Backtracking would take polynomial time in the length of the name.
   const rest = others.map((part, i) =>
     i === others.length - 1 ? star + part : `(?=(${star}?${part}))(?:\\${i + 1})`

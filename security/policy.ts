@@ -27,7 +27,7 @@ export interface TlsContextOptions {
   readonly minVersion: "1.2" | "1.3";
   /** Highest TLS version. */
   readonly maxVersion: "1.2" | "1.3";
-  /** Allowed suites; absent: all. */
+  /** Allowed cipher suites; undefined if all are allowed. */
   readonly ciphers: ReadonlySet<string> | undefined;
   /** Whether TCP keep-alive is enabled. */
   readonly keepAlive: boolean;
@@ -73,7 +73,8 @@ export function checkPeer(
   }
   const parsed = read(certificate, peer);
   const name = certificateName(parsed);
-  // Deno's client accepts a v1 server certificate without proof of its key, so a public copy would suffice.
+  // Deno's client accepts an X.509 v1 server certificate without proof that the server has the private key.
+  // Anybody with a copy of such a certificate could impersonate the server.
   if (parsed.version !== 3) {
     throw policyRefusal(
       peer,

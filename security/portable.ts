@@ -12,10 +12,10 @@ import { pem } from "./x509/pem.ts";
 /** Maximum file size in bytes. It is large because revocation lists can be long. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
-/** First byte of DER. */
+/** The first byte of every DER file: the tag of a sequence. */
 const DER = 0x30;
 
-/** Certificate and key of each role. */
+/** The `Security` fields that hold each role's certificate and key. */
 const PAIRS = {
   client: ["tlsClientCert", "tlsClientKey"],
   scheduler: ["tlsSchedulerCert", "tlsSchedulerKey"],

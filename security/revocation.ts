@@ -46,8 +46,8 @@ export interface RevocationList {
 /** Extensions that are safe to ignore: CRL number, authority key id, reason code and invalidity date. */
 const HARMLESS = new Set(["2.5.29.20", "2.5.29.35", "2.5.29.21", "2.5.29.24"]);
 /**
- * Matches a SHA-1 fingerprint as `openssl x509 -fingerprint` prints it. OpenSSL prints serial numbers without
- * colons or in lower case.
+ * Matches a SHA-1 fingerprint as `openssl x509 -fingerprint` prints it. A serial number does not match,
+ * because OpenSSL prints those either without colons or in lower case.
  */
 const SHA1_FINGERPRINT = /^[0-9A-F]{2}(?::[0-9A-F]{2}){19}$/;
 /** Maximum size in bytes of a file of revocation lists. */

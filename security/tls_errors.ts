@@ -13,8 +13,8 @@ import { codeOf, DistributedError } from "../internal/errors.ts";
 export type RefusingSide = "here" | "peer";
 
 /**
- * Reasons for refusing a peer: its TLS handshake, a revoked certificate, or one without the right for its
- * role.
+ * Why a peer was refused: its TLS handshake failed, its certificate is revoked, or the authorization rules do
+ * not allow its certificate the role.
  */
 export type RefusalKind = "handshake" | "revoked" | "unauthorized";
 
@@ -231,8 +231,8 @@ export function wrongKey(peer: TlsPeer, cause: Error): TlsRefusedError {
 }
 
 function verdictOf(text: string, code: string, during: "handshake" | "link"): Verdict | undefined {
-  // Deno reports its own "peer is incompatible: …" with the code of the alert that it sent, not one it
-  // received.
+  // "peer is incompatible: …" is our own refusal, although it mentions an alert: Deno reports it with the
+  // code of the alert that we sent.
   if (/alert/i.test(text) && !/peer is incompatible/i.test(text)) {
     return ALERTS.find(([pattern]) => pattern.test(text))?.[1] ??
       { ...PEER, final: false, reason: () => `it ended the handshake with ${text.trim()}` };

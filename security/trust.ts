@@ -23,13 +23,16 @@ export interface Refused {
 
 /** A peer that is accepted. */
 export interface Admitted {
-  /** Role and rights; undefined without rules. */
+  /** The peer's role and rights; undefined if there are no authorization rules. */
   readonly grant: Grant | undefined;
   /** The certificates from the peer's own up to the trusted CA. */
   readonly path: readonly Certificate[];
 }
 
-/** CAs, revoked certificates and rules. */
+/**
+ * Decides which peers are accepted, from the trusted CAs, the revoked certificates and the authorization
+ * rules.
+ */
 export class Trust {
   /** The trusted CAs. */
   readonly cas: readonly Certificate[];

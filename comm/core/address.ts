@@ -115,7 +115,7 @@ export function addressHostPort(address: string): { readonly host: string; reado
   return { host, port: port ?? DEFAULT_PORT };
 }
 
-/** Host of an address; for `inproc` the host that is part of its name. Source: `get_address_host`. */
+/** Returns the host of an address. For `inproc://HOST/PID/N`, returns `HOST`. Source: `get_address_host`. */
 export function addressHost(address: string): string {
   const { scheme, host } = parseAddress(address);
   return scheme === "inproc" ? host.split("/", 1)[0] ?? "" : host;

@@ -30,9 +30,14 @@ export interface HandshakeInfo {
 
 /** Additions of this package to the handshake; Python peers ignore them. */
 export interface JavascriptHandshake {
-  /** Always 1, because version 0.1.0 treats a peer with any other number as a Python peer. */
+  /**
+   * Always 1, because release 0.1.0 of this package mistakes a peer with any other number for a Python peer.
+   */
   readonly protocol: 1;
-  /** Version of the protocol additions in `docs/wire.md`: 22. Release 0.1.0 counts as 1, and is refused. */
+  /**
+   * Version of the protocol additions in `docs/wire.md`, currently 22. Peers that run release 0.1.0 count as
+   * version 1, and are refused.
+   */
   readonly wire: number;
   /** Names of the protocol extensions that the role supports; see `sharedFeatures`. Absent: none. */
   readonly features?: readonly string[];
@@ -95,8 +100,8 @@ export interface Comm extends AsyncDisposable {
    */
   write(message: unknown): Promise<void>;
   /**
-   * Returns a promise that yields to the event loop if this process has been busy for long; otherwise
-   * undefined. Code that handles a large message calls this periodically.
+   * If this process has been busy for a long time, returns a promise to await, which lets other event-loop
+   * work run. Otherwise returns undefined. Code that handles a large message calls this periodically.
    */
   pause(): Promise<void> | undefined;
   /**

@@ -23,14 +23,15 @@ export function dashboardLinks(config: Config): ((url: string) => string) | unde
   const parts = template.split(/(\{\{|\}\}|\{[^{}]*\})/).map((part, at) => {
     if (at % 2 === 0) return part;
     const name = part.slice(1, -1);
-    if (name === "") return part.charAt(0); // a doubled brace
+    if (name === "") return part.charAt(0); // `{{` or `}}` stands for a literal brace
     return OF_URL[name] ?? variableIn(config, name);
   });
   return (url) => parts.map((part) => typeof part === "string" ? part : part(new URL(url))).join("");
 }
 
 /**
- * Placeholders that are filled from the dashboard's URL. `URL` omits default ports, so they are added here.
+ * Functions that compute each placeholder from the dashboard's URL. `URL` leaves the port empty if it is the
+ * scheme's default, so `port` falls back to 443 or 80.
  */
 const OF_URL: Readonly<Record<string, (url: URL) => string>> = {
   scheme: ({ protocol }) => protocol.slice(0, -1),

@@ -50,7 +50,8 @@ async function dial(
   const stream = await dialStream(peerAddress, parsed, options, signal);
   onConnected();
   const { hostname, port } = stream.localAddr;
-  // The OS omits the zone (interface) of a link-local address. Both ends share it, so use the peer's.
+  // The OS omits the zone (interface) from our own link-local address. Both ends of the connection are in the
+  // same zone, so copy it from the peer's address.
   const [, zone] = parsed.host.split("%");
   return await openStreamComm(stream, {
     localAddress: formatAddress(parsed.scheme, zone === undefined ? hostname : `${hostname}%${zone}`, port),

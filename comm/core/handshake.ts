@@ -25,8 +25,8 @@ export const PICKLE_PROTOCOL = 5;
 export const WIRE_VERSION = 22;
 
 /**
- * Names of the extensions of wire version 22 that this package supports. A role uses an extension only with
- * peers for which {@linkcode sharedFeatures} has its name.
+ * Names of the optional protocol extensions that this package supports. A role uses an extension with a peer
+ * only if both have announced it; see {@linkcode sharedFeatures}.
  */
 export const FEATURES: readonly string[] = [];
 
@@ -168,12 +168,17 @@ export function sharesEventLoop({ javascript }: HandshakeInfo): boolean {
   return javascript?.loop === EVENT_LOOP;
 }
 
-/** Whether the peer's event loop can be blocked for long while ours runs, so that it is silent but alive. */
+/**
+ * Whether the peer may be silent merely because other code blocks its event loop. This is not the case if it
+ * shares our event loop, or if it announced that no other code runs in its loop.
+ */
 export function mayBeBusy(peer: HandshakeInfo): boolean {
   return !sharesEventLoop(peer) && peer.javascript?.alone !== true;
 }
 
-/** Returns the options that both sides support. Both sides get the same result from the two messages. */
+/**
+ * Returns the options that both sides support. Each side computes the same result from the two handshakes.
+ */
 export function negotiate(local: HandshakeInfo, remote: HandshakeInfo): Negotiated {
   return {
     pickleProtocol: Math.min(local["pickle-protocol"], remote["pickle-protocol"]),

@@ -10,10 +10,14 @@ import { decodeMessage, decodeMessageInSlices } from "../../protocol/framing/mes
 import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
 
 /**
- * Maximum bytes of a message that is decoded without yielding. At one value per byte, this takes a few ms.
+ * Maximum size in bytes of a message that is decoded without yielding to the event loop. Even in the worst
+ * case of one value per byte, decoding it takes only a few milliseconds.
  */
 const SMALL_BYTES = 64 * 1024;
-/** Allows one large message at a time, because a decoded message can take 60 times its size in memory. */
+/**
+ * Lets only one large message be decoded at a time, because a decoded message can take 60 times its encoded
+ * size in memory.
+ */
 const large = new ConcurrencyLimiter(1);
 
 /**

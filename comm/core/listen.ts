@@ -109,8 +109,8 @@ export function listenForStreams(
 }
 
 /**
- * Like {@linkcode listenForStreams}, but does not require a client certificate. Such peers must be given
- * almost no information, and never a comm.
+ * Like {@linkcode listenForStreams}, but does not require a client certificate. The caller must reveal almost
+ * nothing to such a peer, and must never turn its stream into a comm.
  */
 export function listenUnauthenticated(
   parsed: ParsedAddress,
@@ -173,7 +173,8 @@ async function listenBy(
       onLeft: (peer, costMs) => {
         const peerHost = addressHost(`${scheme}://${peer}`);
         admission.settled(peerHost);
-        // An abandoned handshake costs as much CPU time as a refused one, and anybody can cause it.
+        // Charge an abandoned handshake like a refused one: it costs as much CPU time, and anybody can cause
+        // it.
         if (costMs !== undefined) admission.refused(peerHost, performance.now(), costMs);
         onLeft(`${scheme}://${peer}`);
       },

@@ -74,7 +74,8 @@ export function commSettings(role: TlsRole, config: Config): CommOptions {
       delayMax: config.milliseconds("distributed.comm.retry.delay.max") ?? 20_000,
     },
     limits: linkLimits(config),
-    ...role === "worker" && { memory: sharedMemory }, // the worker's task threads read the received data
+    // Workers receive data into shared memory, so that their task threads can read it.
+    ...role === "worker" && { memory: sharedMemory },
   };
 }
 

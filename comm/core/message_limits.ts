@@ -26,7 +26,10 @@ export interface CommMessageLimits {
 /** No limits: for peers that announced none, and for in-process comms. */
 export const NO_MESSAGE_LIMITS: CommMessageLimits = { request: UNLIMITED, stream: UNLIMITED };
 
-/** Message size that every peer running this package accepts; lower announced limits are raised to it. */
+/**
+ * Minimum limits that every peer running this package accepts. If a peer announces lower limits, these are
+ * used instead.
+ */
 const LEAST: MessageLimits = { bytes: 65_536, frames: 16, values: 10_000 };
 
 /**

@@ -13,7 +13,7 @@ import { hostGroup } from "./limits/rate_limit.ts";
 const HOST: Rate = { burst: 200, perSecond: 10 };
 /** Rate limit on log lines about all hosts together. */
 const ALL: Rate = { burst: 1000, perSecond: 50 };
-/** Maximum number of remembered hosts. */
+/** Maximum number of hosts whose rate-limit state is kept. */
 const HOSTS_MAX = 2000;
 
 interface Rate {
@@ -50,8 +50,8 @@ class Allowance {
   }
 
   /**
-   * Whether to report that lines are suppressed: true once, then again only after the bucket has half
-   * refilled.
+   * Whether to log a notice that lines are being suppressed. Returns true once, and then false until the
+   * token bucket has refilled to half of its capacity.
    */
   shouldLog(): boolean {
     const shouldLog = !this.#isLogged;

@@ -47,7 +47,10 @@ export function defaultScheme(hasTls: boolean, config: Config): DefaultScheme {
 export interface Place {
   /** The address. */
   readonly address: Address;
-  /** Whether the address is unencrypted only by default, and therefore restricted to this machine. */
+  /**
+   * Whether the address uses plain TCP only because no scheme was chosen. Such an address must be on this
+   * machine.
+   */
   readonly isPlainByDefault: boolean;
 }
 
@@ -116,7 +119,10 @@ export function listenEndpoint(options: ListenAddressOptions, scheme: DefaultSch
   );
 }
 
-/** Returns the warning of a role that listens in plain text by default. */
+/**
+ * Returns the warning for a role that listens without TLS, on this machine only, because no scheme was
+ * chosen.
+ */
 export function plainTextNotice(address: string, config: Config): string {
   return `Listening in plain text at ${address}, for this machine only. For other machines, ${BOTH_WAYS}${
     unreadHint(config)

@@ -21,10 +21,11 @@ const BACKOFF_MS = 10;
  */
 const BACKOFF_MAX_MS = 2000;
 /**
- * Number of attempts if the peer disconnects right after TLS: it may be restarting, or may have refused us.
+ * Maximum number of attempts if the peer disconnects right after the TLS handshake. The peer may be
+ * restarting, so it is retried; after this many attempts it is assumed to refuse our certificate.
  */
 const CLOSED_AFTER_TLS_TRIES = 3;
-/** Maximum milliseconds between those attempts, which take about two seconds in total. */
+/** Maximum delay in ms before retrying a peer that disconnected right after the TLS handshake. */
 const CLOSED_AFTER_TLS_PAUSE_MS = 1000;
 
 /** Limits of {@linkcode withRetries}. */
@@ -93,7 +94,8 @@ export async function withRetries<T>(
     const longest = closedAfterTls(last)
       ? CLOSED_AFTER_TLS_PAUSE_MS
       : Math.min(BACKOFF_MS * 2 ** tries, BACKOFF_MAX_MS);
-    // Full jitter; a peer that may be restarting gets at least half of the pause.
+    // Wait a random fraction of the delay ("full jitter"). If the peer disconnected right after TLS, it may
+    // be restarting, so wait at least half of the delay.
     const share = closedAfterTls(last) ? 0.5 + random() / 2 : random();
     await clock.sleep(Math.min(longest, Math.max(0, end - clock.now())) * share, signal);
   }
@@ -102,7 +104,8 @@ export async function withRetries<T>(
 /** Milliseconds within which a running peer usually answers. */
 const USUAL_RESPONSE_MS = 1000;
 /**
- * A timer that fires this many ms late shows that our event loop was blocked, and could not read a response.
+ * If a timer fires this many milliseconds late, our event loop was blocked, and may have missed a response
+ * that had already arrived.
  */
 const LATE_MS = 250;
 

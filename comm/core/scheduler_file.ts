@@ -10,7 +10,7 @@ import { type Address, isRecord } from "../../protocol/messages/types/fields.ts"
 import { splitAddress } from "./address.ts";
 import { AddressError } from "./errors.ts";
 
-/** Why a scheduler file has no address yet; it may still be written. */
+/** Explains why no address could be read from a scheduler file that the scheduler may still write. */
 export interface Unwritten {
   /** Start of an error message, to which a duration such as "within 3 s" is appended. */
   readonly what: string;

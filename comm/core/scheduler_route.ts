@@ -1,7 +1,7 @@
 /**
- * Sends a role's further connections to the IP address that its scheduler stream is connected to. While that
- * stream is healthy, the scheduler's DNS name may temporarily fail to resolve, or resolve to another
- * scheduler.
+ * Makes a role open all connections to its scheduler at the same IP address as its scheduler stream. This
+ * avoids DNS lookups: even while the stream is healthy, the scheduler's host name may temporarily fail to
+ * resolve, or may resolve to another scheduler.
  *
  * @module
  */
@@ -18,7 +18,8 @@ import type { Comm } from "./comm.ts";
 /** Milliseconds to wait for the known IP before also dialling the host name; allows for one lost packet. */
 const HEAD_START_MS = 1500;
 /**
- * Head start for probes, in ms. It is shorter because a slow probe delays the detection of a dead scheduler.
+ * Like `HEAD_START_MS`, for liveness probes. It is shorter because a slow probe delays the detection of a
+ * dead scheduler.
  */
 const PROBE_HEAD_START_MS = 300;
 

@@ -20,7 +20,10 @@ import { readSchedulerFile } from "./scheduler_file.ts";
 
 /** Milliseconds between two reads of a scheduler file. */
 const POLL_MS = 200;
-/** Timeout in ms of one `connect` call. Its back-off grows, and is reset by the next call. */
+/**
+ * Timeout in ms of one `connect` call. The retry back-off grows during a call, and starts again from its
+ * minimum in the next call.
+ */
 const SERIES_MS = 30_000;
 /** Milliseconds until the first "Still trying" warning. Later ones follow at 10, 100, ... times this time. */
 const FIRST_WARNING_MS = 3000;
@@ -139,7 +142,7 @@ export class SchedulerSearch implements Disposable {
     }
     return await network.connect(address, {
       ...links,
-      route: undefined, // the scheduler may be elsewhere now
+      route: undefined, // Ignore the previous IP address, because the scheduler may have moved.
       expect: "scheduler",
       signal,
       timeout: Math.max(1, Math.min(SERIES_MS, this.#end - clock.now())),
@@ -173,14 +176,17 @@ export class SchedulerSearch implements Disposable {
     const done = new AbortController();
     const watching = this.#untilMoved(file, address, done.signal).then(
       () => moved.abort(new Moved()),
-      () => {}, // the dial finished, or the file became unreadable, which the next poll reports
+      // Rejects if the dial finished first, or if the file became unreadable. The next read of the file
+      // reports the latter.
+      () => {},
     );
     try {
       const signals = this.signal === undefined ? [moved.signal] : [moved.signal, this.signal];
       return await this.#dial(address, AbortSignal.any(signals));
     } catch (error) {
       if (!(error instanceof ContradictionError)) throw error;
-      // Make the error retryable: the next scheduler writes its own address to the file.
+      // Rethrow as a plain `SecurityError`, which tells a supervisor that a restart may help: the next
+      // scheduler may write a usable address to the file.
       throw new SecurityError(error.message, { cause: error });
     } finally {
       done.abort();
@@ -216,7 +222,8 @@ export class SchedulerSearch implements Disposable {
 
   #reportAfter(milliseconds: number): void {
     const { platform: { clock }, logger } = this.#options;
-    if (this.#began + milliseconds >= this.#end) return; // the timeout error comes first
+    // Skip the warning if the search times out before it is due.
+    if (this.#began + milliseconds >= this.#end) return;
     this.#cancelReport = clock.timer(Math.max(0, this.#began + milliseconds - clock.now()), () => {
       logger.warning(`${this.#text(milliseconds)}. Still trying`);
       this.#reportAfter(milliseconds + Math.min(9 * milliseconds, WARNING_INTERVAL_MAX_MS));

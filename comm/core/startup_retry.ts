@@ -14,7 +14,8 @@ import { HandshakeError } from "./handshake.ts";
 /** Milliseconds before the first retry. The delay doubles with each retry. */
 const PAUSE_MS = 200;
 /**
- * Maximum delay in ms. It is short because a healthy scheduler may also have to close all its connections.
+ * Maximum delay between retries, in ms. It is short because a lost connection need not mean that the
+ * scheduler died: a healthy scheduler sometimes has to close all its connections.
  */
 const PAUSE_MAX_MS = 30_000;
 
@@ -25,8 +26,8 @@ export interface StartupRetryOptions extends DeadlineOptions {
   /** Receives a warning for each retry. */
   readonly logger: Logger;
   /**
-   * Whether the last attempt reached a scheduler. If not, it has timed out, and is not retried. Default:
-   * true.
+   * Returns whether the last attempt connected to a scheduler. An attempt that did not connect has timed out,
+   * and is not retried. Default: always true.
    */
   readonly hasReached?: () => boolean;
 }

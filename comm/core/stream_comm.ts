@@ -45,7 +45,10 @@ import { type CommMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./m
 /** Maximum number of entries of one map in a request. Responses and graphs can have more. */
 const MAP_ENTRIES = 250_000;
 
-/** A read that waits longer than this (ms) for the next chunk has already let other work run. */
+/**
+ * If reading a chunk took longer than this many milliseconds, the read has already yielded to the event loop,
+ * so no extra pause is needed.
+ */
 const SLOW_MS = 10;
 
 /** Fair scheduling of requests among peers, shared by all roles in this process. */
@@ -81,7 +84,7 @@ export interface StreamCommOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Returns this side's handshake message, and the limits that it announces. */
+/** Returns this side's handshake message, and the size limits that it announces to the peer. */
 function ownTerms(options: StreamCommOptions, grant?: Grant) {
   const { localAddress, peerAddress, compression, silenceTimeout: silence } = options;
   const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
@@ -130,14 +133,15 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
     if (first.status === "rejected") throw first.reason;
     if (written.status === "rejected") throw closedEarly(stream, messageOf(written.reason), written.reason);
     const remote = parseHandshake(first.value);
-    // The server checks the version later, so that it can send an error that older releases can read.
+    // Only the dialling side checks the wire version here. A server checks it at the first request, so that
+    // it can reply with an error that older releases can read.
     const fault = options.isAccepted ? undefined : wireFault(remote);
     if (fault !== undefined) throw new HandshakeError(fault);
     const { compression: negotiated } = negotiate(local, remote);
     const decoding = decodeLimits({
       depth: limits.messageDepth,
       mapEntries: options.isAccepted ? MAP_ENTRIES : Infinity,
-      repeatedBytes: 0, // only stream messages may refer back to repeated bytes
+      repeatedBytes: 0, // Back-references to repeated byte strings are allowed only after `becomeStream`.
       forms: formsFor(remote),
     });
     return new StreamComm(stream, reader, {
@@ -199,8 +203,8 @@ function closedEarly(
 }
 
 /**
- * Whether `chunk` starts with a TLS 3.x alert or handshake record, which is implausible as a Dask length
- * prefix.
+ * Whether `chunk` starts with a TLS alert or handshake record. A Dask message is very unlikely to start with
+ * the same bytes.
  */
 function looksLikeTls(chunk: Uint8Array): boolean {
   return (chunk[0] === 0x15 || chunk[0] === 0x16) && chunk[1] === 3 && (chunk[2] ?? 0) <= 4 &&
@@ -372,7 +376,8 @@ class StreamComm implements Comm {
   async #restOfMessage(): Promise<Uint8Array[]> {
     let [began, last] = [-Infinity, -Infinity];
     for (;;) {
-      // Yield periodically: a fast peer always has the next chunk ready, and would starve all others.
+      // Yield to the event loop periodically. A fast peer always has the next chunk ready, and would
+      // otherwise starve all other peers.
       const now = performance.now();
       if (now - last > SLOW_MS) began = now;
       const pause = pauseIfBusy("go on", began);

@@ -18,7 +18,10 @@ import { dialKnownFirst, type SchedulerRoute } from "./scheduler_route.ts";
 /** Milliseconds between a failed attempt and the next one. */
 const PAUSE_MS = 250;
 
-/** Timeout of one attempt, in ms. It is short because the OS backs off its SYN retries during an outage. */
+/**
+ * Timeout of one connection attempt, in ms. It is short because the OS resends an unanswered SYN at growing
+ * intervals, so a new attempt notices the end of an outage sooner.
+ */
 const ATTEMPT_MS = 2000;
 
 /** Error codes that indicate a local problem: this machine cannot open any connection. */
@@ -53,7 +56,8 @@ export function probePort(address: Address, signal: AbortSignal, route?: Schedul
 export async function probeMachine(address: Address, signal: AbortSignal): Promise<void> {
   const { host, port } = parseAddress(address);
   const place = hostPort(host, port ?? DEFAULT_PORT);
-  // A server needs no permission to dial its peers, so it may lack it, and Deno must not prompt for it.
+  // A server may lack the permission to dial its peers, because it does not normally need it. Check first, so
+  // that Deno does not prompt for the permission.
   if (!runtime.may({ name: "net", host: place })) throw new NotAskedError(`No permission to probe ${place}`);
   await tryUntil(address, signal, isRefusal);
 }

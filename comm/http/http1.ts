@@ -10,7 +10,10 @@ import type { ByteStream } from "../transport/byte_stream.ts";
 
 /** Maximum bytes of a request line with its headers. */
 const HEAD_BYTES = 16_384;
-/** Maximum number of headers: `Headers` compares each new one with all others. */
+/**
+ * Maximum number of headers in a request. Parsing takes quadratic time, because `Headers` compares each new
+ * header with all others.
+ */
 const HEADERS_MAX = 100;
 /** Maximum bytes of a request body; the largest bodies are lists of worker names. */
 const BODY_BYTES = 65_536;
@@ -71,7 +74,8 @@ class Reader {
 
   /**
    * Calls `onEnd` if the peer disconnects before the next request is read. Bytes that arrive meanwhile are
-   * buffered, because they may be that request. More than `HEAD_BYTES` of them count as a disconnect.
+   * buffered, because they may belong to the next request. If more than `HEAD_BYTES` are buffered, `onEnd` is
+   * called too.
    */
   watch(onEnd: () => void): void {
     const next = this.#ahead ??= this.#stream.read();
@@ -219,8 +223,8 @@ function readHeaders(lines: readonly string[]): Headers {
     // Reject whitespace before the colon and folded lines, which enable request smuggling through proxies.
     const [, name = "", value = ""] = /^([\w!#$%&'*+.^`|~-]+):([^\0\r\n]*)$/.exec(line) ?? [];
     if (name === "") throw new BadRequest(400, "A header can't be read");
-    // Trim in linear time: a regular expression for trailing whitespace is quadratic, and so is `append`'s
-    // trim.
+    // Trim the value with a pattern that takes linear time. The usual pattern for trailing whitespace takes
+    // quadratic time, and so does the trimming inside `Headers.append`.
     headers.append(name, /[^ \t](?:.*[^ \t])?/.exec(value)?.[0] ?? "");
   }
   return headers;
@@ -238,7 +242,8 @@ async function writeResponse(
   const content = isStream || body === null ? undefined : new Uint8Array(await response.arrayBuffer());
   const lines = [`HTTP/1.1 ${status} ${REASONS[status] ?? "Answer"}`];
   for (const [name, value] of headers) lines.push(`${name}: ${value}`);
-  const isChunked = isStream && isOpen; // otherwise closing the connection ends the body
+  // Without keep-alive, no chunked encoding is needed: closing the connection marks the end of the body.
+  const isChunked = isStream && isOpen;
   if (isChunked) lines.push("transfer-encoding: chunked");
   if (!isStream) lines.push(`content-length: ${content?.length ?? 0}`);
   lines.push(`connection: ${isOpen ? "keep-alive" : "close"}`, "", "");

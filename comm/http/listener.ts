@@ -159,7 +159,8 @@ export class HttpListener implements AsyncDisposable {
     const idleMs = this.#isUnauthenticated ? UNAUTHENTICATED_IDLE_MS : IDLE_MS;
     const served = serveHttp(stream, answer, { stallMs, idleMs }).finally(() => this.#open.delete(stream));
     this.#open.set(stream, served);
-    return stream.tls !== undefined; // only a host with a verified certificate counts as known
+    // Only a host with a verified certificate gets the milder rate limits of a known host.
+    return stream.tls !== undefined;
   }
 
   async #answer(request: HttpRequest, tls: TlsInfo | undefined, signal: AbortSignal): Promise<Response> {
@@ -183,8 +184,9 @@ export class HttpListener implements AsyncDisposable {
   async #find(request: HttpRequest, tls: TlsInfo | undefined, signal: AbortSignal): Promise<Response> {
     const { method, target, headers } = request;
     const host = headers.get("host") ?? "";
-    // Guard against DNS rebinding, where another site's name resolves to this machine. With TLS, the
-    // browser's certificate check does that. Browsers always send `Host`; load balancers may not.
+    // Guard against DNS rebinding, in which an attacker's host name resolves to this machine. With TLS, the
+    // browser's certificate check already prevents it. A request without `Host` is allowed: browsers always
+    // send that header, but load balancers may not.
     if (this.#isPlain && headers.has("host") && !this.#isOwnName(host)) return text(421, wrongName(host));
     if (isForeign(headers.get("origin"), host)) return text(403, "Cross-origin requests are not allowed");
     const [path = "", query = ""] = target.split("?", 2);
@@ -195,8 +197,8 @@ export class HttpListener implements AsyncDisposable {
     const { method: needed = "GET", cost = 1 } = route;
     const asked = method === "HEAD" ? "GET" : method;
     if (needed !== "any" && asked !== needed) return text(405, `Use ${needed}`);
-    // Guard against CSRF: browsers send cross-site JSON only after a preflight request, but forms without
-    // one.
+    // Guard against CSRF by requiring JSON. A browser sends JSON to another site only after a preflight
+    // request, whereas it submits forms without one.
     if (needed === "POST" && mediaType(headers) !== "application/json") {
       return text(403, "Send application/json");
     }
@@ -254,7 +256,7 @@ export function text(status: number, message: string): Response {
 }
 
 /**
- * Returns a JSON response. BigInts, which peers can send, become strings, because parsers would round them.
+ * Returns a JSON response. BigInts are written as strings, because JSON parsers would round them as numbers.
  */
 export function json(value: unknown): Response {
   const body = JSON.stringify(value, (_, part) => typeof part === "bigint" ? String(part) : part);

@@ -11,7 +11,7 @@ import type { SecurityFacts } from "../../protocol/messages/types/cluster_info.t
 import type { Metric, MetricMaker } from "./prometheus_format.ts";
 import { samplesBy } from "./prometheus_format.ts";
 
-/** Milliseconds between two ticks. */
+/** Interval in milliseconds of the timer that measures event-loop lag. */
 const TICK_MS = 100;
 
 /** Measures event-loop lag with a periodic timer, like Dask's `tick_duration`. */

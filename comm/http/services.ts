@@ -89,7 +89,7 @@ export class HttpServices implements AsyncDisposable {
     return new HttpServices(page, probes, linkOf);
   }
 
-  /** Ports by Dask's service names. */
+  /** The port of each running service, by the name that Dask uses for the service. */
   get services(): Readonly<Record<string, number>> {
     return this.#dashboard === undefined ? {} : { dashboard: this.#dashboard.port };
   }
@@ -125,7 +125,10 @@ function hostsFrom(config: Config): readonly string[] {
   throw new ConfigError(`"${HOSTS}" must be a list of hosts (${config.origin(HOSTS)})`);
 }
 
-/** Returns the routes of the probe port: health is public, metrics need the token, and all else gets 401. */
+/**
+ * Returns the routes of the probe port. The health routes are public, `/metrics` needs the token, and every
+ * other path gets status 401.
+ */
 function probeRoutes(routes: Routes, token: TokenFile | undefined): Routes {
   const open = Object.entries(routes).filter(([path]) => path === "/health" || path === "/health/ready");
   const closed = () => {

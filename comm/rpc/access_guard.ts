@@ -14,16 +14,16 @@ import { PeerLog } from "../core/peer_log.ts";
 const peers = PeerLog.warnings(getLogger("distributed.comm"));
 
 /**
- * Returns why the peer of `comm` may not use `op`, which needs `access`; undefined if it may. All refusals
- * are logged; those due to the certificate's rights are also counted.
+ * Returns why the peer of `comm` may not use the operation `op`, which needs the rights `access`; undefined
+ * if it may. Every refusal is logged. A refusal for insufficient rights also increments the refusal counter.
  */
 export type AccessGuard = (op: string, access: Access, comm: Comm) => string | undefined;
 
 /** Options of {@linkcode accessGuard}. */
 export interface AccessGuardOptions {
-  /** The role of the server, for the message. */
+  /** The role of the server, for error messages. */
   readonly role: "scheduler" | "worker";
-  /** Counts refusals. */
+  /** The TLS context that holds the refusal counters. */
   readonly context: TlsContext | undefined;
 }
 

@@ -31,9 +31,9 @@ const QUEUED_BYTES_MAX = 2 ** 30;
  * Number of queued messages at which they are encoded as a batch, even while another batch is being written.
  */
 const BATCH_MESSAGES = 256;
-/** Maximum milliseconds that non-urgent messages linger before they are sent. Most of them release keys. */
+/** Maximum delay in milliseconds of a non-urgent message, such as the release of a key. */
 export const LINGER_MS = 25;
-/** Maximum linger in ms for messages sent with `mayWait`. In Dask all messages wait 2 to 10 ms. */
+/** Maximum delay in ms of a message that is sent with `mayWait`. In Dask, all messages wait 2 to 10 ms. */
 const SHORT_LINGER_MS = 5;
 /** Maximum number of messages in one batch, so that the receiver can do other work between batches. */
 const BATCH_MESSAGES_MAX = 2000;
@@ -42,7 +42,10 @@ const BATCH_MESSAGES_MAX = 2000;
 export interface LingerPolicy<Message> {
   /** Provides the linger timer. */
   readonly clock: Pick<Clock, "timer">;
-  /** Whether a message may linger. After an urgent message, this is not called for the rest of the batch. */
+  /**
+   * Whether a message may be delayed. Once a batch contains an urgent message, this function is not called
+   * for the batch's later messages.
+   */
   readonly mayLinger: (message: Message) => boolean;
 }
 
@@ -89,7 +92,9 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   readonly #onError: ((error: unknown) => void) | undefined;
   #queue: Message[] = [];
   #scheduled = false;
-  /** Milliseconds that the queue may linger: the minimum over its messages. */
+  /**
+   * Milliseconds for which the next batch may be delayed: the shortest delay that any queued message allows.
+   */
   #wait = LINGER_MS;
   /** Cancels the linger timer. An early flush leaves the timer running, because more messages may follow. */
   #cancelTimer: (() => void) | undefined = undefined;
@@ -128,7 +133,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     return this.#queue.length;
   }
 
-  /** Whether the backlog is so large that optional data should be left out. */
+  /** Whether so many bytes are queued that the sender should leave optional data out of its messages. */
   get isBehind(): boolean { // hot: per batch
     return this.#backlogs?.isLarge(this.#behind) ?? false;
   }

@@ -7,7 +7,10 @@
 import type { LinkFacts } from "../../protocol/messages/types/cluster_info.ts";
 import type { Comm } from "../core/comm.ts";
 
-/** Describes accepted and dialled comms. Channels are omitted, because their connection is listed. */
+/**
+ * Describes accepted and dialled connections. Multiplexed channels are omitted; only the connection that
+ * carries them is listed.
+ */
 export function describeConnections(accepted: Iterable<Comm>, dialled: Iterable<Comm>): LinkFacts[] {
   const describe = (comm: Comm, isDialled: boolean): LinkFacts => ({
     peer: comm.peerAddress,

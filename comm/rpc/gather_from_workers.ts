@@ -76,9 +76,9 @@ export async function gatherFromWorkers(
  * Fetches results from one worker, in several requests if they are too large for one message. While the
  * worker replies "busy", retries with back-off until `signal` is aborted.
  *
- * @param failure Returns the error of the last request to this worker, if it failed. When any request to a
- * busy worker times out, all waiting requests fail with that error; otherwise they would time out one after
- * another.
+ * @param failure Returns the error of the most recent request to this worker, if it failed. If another
+ * request to a busy worker times out, this call fails with the same error. Otherwise the waiting calls would
+ * each have to time out in turn.
  */
 export async function getDataWithRetries(
   keys: readonly Key[],
@@ -103,8 +103,8 @@ export async function getDataWithRetries(
 
 /**
  * Requests results from a worker, in several requests if they are too large for one message. Returns "busy"
- * if any of them gets that reply. A single result that is too large is omitted; if all are, the error is
- * thrown.
+ * if the worker replies "busy" to any request. A result that is too large even on its own is omitted. If
+ * every result is too large, the size error is thrown.
  */
 export async function getDataInParts(
   keys: readonly Key[],
@@ -165,7 +165,10 @@ function assign(
   return byWorker;
 }
 
-/** Asks all workers at once. If one request throws, the others are cancelled, and awaited. */
+/**
+ * Sends the requests to all workers concurrently. If one throws, cancels the others, waits for them to end,
+ * and rethrows the error.
+ */
 async function allOrNone<T>(
   byWorker: ReadonlyMap<Address, readonly Key[]>,
   signal: AbortSignal | undefined,

@@ -21,7 +21,8 @@ import type { Entries } from "../../protocol/framing/sliced_responses.ts";
 export const DONT_REPLY: unique symbol = Symbol("dont_reply");
 
 /**
- * Returned by a handler that wrote the reply itself, and then read a new request instead of a confirmation.
+ * Returned by a handler that wrote its own reply and expected the peer to confirm it, but read the peer's
+ * next request instead.
  */
 export class ReadAhead {
   /** The next request, which the handler has already read. */

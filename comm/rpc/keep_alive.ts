@@ -20,7 +20,7 @@ export class KeepAlive {
   #seen: ReadonlySet<Comm> = new Set();
   #stop: (() => void) | undefined;
 
-  /** @param intervalMs Milliseconds between two messages; `Infinity` for none. */
+  /** @param intervalMs Milliseconds between two keep-alive messages; `Infinity` to send none. */
   constructor(intervalMs: number, clock: Clock) {
     this.#intervalMs = intervalMs;
     this.#clock = clock;

@@ -6,8 +6,8 @@
  */
 
 /**
- * Round-trip time in ms at which a peer counts as distant. A first request on a local network takes about 5
- * ms.
+ * Minimum round-trip time in ms at which a peer counts as distant. For comparison, the first request on a
+ * local network takes about 5 ms.
  */
 const FAR_MS = 10;
 

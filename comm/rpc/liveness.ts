@@ -23,16 +23,19 @@ import type { Address } from "../../protocol/messages/types/fields.ts";
  * in which this process itself was blocked or suspended counts as one step at most.
  */
 const STEPS = 10;
-/** Number of silent steps after which a peer is probed. */
+/** Number of timer steps without data from a peer after which the peer is probed. */
 const PROBE_AFTER = 4;
 /**
- * Number of silent steps after which the probe is evaluated: one less than `STEPS`, to stay within the
- * timeout.
+ * Number of timer steps without data from a peer after which the result of its probe is evaluated. It is one
+ * less than `STEPS`, so that a dead peer is detected within the silence timeout.
  */
 const EVALUATE_AFTER = 9;
-/** Number of heartbeats that a stream sends per silence timeout, so that some may be late. */
+/**
+ * Number of heartbeats that a stream sends per silence timeout. There are several, so that a late heartbeat
+ * does not trigger the timeout.
+ */
 const HEARTBEATS = 6;
-/** Number of steps within which a peer that is reachable again must send a heartbeat on its stream. */
+/** Number of timer steps between two heartbeats on a stream, rounded up. */
 const HEARTBEAT_STEPS = Math.ceil(STEPS / HEARTBEATS);
 /**
  * Number of steps between TCP keep-alive probes on an idle connection. The system's own probes are 75 s
@@ -41,12 +44,13 @@ const HEARTBEAT_STEPS = Math.ceil(STEPS / HEARTBEATS);
 const IDLE_STEPS = 5;
 
 /**
- * Multiple of the silence timeout for which a scheduler may be silent while its machine is reachable, if it
- * shares its event loop with user code: that code may be busy, or a proxy may have lost the connection.
+ * A scheduler that shares its event loop with user code may be silent for this many silence timeouts, as long
+ * as its machine is reachable. The user code may be blocking the event loop. The wait is still limited,
+ * because a proxy may have lost the connection.
  */
 export const SCHEDULER_TIMEOUT_FACTOR = 3;
 
-/** How far the probe of a silent peer got. */
+/** The furthest stage that answered the probe of a silent peer: nothing, its machine, or its process. */
 const Reached = { nobody: 0, machine: 1, process: 2 } as const;
 
 /** A connection whose peer is monitored. */
@@ -61,20 +65,21 @@ export interface WatchedConnection {
    */
   isRegular?(): boolean;
   /**
-   * Multiple of the silence timeout for which a peer may be silent if it seems busy: its machine is
-   * reachable, or has never answered probes. Ignored for a peer that shares our event loop, or has its event
-   * loop to itself.
+   * Returns the number of silence timeouts for which a peer that seems busy may be silent. A peer seems busy
+   * if its machine is reachable, or if its machine has never answered probes. The factor is ignored for a
+   * peer that shares our event loop, or that runs no other code in its own.
    */
   timeoutFactor(): number;
   /**
-   * Whether we expect data from the peer. Default: always. Polled at each step, so requests need not report.
+   * Whether we expect data from the peer. Default: always. The monitor calls this at each timer step, so
+   * callers need not notify it of each request.
    */
   isAwaited?(): boolean;
   /** Returns a counter that changes whenever the peer is active. Default: the bytes received on the comm. */
   signs?(): number;
   /**
-   * Called when the connection is declared dead; with `isPeerGone`, the peer is too. Default: aborts the comm
-   * with `reason`.
+   * Called when the connection is declared dead. `isPeerGone` is true if the peer itself is considered dead,
+   * and not only this connection. Default: aborts the comm with `reason`.
    */
   onGone?(reason: CommClosed, isPeerGone: boolean): void;
 }
@@ -181,7 +186,7 @@ export class LivenessMonitor {
         watched.answeredAt = watched.steps;
         comm.abort();
       } catch (error) { // `reached` records how far the probe got
-        // could not probe: assume that it is up
+        // If the probe could not be sent, assume that the peer's machine is up.
         if (error instanceof NotAskedError) watched.reached = Reached.machine;
       }
     });
@@ -201,7 +206,7 @@ export class LivenessMonitor {
         await this.#options.platform.network.probeMachine(peerAddress, AbortSignal.any([signal, ended]));
         onAnswer();
       } catch (error) {
-        // could not probe: assume that it is up
+        // If the probe could not be sent, assume that the peer's machine is up.
         if (error instanceof NotAskedError) watched.reached = Reached.machine;
       }
     });
@@ -211,7 +216,8 @@ export class LivenessMonitor {
     const { address } = watched.link;
     const { reached } = watched;
     if (reached === Reached.process && this.#isRegular(watched.link)) {
-      // After an outage, TCP's retransmission back-off can keep a connection silent for as long again.
+      // A late answer to the probe indicates a network outage. TCP's retransmission back-off can then keep
+      // the connection silent for as long as the outage lasted, so wait that much longer.
       const wasOutage = watched.answeredAt > PROBE_AFTER;
       if (wasOutage && watched.steps < 2 * watched.answeredAt + HEARTBEAT_STEPS) return;
       return this.#giveUp(watched, ", though it answers on new connections", false);
@@ -229,7 +235,10 @@ export class LivenessMonitor {
     }
   }
 
-  /** Declares a peer dead: drops this connection, and its other silent connections that `isGone` selects. */
+  /**
+   * Declares a peer dead. Drops the connection `watched`, and every other silent connection to that peer for
+   * which `isGone` returns true.
+   */
   #giveUpPeer(watched: Watched, how: string, isGone: (other: Watched) => boolean): void {
     const { address } = watched.link;
     this.#giveUp(watched, how, true);
@@ -264,7 +273,7 @@ export class LivenessMonitor {
   }
 }
 
-/** Whether a peer that may be busy has been silent for too many rounds. */
+/** Whether `rounds` silence timeouts are more than the peer could have spent being busy. */
 function isBusyTooLong({ link: { comm, timeoutFactor } }: Watched, rounds: number): boolean {
   return !mayBeBusy(comm.peerInfo) || rounds >= timeoutFactor();
 }
@@ -272,9 +281,9 @@ function isBusyTooLong({ link: { comm, timeoutFactor } }: Watched, rounds: numbe
 /** Monitoring state of one connection. A round is one silence timeout's worth of steps. */
 class Watched {
   readonly link: WatchedConnection;
-  /** Number of silent steps in the current round. */
+  /** Number of timer steps in the current round in which the peer was silent. */
   steps = 0;
-  /** Number of consecutive silent rounds. */
+  /** Number of consecutive rounds (silence timeouts) in which the peer was silent. */
   rounds = 0;
   /** Number of consecutive steps in which no data arrived and none was expected. */
   idleSteps = 0;
@@ -307,9 +316,9 @@ class Watched {
   hasActivity(): boolean {
     const signs = this.#count();
     const { sentBytes = 0, queuedBytes = 0 } = this.link.comm;
-    // While data is queued, the socket accepts more only after the peer's machine has acknowledged some. This
-    // must hold at two consecutive checks, because data that was queued only once may just sit in a local
-    // buffer.
+    // Progress in sending counts as activity: once the socket's buffer is full, it accepts more data only
+    // after the peer's machine has acknowledged some. Data must be queued at two consecutive checks, because
+    // otherwise the progress may only have filled the local buffer.
     const isSending = queuedBytes > 0;
     const isTaken = this.#isSending && isSending && sentBytes !== this.#sentBytes;
     this.#isSending = isSending;

@@ -14,7 +14,10 @@ import type { Clock } from "../../internal/async/clock.ts";
 export const MIN_TRANSFER_RATE = 50;
 /** Number of progress checks per timeout. */
 const CHECKS = 10;
-/** Number of checks that a peer may fall behind. It is low enough to fire before `liveness.ts` would. */
+/**
+ * Number of check intervals by which a peer may lag behind the minimum rate before its request fails. It is
+ * low enough that the request fails before the timeout of `liveness.ts` expires.
+ */
 const ALLOWED = 7;
 
 /** A peer accepted a request, but did not reply in time. */
@@ -66,8 +69,8 @@ export class MinRateMonitor implements Disposable {
       const earned = (transferred(comm) - before) / MIN_TRANSFER_RATE / step;
       before = transferred(comm);
       behind += 1 - earned;
-      // All open requests share our bandwidth, so scale the progress by their number. This lets a lagging
-      // peer catch up, but never earns it credit in advance.
+      // All open requests share our bandwidth, so a lagging peer's progress is multiplied by the number of
+      // open requests. This bonus can only reduce the lag to zero; it never puts the peer ahead.
       if (behind > 0) behind = Math.max(behind - earned * (open.size - 1), 0);
       if (behind < ALLOWED) return;
       this.#tooSlow.abort(new UnansweredError(comm, checks * step, (comm.receivedBytes ?? 0) === received));

@@ -8,8 +8,8 @@ import type { Clock } from "../../internal/async/clock.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 
 /**
- * Milliseconds without a success after which the dials to a peer count as hung, and stop limiting other
- * dials.
+ * If no dial to a peer has succeeded for this many milliseconds, the dials to that peer count as hung. Hung
+ * dials do not count against the limit on concurrent dials to other peers.
  */
 export const HANGS_MS = 1000;
 
@@ -76,8 +76,8 @@ export class Dials {
   }
 
   /**
-   * Counts the dials to `address`, plus the dials to other peers that are not hung. Stops counting at
-   * `enough`.
+   * Returns the number of dials to `address`, plus the dials to other peers that are not hung. Stops counting
+   * once the count reaches `enough`.
    */
   beside(address: Address, enough: number): number {
     if (this.#peers.size === 0) return 0;

@@ -29,8 +29,8 @@ import { withRequestRetries } from "./retries.ts";
 /** Default maximum number of connections; Dask's limit for clients and workers. */
 const CONNECTIONS_MAX = 512;
 /**
- * Multiple of the silence timeout for which a request waits for a busy peer. After that, the caller can retry
- * or use another peer.
+ * Number of silence timeouts for which a request waits for a busy peer. After that the request fails, so that
+ * the caller can retry or use another peer.
  */
 const BUSY_TIMEOUT_FACTOR = 3;
 /** Internal abort reason for a request whose timeout expires while it waits for a connection. */
@@ -39,9 +39,10 @@ const DUE = new TimeoutError("Timed out waiting for a connection");
 /** Options of a {@linkcode ConnectionPool}. */
 export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
   /**
-   * Maximum number of connections. At the limit, idle connections are closed, and requests wait. Each
-   * blocking operation, such as `queue_get`, may use as many extra connections per peer, because it could
-   * otherwise starve the request that would unblock it. Default: 512.
+   * Maximum number of connections. At the limit, idle connections are closed, and requests wait. Blocking
+   * requests, such as `queue_get`, do not count against this limit, because they could otherwise starve the
+   * request that would unblock them. Each blocking operation may instead use up to `limit` connections per
+   * peer. Default: 512.
    */
   readonly limit?: number | undefined;
   /**
@@ -53,18 +54,23 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
    * Latency to the scheduler, which the pool updates with its own samples. Default: low latency is assumed.
    */
   readonly distance?: Latency | undefined;
-  /** Whether new comms are cheap, so that requests wait for one only at `limit`. Default: false. */
+  /**
+   * If true, opening a comm is considered cheap, so a request waits for a comm only when the pool has reached
+   * `limit`. Default: false.
+   */
   readonly opensFreely?: boolean | undefined;
   /** Network and clock. Default: the real ones. */
   readonly platform?: Platform | undefined;
 }
 
-/** Limits of one dial. */
+/** Timeout and maximum number of attempts for opening one connection. */
 export type DialLimits = Pick<ConnectOptions, "timeout" | "tries">;
 
 /** A request that waits for a connection. */
 interface Waiter {
-  /** Wakes the request so that it checks again; undefined while it is awake. */
+  /**
+   * Wakes the request so that it tries again to get a connection; undefined while the request is not asleep.
+   */
   wake: (() => void) | undefined;
 }
 
@@ -166,9 +172,9 @@ export class ConnectionPool implements AsyncDisposable {
   }
 
   /**
-   * Sends a request that has a `timeout` field, minus the time spent in the queue. If the timeout expires in
-   * the queue, the request bypasses it with a timeout of 0: the peer replies immediately, and may still
-   * succeed.
+   * Sends a request that has a `timeout` field, which is reduced by the time that the request spent queued.
+   * If the timeout expires while the request is queued, the request skips the queue and is sent with a
+   * timeout of 0. The peer then replies immediately, and the operation may still succeed.
    */
   async #callWithin<Request, Reply>(
     seconds: number,
@@ -248,8 +254,8 @@ export class ConnectionPool implements AsyncDisposable {
   }
 
   /**
-   * Replaces a silent connection, which may be dead although its peer is healthy. Throws `unanswered` on
-   * failure.
+   * Opens a replacement for a silent connection, which may be dead although its peer is healthy. If no
+   * connection can be opened, throws the error `unanswered`.
    */
   async #renew(
     address: Address,
@@ -300,7 +306,10 @@ export class ConnectionPool implements AsyncDisposable {
     }
   }
 
-  /** Enforces a minimum rate on requests for results, because other workers can provide them instead. */
+  /**
+   * Returns a monitor that enforces a minimum transfer rate, if the operation fetches task results. A slow
+   * worker is not worth waiting for, because other workers can provide the results.
+   */
   #rateMonitorFor(comm: Comm, { hasMinimumRate }: Operation): MinRateMonitor | undefined { // hot: per request
     const { silenceTimeout = Infinity } = this.#options;
     if (hasMinimumRate !== true || silenceTimeout === Infinity || comm.receivedBytes === undefined) {
@@ -348,7 +357,7 @@ export class ConnectionPool implements AsyncDisposable {
     try {
       for (;;) {
         if (this.#ended.signal.aborted) throw closedError(address);
-        // pass on a wake-up that this request may have consumed
+        // An aborted request may have been woken for a free connection, so wake another request in its place.
         if (signal?.aborted === true) this.#changed();
         signal?.throwIfAborted();
         const idle = this.#takeIdle(address);
@@ -450,7 +459,10 @@ export class ConnectionPool implements AsyncDisposable {
     this.#changed();
   }
 
-  /** Wakes one waiting request, because one connection may be free. Waking all would take quadratic time. */
+  /**
+   * Wakes one waiting request, because a connection may have become free. Waking all waiting requests each
+   * time would take quadratic time.
+   */
   #changed(): void { // hot: per request
     if (this.#waiting.size === 0) return;
     this.#waiting.values().find(({ wake }) => wake !== undefined)?.wake?.();
@@ -499,7 +511,7 @@ class PooledConnection {
 
   #read(): Promise<unknown> {
     const next = this.comm.read();
-    // Anything that arrives on an idle connection drops it, even a message, because no request was sent.
+    // No request is outstanding on an idle connection, so drop it if the read settles, even with a message.
     const settled = () => {
       if (this.isIdle && this.next === next) this.#onGone(this);
     };

@@ -19,22 +19,35 @@ export type Values = Readonly<Record<string, Serialized>>;
 /** Dial timeout for a worker, if another worker could store the values instead. */
 export const SCATTER_DIAL: DialLimits = { timeout: 2000 };
 
-/** Timeout in ms for a replaceable worker to store values: a base, plus an amount per MB. */
+/**
+ * Time in ms that a worker has to store scattered values before another worker is tried: a fixed part, plus a
+ * part per MB.
+ */
 const TAKE_MS = 10_000;
 const TAKE_MS_PER_MB = 1000;
-/** Final part of the timeout, in ms. If bytes are still being sent during it, the timeout is extended. */
+/**
+ * If bytes are still being sent to the worker during the last `LAST_MS` milliseconds of the timeout, the
+ * timeout is extended.
+ */
 const LAST_MS = 8000;
-/** Length of each extension in ms. It is long because the last bytes sit unobserved in kernel buffers. */
+/**
+ * Milliseconds by which the timeout is extended each time. It is long because progress cannot be observed
+ * while the last bytes wait in the kernel's buffers.
+ */
 const MORE_MS = 20_000;
-/** Cap on all extensions, in ms per MB, because the bytes being sent may belong to other requests. */
+/**
+ * Maximum total extension of the timeout, in ms per MB. A maximum is needed because the bytes being sent may
+ * belong to other requests.
+ */
 const MORE_MS_PER_MB = 100_000;
 
 /**
- * Starts the deadline for a replaceable worker to store `values`. The deadline is extended while `pool` is
- * still sending bytes to the worker: on a slow shared network, another worker would be no faster.
+ * Starts the deadline for a worker to store `values`, for use when another worker could store them instead.
+ * The deadline is extended while `pool` is still sending bytes to the worker: on a slow shared network,
+ * another worker would be no faster.
  *
- * `MinRateMonitor` is unsuitable because it lets a peer accumulate credit: one that hangs after 100 MB would
- * get half an hour.
+ * `MinRateMonitor` is unsuitable because it lets a fast peer build up extra time: a peer that hangs after 100
+ * MB would be given half an hour.
  */
 export function scatterDeadline(
   worker: Address,

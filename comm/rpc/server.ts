@@ -40,7 +40,8 @@ import { PeerLog } from "../core/peer_log.ts";
 import { StallWatch } from "./fairness/stalled_readers.ts";
 
 /**
- * Bytes from which a reply counts against `answersPerPeer`. Smaller ones are bounded by the number of comms.
+ * Minimum size in bytes of a reply that counts against the limit `answersPerPeer`. The memory of smaller
+ * replies is bounded by the limit on the number of comms.
  */
 const LARGE_BYTES = 2 ** 20;
 
@@ -223,7 +224,8 @@ export class Server implements AsyncDisposable {
         else await this.#reply(comm, result);
       }
     } finally {
-      turn?.[Symbol.dispose](); // faster than `using`, which has a cost even for undefined
+      // Disposing by hand is faster than `using`, which has a cost even if the value is undefined.
+      turn?.[Symbol.dispose]();
     }
     return !(asked.isLast || operation?.closesConnection === true || size === "stream");
   }
@@ -297,8 +299,8 @@ export class Server implements AsyncDisposable {
   }
 
   /**
-   * Waits for a slot for a large reply, then runs the handler again, so that no reply is held in memory
-   * meanwhile.
+   * Waits until the peer has a free slot for a large reply, then runs the handler again and sends its reply.
+   * The handler's first reply is discarded, so that it takes no memory during the wait.
    */
   async #answerLater(asked: ParsedRequest, comm: Comm): Promise<void> {
     using _slot = await this.#slots.enter(accountOf(comm), this.#tasks.signal);
@@ -371,7 +373,8 @@ export class Server implements AsyncDisposable {
 
   async #failed(asked: ParsedRequest, comm: Comm, error: unknown): Promise<unknown> {
     if (error instanceof CommClosed && comm.closed) throw error;
-    // Do not log timeouts, which the caller requested, or cancellations, which mean that it disconnected.
+    // Timeouts and cancellations are not logged. The caller chose the timeout, and a cancellation only means
+    // that the caller disconnected.
     if (!(error instanceof Error) || (error.name !== "TimeoutError" && error.name !== "CancelledError")) {
       this.#peers.about(
         comm.peerAddress,
@@ -396,9 +399,9 @@ export class Server implements AsyncDisposable {
   }
 
   /**
-   * Reports a failed registration. A peer that registers gets no error reply, because it waits for the first
-   * message of its stream; so the failure has the form of that message. Returns undefined for any other
-   * request.
+   * Reports a failed registration to the peer, and closes the connection. A registering peer waits for the
+   * first message of its stream rather than for a reply, so the error is sent in the format of that message.
+   * Returns undefined if the request is not a registration.
    */
   async #registrationFailed(
     asked: ParsedRequest,
@@ -424,8 +427,8 @@ export class Server implements AsyncDisposable {
   }
 
   /**
-   * Returns the error reply for an operation of Dask that this role does not implement. Python would take a
-   * nil reply for success, and believe for example that it holds a lock.
+   * Returns the error reply for an operation of Dask that this role does not implement. A nil reply would be
+   * wrong: a Python peer would treat it as success, and believe for example that it holds a lock.
    */
   #lacking({ op, instead }: UnimplementedOperation, comm: Comm): unknown {
     const text = `This ${this.#name} of @dask/distributed does not have Dask's operation "${op}"`;
@@ -451,7 +454,8 @@ export class Server implements AsyncDisposable {
     } catch (error) {
       return comm.write(errorReply(error));
     }
-    return send(); // not charged, because the write includes the OS's time to wake the peer
+    // The write is not charged to the peer, because its duration includes the OS's time to wake the peer.
+    return send();
   }
 
   /** Encodes a long reply in slices, yielding to the event loop in between, then sends it. */
@@ -479,7 +483,7 @@ export class Server implements AsyncDisposable {
     try {
       for await (const part of parts) {
         await this.#reply(comm, part);
-        this.#keepAlive.add(comm); // the next part may take long
+        this.#keepAlive.add(comm); // Restart the keep-alives, because the next part may take a long time.
       }
     } catch (error) {
       if (error instanceof CommClosed) throw error;

@@ -43,7 +43,9 @@ export class SharedConnections {
     return channel ?? await this.#network.connect(address, options);
   }
 
-  /** Opens a channel; returns undefined if the peer has no channels, or the connection is closing. */
+  /**
+   * Opens a channel; returns undefined if the peer does not support channels, or the connection is closing.
+   */
   open(address: Address, options: ConnectOptions): Promise<Comm | undefined> {
     return this.#connectionTo(address, options).open(options.signal);
   }
@@ -79,13 +81,16 @@ export class SharedConnections {
 }
 
 /**
- * One shared connection, including its dial. The dial has no timeout, because tasks may block this thread.
+ * One shared connection, from the start of its dial until it closes. This class sets no timeout on the dial,
+ * because running tasks may block this thread for a long time.
  */
 class SharedConnection {
   readonly #clock: Clock;
   readonly #onOld: () => void;
   readonly #onEnd: () => void;
-  /** Resolves to undefined if the peer has no channels. */
+  /**
+   * The result of the dial: the connection's channels, or undefined if the peer does not support channels.
+   */
   readonly #opening: Promise<Channels | undefined>;
   readonly #givenUp = new AbortController();
   #channels: Channels | undefined = undefined;
@@ -113,7 +118,9 @@ class SharedConnection {
     this.#opening.then((channels) => channels?.ended.then(end), end); // callers of `open` get the error
   }
 
-  /** Opens a channel; returns undefined if the peer has no channels, or the connection is closing. */
+  /**
+   * Opens a channel; returns undefined if the peer does not support channels, or the connection is closing.
+   */
   async open(signal: AbortSignal | undefined): Promise<Comm | undefined> {
     this.#waiting++;
     try {
@@ -123,7 +130,10 @@ class SharedConnection {
     }
   }
 
-  /** Stops taking new callers. Unless one is waiting, cancels the dial, or closes after the last channel. */
+  /**
+   * Stops offering this connection to new callers. If a caller is still waiting for the dial, nothing else
+   * happens. Otherwise a pending dial is cancelled, and an open connection closes after its last channel.
+   */
   retire(): void {
     this.#onOld();
     if (this.#waiting > 0) return;

@@ -14,7 +14,8 @@ export interface StreamEnd {
   /** Whether the peer sent `close-stream`. */
   readonly orderly: boolean;
   /**
-   * Otherwise the reason: a closed connection (usually `CommClosed`), or a message that could not be decoded.
+   * Why the stream ended, if the peer did not send `close-stream`: the connection closed (usually
+   * `CommClosed`), or a message could not be decoded.
    */
   readonly error: unknown;
 }
@@ -76,7 +77,10 @@ export async function handleStream(
   }
 }
 
-/** Returns the cost of a message, in units of a simple message. Two keys in a list cost about one unit. */
+/**
+ * Estimates the cost of handling a message, where a simple message costs 1. A message with a list of keys
+ * costs about 1 for every two keys.
+ */
 function weightOf({ keys }: RawMessage): number { // hot: per message
   return Array.isArray(keys) && keys.length > 2 ? keys.length >> 1 : 1;
 }
@@ -150,7 +154,10 @@ export function parseBatch<Message>(
   return messages;
 }
 
-/** Returns the index of the message that ends the batch: `"OK"` ends the batch, `close-stream` the stream. */
+/**
+ * Returns the index of the first `"OK"`, which ends the batch, or `close-stream`, which ends the stream.
+ * Returns the length of the batch if it has neither.
+ */
 function endOf(messages: readonly unknown[]): number { // hot: per message
   for (let i = 0; i < messages.length; i++) {
     const message = messages[i];

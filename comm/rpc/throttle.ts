@@ -17,38 +17,49 @@ import type { Latency } from "./latency.ts";
 
 /** Number of concurrent requests that a new throttle allows. */
 const INITIAL_WIDTH = 8;
-/** Number of concurrent dials in the pool above which a throttle widens by at most one per check. */
+/**
+ * If the pool has this many dials in progress, a throttle raises its concurrency limit by at most one per
+ * check.
+ */
 export const DIALS_MAX = 24;
 /**
- * Milliseconds between checks of a throttle with queued requests; the round trip to a distant peer is added.
+ * Milliseconds between two checks of whether a throttle with queued requests should raise its concurrency
+ * limit. For a distant peer, the round-trip time is added.
  */
 export const CHECK_MS = 40;
 /**
- * Increase of the width if no request has finished since the last check. Doubling would overreact, because a
- * garbage collection pause in the peer looks the same.
+ * Amount by which the concurrency limit is raised if no request has finished since the last check. Doubling
+ * the limit would overreact, because the cause may be just a garbage collection pause in the peer.
  */
 const STALLED_STEP = 16;
 /**
- * Maximum number of consecutive checks that are skipped while dials are in progress, because a dial can hang.
+ * Maximum number of consecutive checks that are skipped because dials are in progress. Without a maximum, a
+ * hung dial would keep the concurrency limit from ever rising.
  */
 export const DIAL_CHECKS = 5;
-/** Weight of a skipped check whose timer took twice its interval, which shows that this process is busy. */
+/**
+ * How much a skipped check counts towards `DIAL_CHECKS` if its timer took more than twice its interval. It
+ * counts less than 1, because the delay shows that this process is busy.
+ */
 const LATE_CHECK = 1 / 4;
 /** After slow dials, checks are skipped for `CALM` times as long as the dials took, up to `CALM_MAX_MS`. */
 const [CALM, CALM_MAX_MS] = [3, 2000];
 /** Cost of a new connection: milliseconds of CPU time, and round trips until its first reply arrives. */
 const CONNECT_MS = 2;
 const CONNECT_TRIPS = 4;
-/** Maximum width that high latency can justify. A listener allows 256 concurrent handshakes per host. */
+/**
+ * Maximum concurrency limit that is reached because of high latency. It stays below the 256 concurrent
+ * handshakes per host that a listener allows.
+ */
 const FAR_MAX = 128;
 
 /** What {@linkcode Throttles} needs from its pool. */
 export interface ThrottleParts {
   /** Current time and timers. */
   readonly clock: Pick<Clock, "every" | "now">;
-  /** Maximum width of a throttle. */
+  /** Maximum concurrency limit of a throttle. */
   readonly limit: number;
-  /** Whether throttles start at the maximum width. */
+  /** Whether throttles start with the maximum concurrency limit. */
   readonly opensFreely: boolean;
   /** Latency to the peers; undefined if it is low. */
   readonly distance: Latency | undefined;
@@ -124,15 +135,16 @@ export class Throttle {
   }
 
   /**
-   * Number of further dials that may start now. Unlimited for distant peers, whose dials use little CPU time.
+   * Number of additional dials that may start now. There is no limit for distant peers, because their dials
+   * mostly wait for the network and use little CPU time.
    */
   get #freeDials(): number {
     return this.#roundTripMs > 0 ? Infinity : DIALS_MAX - this.#parts.dials.beside(this.#address, DIALS_MAX);
   }
 
   /**
-   * Takes a slot, like {@linkcode ConcurrencyLimiter.enter}. Widens the throttle if an idle connection is
-   * available.
+   * Takes a slot, like {@linkcode ConcurrencyLimiter.enter}. Raises the concurrency limit if an idle
+   * connection is available.
    */
   enter(hasIdleConnection: boolean, signal?: AbortSignal): Promise<void> | undefined { // hot: per request
     const gate = this.#gate;
@@ -166,9 +178,9 @@ export class Throttle {
     const { waiting, width } = this.#gate;
     if (waiting === 0) return this.#stopChecking();
     if (this.#shouldSkip()) return;
-    // While requests are finishing, more connections help only if the peer is slow, so the width grows ever
-    // more slowly. For a distant peer it does not grow if the queue would drain before a new connection is
-    // ready.
+    // Choose how much to raise the concurrency limit (`width`). While requests are finishing, more
+    // connections help only if the peer is slow, so the step shrinks as the limit grows. For a distant peer,
+    // the step is 0 if the queue would drain before a new connection is ready.
     const isLate = this.#roundTripMs > 0 && waiting <= CONNECT_TRIPS * width;
     const step = !this.#hasProgressed ? STALLED_STEP : isLate ? 0 : INITIAL_WIDTH / width;
     this.#widen(width + Math.min(step, Math.max(this.#freeDials, 1)));
@@ -176,8 +188,9 @@ export class Throttle {
   }
 
   /**
-   * Whether to skip this check. Handshakes delay all replies, at both ends. Mistaking that delay for a slow
-   * peer would cause ever more handshakes.
+   * Whether to skip this check because dials are in progress or have just finished. Handshakes delay all
+   * replies, at both ends. If that delay were mistaken for a slow peer, the throttle would open more
+   * connections, and cause even more handshakes.
    */
   #shouldSkip(): boolean {
     const now = this.#parts.clock.now();
@@ -204,9 +217,9 @@ export class Throttle {
   }
 
   /**
-   * Widens the throttle for a distant peer. The requests take `requests / width` round trips, and opening the
-   * connections takes `width × CONNECT_MS`. The sum is smallest at the width `√(requests × round trip /
-   * CONNECT_MS)`.
+   * Raises the concurrency limit (`width`) for a distant peer. The requests take `requests / width` round
+   * trips, and opening the connections takes `width × CONNECT_MS`. The total time is smallest when `width` is
+   * `√(requests × round trip / CONNECT_MS)`.
    */
   #widenForDistance(): void {
     const { waiting, inside, width } = this.#gate;

@@ -61,8 +61,8 @@ export class Channel implements ByteStream {
   /** Destination buffer for the next bytes, if the last read provided one. */
   #room: Uint8Array | undefined = undefined;
   /**
-   * `new`: the `open` record is not sent yet. `open`: the `end` record is not. `over`: nothing is left to
-   * send.
+   * Sending state of the channel. `new`: the `open` record has not been sent yet. `open`: the `open` record
+   * has been sent, but the `end` record has not. `over`: nothing is left to send.
    */
   #stage: "new" | "open" | "over";
   /** Set when this side closes or aborts; reads and writes reject with this error. */
@@ -106,7 +106,8 @@ export class Channel implements ByteStream {
   write(chunks: readonly Uint8Array[]): Promise<void> {
     const error = this.#error ?? this.#broken;
     if (error !== undefined) return Promise.reject(error);
-    if (this.#stage === "over") return Promise.resolve(); // see `end`
+    // Writes after a graceful close by the peer succeed without sending anything; see `end`.
+    if (this.#stage === "over") return Promise.resolve();
     const waiter = Promise.withResolvers<void>();
     if (this.#writes.push(chunks, waiter)) this.#host.onReady(this);
     else waiter.resolve();
@@ -185,7 +186,9 @@ export class Channel implements ByteStream {
       throw new FrameError("A channel received more bytes than its flow-control credit");
     }
     if (this.#error !== undefined) {
-      this.#consume(bytes); // keep granting credit, or two closing sides with unsent data would deadlock
+      // Discard the bytes, but keep granting credit. Otherwise both sides could deadlock if they close with
+      // unsent data.
+      this.#consume(bytes);
       return;
     }
     const chunk = this.#copyOf(bytes);

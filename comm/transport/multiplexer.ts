@@ -20,11 +20,14 @@ const ID_MAX = 2 ** 32 - 1;
 const WRITE_BYTES = 4 * SLICE_BYTES;
 
 /**
- * Maximum number of channels with unsent records. Stops a peer that keeps opening channels without reading.
+ * Maximum number of channels that have unsent records. It protects against a peer that keeps opening channels
+ * without reading from the connection.
  */
 const READY_MAX = 2 ** 18;
 
-/** Number of records after which the reader yields to the event loop, if it has been busy for long. */
+/**
+ * After every this many records, the read loop yields to the event loop if it has been busy for a long time.
+ */
 const RECORDS_IN_A_ROW = 64;
 
 const NO_BYTES = new Uint8Array(0);

@@ -148,7 +148,8 @@ class TcpStream implements ByteStream {
   }
 
   async read(room?: Uint8Array): Promise<Uint8Array | null> {
-    // This read will probably find no data, so let replies that wait in a microtask be written first.
+    // The last read drained the socket, so this one will probably find no data. Wait one microtask first, so
+    // that pending replies are written before the read.
     if (this.#wasEmptied && room === undefined) await Promise.resolve();
     if (this.#ended !== undefined) throw this.#ended;
     const buffer = room?.subarray(0, READ_BYTES_MAX) ?? this.#buffer;

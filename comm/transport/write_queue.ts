@@ -8,9 +8,11 @@
 import { Fifo } from "../../internal/collections/fifo.ts";
 
 /**
- * Maximum bytes of a slice. A single write of 64 MiB would be encrypted completely, into freshly allocated
- * memory, before the peer received anything. Slices stay below 128 KiB because Deno copies each one, and from
- * that size glibc maps new memory for every copy in a worker that is configured to return memory to the OS.
+ * Maximum size of a slice in bytes. Without slices, a write of 64 MiB would be encrypted completely, into
+ * freshly allocated memory, before the peer received anything.
+ *
+ * Slices stay below 128 KiB because Deno copies each one. In a worker that is configured to return memory to
+ * the OS, glibc maps new memory for every allocation of 128 KiB or more.
  */
 export const SLICE_BYTES: number = 96 * 1024;
 

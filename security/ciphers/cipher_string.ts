@@ -216,7 +216,8 @@ class Expansion {
    */
   #select(words: readonly string[]): readonly Suite[] | undefined {
     let rest: readonly Suite[] = TLS12_SUITES;
-    // OpenSSL treats HIGH and FIPS as mutually exclusive here, although a suite can have both.
+    // OpenSSL intersects the strength keywords, so `HIGH+FIPS` selects nothing, although a suite can have
+    // both attributes.
     let strength = HIGH | FIPS;
     for (const word of words) {
       const exact = TLS12_SUITES.find(({ name, standard }) => word === name || word === standard);

@@ -62,9 +62,9 @@ export function cipherAllowed(allowed: ReadonlySet<string> | undefined, negotiat
   return allowed === undefined || allowed.has(negotiated);
 }
 
-/** Options of a listener. */
+/** The TLS options of a listener that determine which cipher suite is negotiated. */
 export interface ListenerCiphers {
-  /** Allowed suites; absent: all. */
+  /** Allowed cipher suites; undefined if all are allowed. */
   readonly ciphers: ReadonlySet<string> | undefined;
   /** Lowest TLS version. */
   readonly minVersion: TlsVersion;
@@ -75,8 +75,8 @@ export interface ListenerCiphers {
 }
 
 /**
- * Rejects a configuration under which no Deno peer could connect: in every TLS version, the suite that Deno
- * prefers, and therefore negotiates, is not allowed.
+ * Rejects a configuration under which no Deno peer could connect. Deno always negotiates its preferred cipher
+ * suite, so that suite must be allowed in at least one of the enabled TLS versions.
  *
  * @throws {SecurityError} The message lists the suites that Deno would negotiate.
  */
@@ -98,7 +98,10 @@ export function forbiddenPreference(listener: ListenerCiphers): string | undefin
   return best === undefined || cipherAllowed(listener.ciphers, best) ? undefined : best;
 }
 
-/** Suites that two Deno processes negotiate, for the newest version first. */
+/**
+ * Returns the cipher suite that two Deno processes negotiate in each enabled TLS version, newest version
+ * first.
+ */
 function preferences({ minVersion, maxVersion, rsa }: ListenerCiphers): readonly string[] {
   return VERSIONS.filter((version) => version >= minVersion && version <= maxVersion).reverse()
     .map((version) =>

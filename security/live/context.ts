@@ -105,7 +105,7 @@ export class TlsContext implements TlsContextOptions {
     return this.#loaded.options.maxVersion;
   }
 
-  /** Allowed suites; absent: all. */
+  /** Allowed cipher suites; undefined if all are allowed. */
   get ciphers(): ReadonlySet<string> | undefined {
     return this.#loaded.options.ciphers;
   }
@@ -205,7 +205,7 @@ const FIELDS = {
   worker: { cert: "tlsWorkerCert", key: "tlsWorkerKey" },
 } as const;
 
-/** How to make an X.509 v3 certificate in place of a v1 one. */
+/** The OpenSSL command that error messages suggest for replacing an X.509 v1 certificate by a v3 one. */
 const MAKE_V3 = "openssl x509 -req -in ROLE.csr -CA ca.pem -CAkey ca-key.pem -days 365 -out ROLE.pem " +
   '-extfile <(printf "basicConstraints=critical,CA:FALSE\\nkeyUsage=critical,digitalSignature,keyEncipherment\\n' +
   'extendedKeyUsage=serverAuth,clientAuth\\n")';
@@ -225,10 +225,11 @@ export async function loadTlsContext(
 }
 
 /**
- * Reads and validates all files of a role.
+ * Reads and validates all certificate, key and revocation files of a role.
  *
- * @param before The context in use, on a reload. An expired revocation list that it already has is tolerated,
- * so that the list cannot block the revocation of a leaked key.
+ * @param before On a reload, the context that is currently in use. A revocation list that this context
+ * already has is accepted even if it has expired. Otherwise the expired list would make every reload fail,
+ * including one that revokes a leaked key.
  */
 async function load(
   security: Security,
@@ -279,7 +280,7 @@ async function load(
     certificate: old?.options.certificate ?? own,
     chain,
   };
-  // Encoded again, because Deno parses PEM by other rules than this package and OpenSSL.
+  // Re-encode the certificates, because Deno parses PEM by different rules than this package and OpenSSL.
   const material = {
     ca: cas.map(certificatePem),
     cert: chain.map(certificatePem).join(""),

@@ -39,9 +39,11 @@ export class Credentials {
   readonly #context: TlsContext | undefined;
   readonly #expiry = new ExpiryWarnings();
   #timer: ReturnType<typeof setInterval> | undefined;
-  /** Sizes and times of the files at the last check. */
+  /** Sizes and timestamps of the certificate files at the last poll. */
   #stamp = "";
-  /** Digest of the files when they were refused, and the reason. */
+  /**
+   * If the last reload failed: the hash of the files at that time (`held`), and the error message (`why`).
+   */
   #refused = { held: "", why: "" };
   #reloading: Promise<void> = Promise.resolve();
   #isChecking = false;
@@ -85,7 +87,8 @@ export class Credentials {
     isRegular: boolean,
   ): Promise<void> {
     if (this.#closed) return;
-    const held = await digest(context.files); // hash first, so that the next poll sees concurrent writes
+    // Hash the files before reloading, so that the next poll notices a write that happens during the reload.
+    const held = await digest(context.files);
     try {
       await context.reload(security);
     } catch (error) {
@@ -123,7 +126,8 @@ export class Credentials {
 
   async #hasChanged(context: TlsContext): Promise<boolean> {
     const stamps = await stamp(context.files);
-    // Refused files are tried again: a certificate may have become valid meanwhile.
+    // After a failed reload, try again even if the files are unchanged, because a certificate may have become
+    // valid meanwhile.
     if (stamps === this.#stamp && this.#refused.held === "") return false;
     this.#stamp = stamps;
     return await digest(context.files) !== context.digest;

@@ -13,7 +13,10 @@ const DAY_MS = 86_400_000;
 /** Days before expiry at which a warning is logged. */
 const WARNING_DAYS: readonly number[] = [30, 7, 1];
 
-/** Maximum number of remembered warnings. It is needed because peers come and go. */
+/**
+ * Maximum number of logged warnings that are remembered to avoid repeats. Without a maximum, the certificates
+ * of peers that have left would accumulate.
+ */
 const REMEMBERED_MAX = 4096;
 
 /** Whole days until `end`; negative afterwards. */
@@ -23,7 +26,10 @@ export function daysLeft(end: Date, now: number): number {
 
 /** Warns once for each threshold that a certificate or revocation list passes. */
 export class ExpiryWarnings {
-  /** Lowest threshold already warned about, by name and expiry time. */
+  /**
+   * For each certificate or revocation list, the lowest threshold (in days) that a warning was logged for.
+   * The key is its name and expiry time.
+   */
   readonly #warned = new Map<string, number>();
 
   /**

@@ -13,8 +13,8 @@ import type { TlsContext } from "./context.ts";
 type Shown = Pick<TlsContext, "certificate" | "chain">;
 
 /**
- * An in-process caller, treated like an open connection: it is checked again on each reload, but not on
- * expiry.
+ * A caller in the same process as the server. As with an open connection, its certificate is checked again
+ * whenever the server reloads its certificates, but not when the certificate expires.
  */
 export class LocalCaller implements Disposable {
   readonly #server: TlsContext;

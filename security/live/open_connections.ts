@@ -28,11 +28,11 @@ export interface OpenConnection {
 export class Refusals {
   /** Peers that failed the TLS handshake or the TLS policy. */
   handshake = 0;
-  /** Revoked certificates. */
+  /** Number of peers that were refused because their certificate is revoked. */
   revoked = 0;
-  /** Certificates that match no rule, or whose rule gives them another role. */
+  /** Number of peers whose certificate matches no authorization rule, or has the wrong role. */
   unauthorized = 0;
-  /** Operations that the peer may not use. */
+  /** Number of requests that were refused because the peer may not use the operation. */
   operation = 0;
   /** Open connections that were closed because their peer is no longer trusted. */
   ended = 0;

@@ -81,7 +81,8 @@ export function encodingFault(
   cas: readonly Certificate[],
 ): string | undefined {
   for (const one of chain) {
-    // Deno peers also send their trusted CAs. Skip ours, so that a v1 root is not a reason to refuse.
+    // Deno peers also send their trusted CAs. Skip the CAs that we trust too, so that an X.509 v1 root CA
+    // does not cause a refusal.
     if (cas.some((ca) => isSame(ca, one))) continue;
     if (one.version !== 3) continue; // path validation gives a clearer error
     const fault = derFault(one.raw);

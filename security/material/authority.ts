@@ -24,11 +24,11 @@ import { extensionList } from "../x509/extensions.ts";
 /** Milliseconds by which new certificates are backdated, because other machines' clocks may be behind. */
 const CLOCK_SKEW_MS = 5 * 60_000;
 const DAY_MS = 86_400_000;
-/** Lifetime of a CA, as a multiple of that of its first certificates. */
+/** A new CA is valid this many times as long as the certificates that it issues at its creation. */
 export const CA_LIFETIMES = 10;
 const SUBJECT_KEY_IDENTIFIER = "2.5.29.14";
 
-/** Attributes of a name, the least specific first. */
+/** Attributes of a distinguished name, ordered from the least specific (`O`) to the most specific (`CN`). */
 export type NameAttributes = readonly (readonly [type: "O" | "OU" | "CN", value: string])[];
 
 /** A certificate and its private key, PEM. */

@@ -94,13 +94,19 @@ function certificateIn({ kind, content }: PemBlock): Certificate {
   return { ...certificate, trust: readTrustSettings(content.subarray(whole.length)) };
 }
 
-/** Checks the outer structure, because {@linkcode parseCertificate} reads only the signed part. */
+/**
+ * Checks that a certificate consists of a signed part, an algorithm and a signature, and nothing else.
+ * {@linkcode parseCertificate} reads only the signed part.
+ */
 function checkSigned(parts: DerReader): void {
   for (const tag of [Tag.sequence, Tag.sequence, Tag.bitString]) parts.next(tag);
   if (!parts.done) throw new SyntaxError("there is trailing data after its signature");
 }
 
-/** The error of one block: `"tlsCaFile" file "ca.pem": block 2 (CERTIFICATE, line 31) has no end: …`. */
+/**
+ * Returns the error for a malformed PEM block, such as `"tlsCaFile" file "ca.pem": block 2 (CERTIFICATE, line
+ * 31) has no end: …`.
+ */
 export function blockError(
   label: string,
   { number, kind, line }: PemBlock,

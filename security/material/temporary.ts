@@ -17,7 +17,7 @@ export interface TemporaryOptions {
   readonly tlsMinVersion?: "1.2" | "1.3";
   /** Highest TLS version. */
   readonly tlsMaxVersion?: "1.2" | "1.3";
-  /** Allowed suites. */
+  /** Allowed cipher suites, as an OpenSSL cipher string. */
   readonly tlsCiphers?: string;
 }
 
@@ -42,8 +42,8 @@ export interface TemporaryPems {
 /** Days of validity, as in Dask's `Security.temporary`. */
 const DAYS = 365;
 /**
- * Backdate by a day, so that the certificates stay valid if the clock is set back, such as by a time zone
- * fix.
+ * Milliseconds by which the certificates are backdated (one day). They thus stay valid if the clock is set
+ * back, for example to correct a wrong time zone.
  */
 const EARLY_MS = 86_400_000;
 

@@ -33,8 +33,8 @@ export function diagnose(
 ): string | undefined {
   const [leaf, ...sent] = chain;
   if (leaf === undefined) return undefined;
-  // A self-signed certificate usually also has CA:TRUE, which `openssl req -x509` sets. Skip that complaint,
-  // because reporting it as self-signed is more helpful.
+  // A self-signed certificate usually also has CA:TRUE, which `openssl req -x509` sets. Do not report CA:TRUE
+  // as the problem in that case, because "self-signed" is the more helpful diagnosis.
   const isTrusted = cas.some((ca) => isSame(ca, leaf)) || nameText(leaf.subject) === nameText(leaf.issuer);
   const what = leafFault(leaf, isTrusted, {}) ?? issuerChainFault(leaf, sent, cas, now, purpose) ??
     leafFault(leaf, isTrusted, { now, purpose });
@@ -107,7 +107,8 @@ function signatureFault(path: readonly Certificate[]): string | undefined {
 }
 
 /**
- * Explains why a certificate has no trusted issuer. `isRoot`: whether the peer sent that issuer as a root.
+ * Explains why a certificate has no trusted issuer. `isNameTrusted` is true if a trusted CA has the issuer's
+ * name. `isRoot` is true if the peer sent the issuer's certificate, and that certificate is self-signed.
  */
 function withoutIssuer(
   certificate: Certificate,

@@ -58,12 +58,15 @@ const BASIC_CONSTRAINTS = "2.5.29.19";
 const KEY_USAGE = "2.5.29.15";
 const EXTENDED_KEY_USAGE = "2.5.29.37";
 const NAME_CONSTRAINTS = "2.5.29.30";
-/** CRL distribution points: not used here, but known to rustls, so they may be critical. */
+/**
+ * OID of the CRL distribution points extension. This package does not use it, but rustls knows it, so a
+ * certificate may mark it as critical.
+ */
 const REVOCATION_LIST_POINTS = "2.5.29.31";
 
-/** `[3]`, constructed: a certificate's extensions. */
+/** DER tag (constructed `[3]`) of a certificate's list of extensions. */
 const CERTIFICATE_EXTENSIONS = Tag.context | 3;
-/** Bits 0, 5 and 6 of the key usage, from the left. */
+/** Masks for the first byte of the key usage extension: bits 0, 5 and 6, counted from the left. */
 const DIGITAL_SIGNATURE = 0x80;
 const KEY_CERT_SIGN = 0x04;
 const CRL_SIGN = 0x02;

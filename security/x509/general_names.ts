@@ -27,12 +27,12 @@ export interface NameConstraints {
   readonly excluded: readonly GeneralName[];
 }
 
-/** `[2]`, a DNS name. */
+/** DER tag (`[2]`) of a DNS name. */
 export const DNS_NAME = 0x82;
-/** `[6]`, a URI. */
+/** DER tag (`[6]`) of a URI. */
 export const URI = 0x86;
 const IP_ADDRESS = 0x87;
-/** `[4]`, a directory name. Every certificate has one: its subject. */
+/** DER tag (`[4]`) of a directory name. Every certificate has a directory name: its subject. */
 const DIRECTORY_NAME = 0xa4;
 
 /** Tags of all kinds of GeneralName. */

@@ -46,7 +46,7 @@ export interface CertificateContent {
   readonly ipAddresses?: readonly string[];
   /** URIs, such as SPIFFE ids. */
   readonly uris?: readonly string[];
-  /** Extended key usages. @default Both, or none for a CA */
+  /** Extended key usages. @default Both usages, or none for a CA */
   readonly usages?: readonly ("serverAuth" | "clientAuth")[];
 }
 
@@ -68,9 +68,9 @@ const OID = {
 
 const NAME_OIDS: Readonly<Record<string, string>> = { CN: "2.5.4.3", O: "2.5.4.10", OU: "2.5.4.11" };
 
-/** `[0]` of an authority key identifier. */
+/** DER tag (`[0]`) of the key id inside an authority key identifier. */
 const KEY_ID = 0x80;
-/** `[2]`, `[6]` and `[7]` of GeneralName. */
+/** DER tags (`[2]`, `[6]` and `[7]`) of the kinds of subject alternative name. */
 const DNS_NAME = 0x82;
 const URI = 0x86;
 const IP_ADDRESS = 0x87;
@@ -131,7 +131,8 @@ async function extensions(
     usages = ca ? [] : ["serverAuth", "clientAuth"],
   } = content;
   const { keys, keyId: issuerKeyId = await keyIdOf(await spki(keys.publicKey)) } = content.issuer;
-  // keyCertSign and cRLSign, or digitalSignature: bits 5 and 6, or 0, from the left.
+  // A CA gets keyCertSign and cRLSign (bits 5 and 6, counted from the left). Any other certificate gets
+  // digitalSignature (bit 0).
   const keyUsage = ca ? derBitString(1, Uint8Array.of(0x06)) : derBitString(7, Uint8Array.of(0x80));
   const all = [
     derExtension(

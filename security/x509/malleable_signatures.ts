@@ -38,7 +38,9 @@ export function hexFingerprints(certificate: Certificate): readonly string[] {
 }
 
 /**
- * Returns one candidate twin per curve; the one for the issuer's curve is valid. Empty for other algorithms.
+ * Returns copies of a certificate in which the ECDSA signature (r, s) is replaced by (r, n − s), one for each
+ * curve. Only the copy for the issuer's curve has a valid signature. Returns an empty list if the certificate
+ * is not signed with ECDSA.
  */
 export function twins(certificate: Uint8Array): Uint8Array[] {
   try {

@@ -158,8 +158,8 @@ function caFault(certificate: Certificate, below: number, demands: PathRequireme
 }
 
 /**
- * Checks the name constraints of all CAs on a path. Returns a violation, phrased as a statement about
- * `path[0]`.
+ * Checks the name constraints of all CAs on a path. Returns the first violation as a phrase whose subject is
+ * `path[0]`, such as "has a name that …"; undefined if there is none.
  */
 export function nameConstraintsFault(path: readonly Certificate[]): string | undefined {
   for (const [at, { extensions: { nameConstraints } }] of path.entries()) {
@@ -193,7 +193,8 @@ function useFault(
   purpose: Purpose | undefined,
 ): string | undefined {
   if (purpose === undefined) return undefined;
-  // Required by RFC 8446, 4.4.2.2, and also by all TLS 1.2 suites that are negotiated here.
+  // The key usage digitalSignature is required by TLS 1.3 (RFC 8446, 4.4.2.2), and by all TLS 1.2 cipher
+  // suites that this package negotiates.
   if (!signsHandshakes && !isTrustedCa) {
     return "may not sign handshakes: its key usage lacks digitalSignature, which a role's certificate needs";
   }

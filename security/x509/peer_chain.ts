@@ -14,8 +14,8 @@ export interface PresentedCertificates {
   /** All certificates that the peer sent, DER, leaf first; undefined if the TLS layer has no such list. */
   readonly sent: readonly Uint8Array[] | undefined;
   /**
-   * The result of `getPeerCertificate(true)`: a linked list of issuers, without certificates whose names
-   * don't chain.
+   * The result of `getPeerCertificate(true)`: the peer's certificate, linked to its issuers. It omits any
+   * certificate whose subject is not the issuer of the previous one.
    */
   readonly linked: unknown;
   /** Whether the TLS layer provided only the leaf, so that the intermediates in `sent` are a guess. */

@@ -17,10 +17,10 @@ import { readTime } from "./certificate.ts";
 const DEEPEST = 16;
 /** Maximum bytes of an element that webpki accepts. */
 const LONGEST = 0xfffe;
-/** `[3]`, constructed: a certificate's extensions. */
+/** DER tag (constructed `[3]`) of a certificate's list of extensions. */
 const EXTENSIONS = Tag.context | 3;
 const CONSTRUCTED = 0x20;
-/** Version 3 is written as 2. */
+/** The DER encoding of X.509 version 3, which is stored as the integer 2. */
 const VERSION_3 = [Tag.integer, 1, 2] as const;
 
 class Fault extends Error {

@@ -15,7 +15,7 @@ export interface TrustSettings {
   readonly rejected: readonly string[];
 }
 
-/** `anyExtendedKeyUsage`. */
+/** OID of `anyExtendedKeyUsage`, which stands for all usages. */
 const ANY = "2.5.29.37.0";
 
 /**

@@ -20,7 +20,7 @@ import type { Certificate } from "./certificate.ts";
 
 type Readable = Pick<Certificate, "raw">;
 
-/** The error message for a certificate that parses: the key does not match. */
+/** Deno's error message for a certificate that it can parse, which says that the key does not match. */
 let expected: string | undefined;
 let unrelatedKey: string | undefined;
 const read = new PassedChecks();
@@ -38,8 +38,9 @@ export function isReadable(certificate: Readable, good: Readable): boolean {
 }
 
 /**
- * Whether the test works: `good` and a corrupted copy of it must give different errors. They don't if Deno
- * can't create a client for another reason, such as a missing `DENO_CERT` file.
+ * Whether {@linkcode isReadable} can detect unparsable certificates: `good` and a corrupted copy of it must
+ * give different errors. The errors are equal if Deno can't create an HTTP client for another reason, such as
+ * a missing `DENO_CERT` file.
  */
 export function canAsk(good: Readable): boolean {
   if (runtime.name !== "Deno") return true;

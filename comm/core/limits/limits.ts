@@ -43,7 +43,10 @@ export interface LinkLimits {
    * @default {131_072}
    */
   readonly channels?: number;
-  /** Maximum bytes of one message after the handshake; memory is allocated as they arrive. @default {2^40} */
+  /**
+   * Maximum size in bytes of one message after the handshake. Memory is allocated only as the bytes arrive.
+   * @default {2^40}
+   */
   readonly messageBytes?: number;
   /** Maximum number of frames in one message after the handshake. @default {500_000} */
   readonly messageFrames?: number;
@@ -87,7 +90,7 @@ export interface LinkLimits {
 /** {@linkcode LinkLimits} with all defaults filled in; times are in milliseconds. */
 export type FullLinkLimits = { readonly [Name in keyof LinkLimits]-?: number };
 
-/** How a limit is parsed, and its range. */
+/** The `Config` method that reads a limit, and the limit's minimum and maximum values. */
 type Kind = readonly [read: "milliseconds" | "bytes" | "wholeNumber", least: number, most: number];
 
 const MOST = Number.MAX_SAFE_INTEGER;

@@ -18,22 +18,22 @@ const BURST_SECONDS = 4;
  * charged proportionally more.
  */
 const REFUSAL_COST = 20;
-/** CPU time in ms that `REFUSAL_COST` pays for. */
+/** Milliseconds of handshake CPU time for which a host is charged `REFUSAL_COST` tokens. */
 const REFUSAL_MS = 1;
 /**
- * Tokens charged for a refused handshake if the host has had a successful one. The charge is lower because
- * good and bad peers can share an address. The host's debt is limited to half a burst, so its good peers get
- * a chance about every two seconds.
+ * Tokens charged for a refused handshake if the host has completed a handshake before. The charge is lower
+ * because legitimate and misbehaving peers can share an address. The host's token count never falls below
+ * minus half of the bucket's capacity, so its legitimate peers can connect about every two seconds.
  */
 const REFUSAL_COST_KNOWN = 5;
 /**
- * Rate (per second) and burst of refused handshakes, summed over all hosts that never completed one. Above
- * this rate, which takes many hosts to reach, all unknown hosts are rejected so that known hosts are still
- * served.
+ * Token bucket (refill per second, and capacity) for the refused handshakes of all unknown hosts together. A
+ * host is unknown until it completes a handshake. When this bucket is empty, which takes many hosts, all
+ * unknown hosts are rejected so that known hosts are still served.
  */
 const UNKNOWN_HOSTS_RATE = 200;
 const UNKNOWN_HOSTS_BURST = 800;
-/** Maximum number of remembered hosts. */
+/** Maximum number of hosts whose rate-limit state is kept. */
 const HOSTS_MAX = 10_000;
 
 interface Host {
@@ -43,20 +43,23 @@ interface Host {
   at: number;
   /** Number of the host's handshakes in progress. */
   pending: number;
-  /** Whether the current run of rejections of this host has been logged. */
+  /** Whether a rejection of this host has been logged since the host was last admitted. */
   isLogged: boolean;
   /** Whether the host has ever completed a handshake. */
   isKnown: boolean;
 }
 
-/** Decides which connections may start a handshake. `comm/rpc/server.ts` limits the established ones. */
+/**
+ * Decides which connections may start a handshake. Established connections are limited in
+ * `comm/rpc/server.ts`.
+ */
 export class Admission {
   /** The limits in effect. */
   readonly limits: FullLinkLimits;
   readonly #burst: number;
   readonly #hosts = new Map<string, Host>();
   #pending = 0;
-  /** Number of refusals that unknown hosts may still cause now. */
+  /** Tokens left in the bucket that all unknown hosts share; a refused handshake takes about one. */
   #unknownTokens = UNKNOWN_HOSTS_BURST;
   #unknownTokensAt = 0;
 
@@ -117,7 +120,8 @@ export class Admission {
       entry.tokens = Math.max(before - REFUSAL_COST_KNOWN * refusals, -this.#burst / 2);
       return;
     }
-    // The host may have many handshakes in progress. The costlier they are, the deeper it can go into debt.
+    // The token count may become negative, because the host can have many handshakes in progress that are all
+    // refused. The lower bound is proportional to the CPU time of a handshake.
     entry.tokens = Math.max(before - REFUSAL_COST * refusals, Math.min(before, -this.#burst * refusals));
     // A single host must not be able to exhaust the budget that all unknown hosts share.
     const paid = Math.max(0, before - Math.max(entry.tokens, -this.#burst));
@@ -147,8 +151,9 @@ export class Admission {
   }
 
   /**
-   * Evicts hosts without a handshake in progress until half of the table is free: unknown hosts first, oldest
-   * first. Their debts are dropped too.
+   * Frees half of the host table by evicting hosts that have no handshake in progress. Unknown hosts are
+   * evicted before known ones, and older entries before newer ones. An evicted host starts again with a full
+   * bucket.
    */
   #forget(): void {
     for (const isSparing of [true, false]) {

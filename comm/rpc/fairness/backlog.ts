@@ -7,7 +7,9 @@
 
 import type { FullLinkLimits } from "../../core/limits/limits.ts";
 
-/** Minimum backlog in bytes that is tracked. Every stream briefly has a smaller one. */
+/**
+ * Minimum backlog in bytes that is tracked. Smaller backlogs are normal, and occur briefly on every stream.
+ */
 const COUNTED_BYTES = 64 * 1024;
 
 /** A stream that can be dropped. */
@@ -42,9 +44,9 @@ export class Backlogs {
   }
 
   /**
-   * Updates the backlog of a stream to `host`: `bytes` in total, of which `behind` are queued behind the
-   * current batch. Drops the stream if it exceeds its limit; drops the host's largest backlog if the host
-   * exceeds its limit.
+   * Records that a stream to `host` has `bytes` queued, of which `behind` are not part of the batch being
+   * sent. If the stream exceeds its own limit, it is dropped. While the host exceeds its limit, the host's
+   * stream with the largest backlog is dropped.
    */
   update(host: string, stream: BackloggedStream, bytes: number, behind: number): void {
     const entry = this.#count(host, stream, bytes);

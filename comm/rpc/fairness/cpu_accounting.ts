@@ -11,7 +11,10 @@ import { hostGroup } from "../../core/limits/rate_limit.ts";
 
 const names = new WeakMap<Comm, string>();
 
-/** Returns the account name of a peer: host plus certificate, because many peers can share either one. */
+/**
+ * Returns the key under which a peer's CPU time is accounted. It combines host and certificate, because many
+ * peers can share a host, and many can share a certificate.
+ */
 export function accountOf(comm: Comm): string { // hot: per request
   let name = names.get(comm);
   if (name === undefined) {

@@ -8,11 +8,12 @@
 import type { Comm } from "../../core/comm.ts";
 import type { Clock } from "../../../internal/async/clock.ts";
 
-/** Number of checks per time-out. */
+/** Number of times that the comms are checked within one stall timeout. */
 const CHECKS = 4;
 
 /**
- * A comm's last observed progress: the bytes sent so far, and the time (ms) of the first check that saw them.
+ * A comm's last observed progress: the number of bytes sent so far, and the time (ms) at which that number
+ * was first observed.
  */
 interface Progress {
   readonly sentBytes: number;

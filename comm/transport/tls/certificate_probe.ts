@@ -18,8 +18,8 @@ export interface Probe {
   /** The peer's certificate, then its intermediates; empty if it presented none. */
   readonly chain: readonly Certificate[];
   /**
-   * Why the handshake failed; absent if it succeeded. After a failure, it is not proved that `chain` belongs
-   * to the peer.
+   * Why the handshake failed; absent if it succeeded. If it failed, nothing proves that `chain` belongs to
+   * the peer.
    */
   readonly failure?: string;
 }

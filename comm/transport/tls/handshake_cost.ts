@@ -6,11 +6,15 @@
 
 import { cpuUsage } from "node:process";
 
-/** Milliseconds charged per KiB of a handshake for reading it, which cannot be timed. */
+/**
+ * Fixed charge in milliseconds for each KiB that the peer sent. It covers reading the bytes, which cannot be
+ * timed.
+ */
 const LEAST_MS_PER_KIB = 0.02;
 /**
- * Cap on the measured milliseconds per KiB, which even deliberately expensive certificates stay below. Any
- * excess is not the peer's fault, but time in which other threads had the CPU.
+ * Maximum measured time that is charged, in milliseconds per KiB that the peer sent. Even deliberately
+ * expensive certificates cost less. A longer measurement means that other threads had the CPU, which is not
+ * the peer's fault.
  */
 const MOST_MS_PER_KIB = 10;
 
@@ -55,7 +59,8 @@ function moment(): Moment {
 }
 
 /**
- * Wall time includes other processes, and CPU time includes other threads, so the smaller is more accurate.
+ * Estimates the milliseconds of CPU time that this thread has used since `then`. Wall time also includes
+ * other processes, and the process's CPU time also includes other threads, so the smaller of the two is used.
  */
 function msSince(then: Moment): number {
   const now = moment();

@@ -13,7 +13,8 @@ import { TlsRefusedError } from "../../../security/tls_errors.ts";
 /** Milliseconds without a connection after which the next address is tried as well, as in Dask. */
 const HEAD_START_MS = 300;
 /**
- * Milliseconds to keep waiting for silent addresses once all others have failed, before the caller may retry.
+ * Once an address has failed and none is left to try, milliseconds to keep waiting for the addresses that
+ * have not responded. After that the dial fails, so that the caller can retry.
  */
 const LAST_CHANCE_MS = 2000;
 
@@ -66,7 +67,8 @@ export async function dialAny<T extends { abort(): void }>(
     } catch (error) {
       if (over.signal.aborted) return;
       if (error instanceof TlsRefusedError || given.aborted) return reject(error);
-      // A permission error is never retried, so report it only if all addresses fail that way.
+      // Callers never retry after a permission error. Such an error is therefore reported only if every
+      // address fails with one.
       if (failure === undefined || runtime.faultOf(error) !== "unpermitted") failure = error;
       dialling--;
       if (isConnected) connected--;

@@ -79,7 +79,9 @@ class Handshake {
   readonly address: string;
   /** The certificates that the peer presented; absent until the handshake is complete. */
   shown: PresentedCertificates | undefined;
-  /** Whether its handshake failed because the peer does not have its certificate's key. */
+  /**
+   * Returns whether the handshake failed because the peer does not have the private key of its certificate.
+   */
   isKeyWrong: (error: Error) => boolean = () => false;
   /** Accumulates the CPU time of all work that the peer causes. */
   readonly cost: HandshakeCost = new HandshakeCost();
@@ -104,8 +106,8 @@ class NodeListener implements TlsListener {
   readonly #handshakes = new Map<unknown, Handshake>();
   readonly #tls: TlsServer;
   /**
-   * The TCP server in front of TLS. Rejecting a peer here costs less than half as much as after TLS has
-   * started.
+   * The TCP server that accepts connections and passes them to the TLS server. Rejecting a peer at this stage
+   * takes less than half of the CPU time that it takes once TLS has started.
    */
   readonly #gate: Server;
   #addr: SocketAddress = { hostname: "", port: 0 };

@@ -22,7 +22,8 @@ export function rawOf(socket: TLSSocket): unknown {
 }
 
 /**
- * Whether the socket received no bytes. False if unknown, so that a mere port check then counts as refused.
+ * Whether the socket received no bytes. Returns false if the private API is missing; a plain port check is
+ * then logged as a refused peer.
  */
 export function sentNothing(raw: unknown): boolean {
   return field(raw, "bytesRead") === 0;
@@ -54,8 +55,8 @@ export function bytesFrom(socket: TLSSocket): () => unknown {
 
 /**
  * Wraps in `around` each call that feeds received bytes to the TLS layer, which is where the handshake work
- * is done. Returns a function that removes the wrapper. If this API is missing, refused peers are not charged
- * for that work.
+ * is done. Returns a function that removes the wrapper. If the private API is missing, the CPU time of a
+ * refused handshake does not count against the peer's rate limit.
  */
 export function aroundReceiving(socket: TLSSocket, around: (receive: () => unknown) => unknown): () => void {
   const handle = field(socket, "_handle");
@@ -142,8 +143,8 @@ export function presentedCertificates(socket: TLSSocket): PresentedCertificates 
 
 /**
  * Keeps a peer's certificate from crashing the process or wasting CPU time. Deno parses the certificate in an
- * internal callback, where a parse error is uncatchable, only to compare host names, which this package does
- * not do. Call this before the handshake.
+ * internal callback, where a parse error cannot be caught. It does so only to compare host names, which this
+ * package does not need. Call this function before the handshake.
  */
 export function guardCertificates(socket: TLSSocket): void {
   const read = socket.getPeerCertificate;

@@ -30,7 +30,8 @@ export class NodeStream implements ByteStream {
   readonly #closed: Promise<void>;
   readonly #slices = new Slices<PromiseWithResolvers<void>>();
   /**
-   * The slice being written. Only one at a time, because a second write would make Deno drop the rest of it.
+   * The slice that is being written. Slices are written one at a time, because Deno drops the rest of a
+   * pending write when a second write starts.
    */
   #sending: Uint8Array | undefined = undefined;
   #endsWhenSent = false;
@@ -50,7 +51,9 @@ export class NodeStream implements ByteStream {
     keepsAlive: boolean,
   ) {
     this.#socket = socket;
-    socket.allowHalfOpen = true; // else writes fail when the peer closes, and its last messages are lost
+    // Without `allowHalfOpen`, writes fail once the peer closes its side, and the peer's last messages are
+    // lost.
+    socket.allowHalfOpen = true;
     this.#keepsAlive = keepsAlive;
     this.#inbox = inbox;
     if (tls !== undefined) this.tls = tls;
@@ -86,8 +89,8 @@ export class NodeStream implements ByteStream {
   }
 
   /**
-   * Triggers a keep-alive probe: Linux sends one whenever the idle time is changed to a value that has
-   * elapsed.
+   * Triggers a TCP keep-alive probe by changing the socket's keep-alive idle time. Linux sends a probe
+   * immediately if the connection has already been idle for longer than the new value.
    */
   sendKeepAliveProbe(): void {
     if (!this.#keepsAlive) return;

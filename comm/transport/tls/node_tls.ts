@@ -95,11 +95,13 @@ async function dialAddress(
   const isSilent = () => received?.() === 0;
   const abort = () => {
     reject(signal?.reason);
-    if (isSilent()) cancelHandshake(socket); // a busy peer reads the alert later
+    // Tell a busy peer, which reads the alert later, that we gave up and did not refuse its certificate.
+    if (isSilent()) cancelHandshake(socket);
     socket.destroy();
   };
   const failed = (error: Error) => {
-    const isOfTls = error.message.includes("SSL routines"); // how Bun rejects our own certificate
+    // Bun reports a problem with our own certificate as an "SSL routines" error.
+    const isOfTls = error.message.includes("SSL routines");
     if (received === undefined && !isOfTls) reject(connectError(peer, error));
     else if (isSilent() && codeOf(error) === "ECONNRESET") reject(connectError(peer, closedSilently(error)));
     else if (isKeyWrong(error)) reject(wrongKey(peer, error));

@@ -25,14 +25,14 @@ export interface OnRead {
   readonly callback: (length: number, buffer: Uint8Array) => boolean;
 }
 
-/** Chunks between a socket and its one reader. */
+/** A queue of the chunks that a socket has received and its single reader has not read yet. */
 export class Inbox {
   readonly #free: ArrayBufferLike[] = [];
   /** Our buffers that the socket or the reader is using. */
   readonly #used = new Set<ArrayBufferLike>();
   #chunks: Uint8Array[] = [];
   #waiting: PromiseWithResolvers<Uint8Array | null> | undefined;
-  /** The chunk that the reader uses until its next call. */
+  /** The chunk that the last `read` returned. Its buffer is not reused until the next `read`. */
   #lent: Uint8Array | undefined;
   #paused = false;
   #ended = false;

@@ -33,8 +33,9 @@ import { NodeStream } from "./node_stream.ts";
 import type { TlsDialOptions } from "./tls_transport.ts";
 
 /**
- * Maximum size in bytes of a refused certificate chain that is analysed for the reason. A chain of four has 2
- * to 6 KiB; parsing 57 KiB of names takes twice as long as the handshake.
+ * Maximum size in bytes of a refused certificate chain that is analysed to explain the refusal. An ordinary
+ * chain of four certificates has 2 to 6 KiB. The limit is needed because parsing a chain with 57 KiB of names
+ * takes twice as long as the handshake.
  */
 const DIAGNOSED_BYTES = 16 * 1024;
 
@@ -117,9 +118,9 @@ function streamOf(
   peer: TlsPeer,
 ): NodeStream {
   socket.setNoDelay(noDelay);
-  // Node and Bun drop a connection after ten keep-alive probes one second apart; Deno leaves 75 s between
-  // probes. On Node and Bun we therefore trigger no probes ourselves, and let the system start after 20 s,
-  // which with its ten probes adds up to the default timeout of 30 s.
+  // Node and Bun drop a connection after ten unanswered keep-alive probes, which they send one second apart.
+  // (Deno leaves 75 s between probes.) On Node and Bun we therefore trigger no probes ourselves. The system
+  // starts probing after 20 s of idleness, so a dead connection is dropped after 30 s, the default timeout.
   const isDeno = runtime.name === "Deno";
   socket.setKeepAlive(keepAlive, isDeno ? 10_000 : 20_000);
   inbox.onFlow((on) => flow(socket, on));
