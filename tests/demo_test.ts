@@ -58,7 +58,7 @@ function pixelsOf(file: Uint8Array): { width: number; height: number; rows: Uint
   return { width, height, rows };
 }
 
-Deno.test("demo ends with 0 after words, a picture, places, connections and a refused intruder", async () => {
+Deno.test("demo exits with code 0 after showing word counts, a picture, task placement, connections and a refused intruder", async () => {
   await using scratch = new Scratch();
   const out = `${scratch.path}/seahorses.png`;
   await using process = startDemo(scratch, "--out", out, sources);
@@ -111,7 +111,7 @@ for (const [when, line] of MOMENTS) {
   });
 }
 
-Deno.test("demo refuses a flag that it does not have, and a folder without text", async () => {
+Deno.test("demo rejects an unknown flag, and a folder without text files", async () => {
   await using scratch = new Scratch();
   const command = [Deno.execPath(), "run", "-A", demo] as const;
   const flag = await runToEnd({ command: [...command, "--output", "x.png"] });

@@ -8,7 +8,7 @@ const MODULE = `const half = (x) => x / 2;
 export function quarter(x) { return half(half(x)); }
 `;
 
-Deno.test("remoteModule imports a module from the Web, and a file, on workers that came from a registry", async () => {
+Deno.test("remoteModule imports an HTTP module and a local file on workers that were installed from a registry", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-module-" });
   await using registry = await startRegistry(await checkoutPackages());
   await using site = Deno.serve(
@@ -94,17 +94,17 @@ async function runProject(settings: object, ...args: string[]): Promise<string> 
   return printed;
 }
 
-Deno.test("remoteModule adds nothing to the lock file for packages that it has", async () => {
+Deno.test("remoteModule adds nothing to the lock file for packages that are already in it", async () => {
   assertEquals(await runProject({}), "1.2.0 2s 8 1.2.0\n");
 });
 
-Deno.test("remoteModule: packages in node_modules reach threads, and processes that know nothing of it", async () => {
+Deno.test("remoteModule: packages in node_modules work in threads, and in processes that are not configured for that folder", async () => {
   for (const where of ["threads", "processes"]) {
     assertEquals(await runProject({ nodeModulesDir: "auto" }, where), "1.2.0 2s 8 1.2.0\n");
   }
 });
 
-Deno.test("workerClient needs neither npm nor files, on a worker that came from a registry", async () => {
+Deno.test("workerClient needs neither npm nor local files on a worker that was installed from a registry", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ prefix: "dask-sandbox-" });
   stack.defer(() => Deno.remove(folder, { recursive: true }));

@@ -29,7 +29,7 @@ function words(command: string): [string, ...string[]] {
 
 const dialled = "tls://127.0.0.1:8786";
 
-Deno.test("README.md's cluster runs from a registry and an empty cache, and its program prints what it says", async () => {
+Deno.test("README.md's cluster runs from a registry and an empty cache, and its program prints the documented output", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
     await using registry = await startRegistry(await checkoutPackages());
@@ -116,7 +116,7 @@ Deno.test("Nannies, processes and the test kit start from a registry", async () 
   }
 });
 
-Deno.test("README.md's programs in one process run from a registry and an empty cache", async () => {
+Deno.test("README.md's single-process programs run from a registry and an empty cache", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
     await using registry = await startRegistry(await checkoutPackages());
@@ -136,7 +136,7 @@ Deno.test("README.md's programs in one process run from a registry and an empty 
   }
 });
 
-Deno.test("README.md's command for a clone runs a program of another folder, and reads no more than it names", async () => {
+Deno.test("README.md's command for a git clone runs a program in another folder, and reads only the paths that it allows", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
     const program = block("ts", "import { Client, Scheduler");
@@ -151,7 +151,7 @@ Deno.test("README.md's command for a clone runs a program of another folder, and
   }
 });
 
-Deno.test("The dashboard's page comes from a registry and an empty cache, with all that it names", async () => {
+Deno.test("The dashboard's page and all its assets load from a registry and an empty cache", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-page-" });
   try {
     await using registry = await startRegistry(await checkoutPackages());
@@ -200,7 +200,7 @@ for (const options of [{}, { processes: true }, { executor: "processes" }] as co
   }).result());
 }`;
 
-Deno.test("What `deno cache` has fetched is all that threads and processes need", async () => {
+Deno.test("Threads and processes need nothing beyond what `deno cache` has fetched", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ prefix: "dask-offline-" });
   stack.defer(() => Deno.remove(folder, { recursive: true }));

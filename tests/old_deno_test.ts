@@ -16,7 +16,7 @@ for (const version of ["2.8.0", "2.9.5", "2.9.6+1a2b3c4", "2.10.0", "3.0.0-rc.1"
 as("2.8.0");
 console.log(await tried(Scheduler.start({ host: "127.0.0.1", port: 0 })));`;
 
-Deno.test("Roles and clients refuse a Deno that is too old, and say what to do", async () => {
+Deno.test("Roles and clients refuse to run on a Deno version that is too old, and say what to do", async () => {
   const config = fileURLToPath(new URL("../deno.json", import.meta.url));
   const { stdout, stderr } = await runToEnd({ command: [Deno.execPath(), "eval", "-c", config, PROGRAM] });
   const lines = stdout.trim().split("\n");

@@ -27,7 +27,7 @@ Deno.test("status, explain and story read a dump of f4abc92f", async () => {
   assertMatch(story, /released +waiting[^]*waiting +processing[^]*processing +memory[^]*on alice/);
 });
 
-Deno.test("replay reads all of a recording of f4abc92f, and says why it does not repeat it", async () => {
+Deno.test("replay reads a whole recording of f4abc92f, and says why it does not reproduce the run", async () => {
   const { code, stdout, stderr } = await runToEnd({
     command: [Deno.execPath(), "task", "replay", testFile("recording.jsonl")],
     cwd: root,

@@ -19,7 +19,7 @@ const FILES = [
 /** Listens where a test may. */
 const HERE = ["--host", "127.0.0.1", "--port", "0"];
 
-Deno.test("docs/deploy/ names the release of this checkout", async () => {
+Deno.test("docs/deploy/ refers to the version of this checkout", async () => {
   const { version } = await readManifest();
   for (const path of FILES) {
     const named = [...(await read(path)).matchAll(/@dask\/distributed@([\d.]+\d)|dask:([\d.]+\d)/g)];
@@ -97,7 +97,7 @@ function hasProgram(name: string, ...args: string[]): boolean {
 }
 
 Deno.test({
-  name: "systemd-analyze finds nothing wrong with the units of docs/deploy/systemd/ (where it is installed)",
+  name: "systemd-analyze accepts the units of docs/deploy/systemd/ (where it is installed)",
   ignore: !hasProgram("systemd-analyze", "--version"),
   fn: async () => {
     const copies = await Deno.makeTempDir({ prefix: "dask-units-" });
@@ -140,7 +140,7 @@ interface Manifest {
 }
 
 Deno.test({
-  name: "the containers of docs/deploy/kubernetes/ start, and their probes find them alive, as written",
+  name: "the containers of docs/deploy/kubernetes/ start as written, and pass their probes",
   ignore: Deno.build.os === "windows",
   fn: async () => {
     await using certificates = await Certificates.make();

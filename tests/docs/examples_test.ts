@@ -108,7 +108,7 @@ const byFlags = Map.groupBy(examples.keys(), moreFlags);
 const running = new Map<string, Promise<Map<string, Ran>>>();
 
 for (const [program, name] of examples) {
-  Deno.test(`the example of ${name} prints what it says`, async () => {
+  Deno.test(`the example of ${name} prints the documented output`, async () => {
     const flags = moreFlags(program);
     const runs = running.get(flags) ?? runExamples(byFlags.get(flags) ?? [], flags === "" ? [] : [flags]);
     running.set(flags, runs);

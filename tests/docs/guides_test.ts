@@ -15,16 +15,17 @@ Deno.test.afterAll(() => shared[Symbol.asyncDispose]());
 for (const name of guides) {
   const blocks = blocksOf(await Deno.readTextFile(new URL(name, folder)));
   if (needsPython(blocks)) continue; // tests/interop/guides.ts follows these
-  Deno.test(`docs/guides/${name}: every program and command does what it says`, () => shared.follow(blocks));
+  Deno.test(`docs/guides/${name}: every program and command behaves as documented`, () =>
+    shared.follow(blocks));
 }
 
-Deno.test("README leads to every guide", async () => {
+Deno.test("README links to every guide", async () => {
   const readme = await Deno.readTextFile(new URL("../../README.md", import.meta.url));
   assertEquals(guides.filter((name) => !readme.includes(`(docs/guides/${name})`)), []);
   assert(guides.length > 10);
 });
 
-Deno.test("checkOutput compares what a program prints with what its comments say", () => {
+Deno.test("checkOutput compares a program's output with the expected output in its comments", () => {
   const program = `console.log(1 + 1); // 2\nconsole.log("a"); // a…\n`;
   checkOutput("2\nabc\n", program);
   assertThrows(() => checkOutput("3\nabc\n", program), Error, 'printed "3" for "2"');

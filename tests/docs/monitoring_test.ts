@@ -57,7 +57,7 @@ async function served(port: unknown, security: Security): Promise<string[]> {
   return [...(await promise).matchAll(/^# TYPE (\S+)/gm)].map(([, name = ""]) => name);
 }
 
-Deno.test("Alerts, the board of Grafana and the guides name metrics that /metrics serves", async () => {
+Deno.test("Alerts, the Grafana dashboard and the guides use only metrics that /metrics serves", async () => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
   const options = { security, dashboardAddress: "127.0.0.1:0" };
@@ -82,7 +82,7 @@ const promtool = await runToEnd({ command: ["promtool", "--version"] }).then(
 );
 
 Deno.test({
-  name: "promtool finds nothing wrong with the configuration, the alerts and the board",
+  name: "promtool accepts the configuration, the alerts and the Grafana dashboard's queries",
   ignore: !promtool, // apt-get install prometheus
   fn: async () => {
     const cwd = await Deno.makeTempDir({ prefix: "dask-promtool-" });

@@ -3,7 +3,7 @@
 import { assert } from "@std/assert";
 import { root } from "../../tools/package.ts";
 
-Deno.test("docs/reliability.md: the tests that hold the promises exist", async () => {
+Deno.test("docs/reliability.md: the tests that it cites for each guarantee exist", async () => {
   const page = await Deno.readTextFile(new URL("docs/reliability.md", root));
   const named = page.matchAll(/`([\w/]+_test\.ts)`: (.*?)(?=<br>| \|)/g);
   let count = 0;

@@ -32,7 +32,7 @@ const ROLES: Readonly<Record<string, (address: string, security: Security) => Pr
 };
 
 for (const [role, start] of Object.entries(ROLES)) {
-  Deno.test(`A ${role} whose scheduler dies while it registers finds the next one`, async () => {
+  Deno.test(`A ${role} whose scheduler dies during registration connects to the next scheduler`, async () => {
     const security = await (await TestCa.make()).security();
     const { address, next } = await restartedScheduler(security);
     await using _started = await start(address, security);

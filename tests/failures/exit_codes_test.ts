@@ -36,7 +36,7 @@ async function checkWorks(address: string, { security }: Certificates): Promise<
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
 }
 
-Deno.test("A request to a scheduler that dies fails with the lost connection, not with a later timeout", async () => {
+Deno.test("A request to a scheduler that dies fails with a connection error, not with a later timeout", async () => {
   await using certificates = await Certificates.make();
   const { process: scheduler, address } = await startScheduler(certificates);
   await using _ = scheduler;
@@ -46,7 +46,7 @@ Deno.test("A request to a scheduler that dies fails with the lost connection, no
   await assertRejects(() => client.schedulerInfo({ timeout: "20s" }), SchedulerClosed);
 });
 
-Deno.test("worker.ts that does not find its lost scheduler again ends with 3, and logs the cause as an error", async () => {
+Deno.test("worker.ts exits with code 3 if it can't reconnect to its scheduler, and logs the cause as an error", async () => {
   await using certificates = await Certificates.make();
   const { process: scheduler, address } = await startScheduler(certificates);
   await using _ = scheduler;
@@ -57,7 +57,7 @@ Deno.test("worker.ts that does not find its lost scheduler again ends with 3, an
   assertMatch(errors.at(-1) ?? "", /Lost the scheduler at "tls:\S+": .+ Reconnecting failed: .*refused/i);
 });
 
-Deno.test("worker.ts registers again with a scheduler that comes back at its address, and ends with 0 when told", async () => {
+Deno.test("worker.ts registers again with a scheduler that restarts at the same address, and exits with code 0 on request", async () => {
   await using certificates = await Certificates.make();
   const { process: first, address, port } = await startScheduler(certificates);
   await using _ = first;
@@ -71,7 +71,7 @@ Deno.test("worker.ts registers again with a scheduler that comes back at its add
   assertEquals((await worker.ended).code, 0, worker.stderr);
 });
 
-Deno.test("worker.ts --scheduler-file finds the next scheduler by the same file, at the start and after a loss", async () => {
+Deno.test("worker.ts --scheduler-file finds a new scheduler through the same file, at start-up and after a disconnect", async () => {
   await using certificates = await Certificates.make();
   const file = `${certificates.folder}/scheduler.json`;
   const { process: first } = await startScheduler(certificates, { file });
@@ -94,14 +94,14 @@ Deno.test("worker.ts --scheduler-file finds the next scheduler by the same file,
   await checkWorks(last, certificates);
 });
 
-Deno.test("worker.ts that still looks for its scheduler ends with 0 when it is told to", async () => {
+Deno.test("worker.ts exits with code 0 if it is stopped while it is still looking for its scheduler", async () => {
   await using worker = startRole("worker.ts", ["tcp://127.0.0.1:9", "--nthreads", "1"]);
   await worker.line(/Waiting to connect to:/);
   worker.kill("SIGTERM");
   assertEquals((await worker.ended).code, 0, worker.stderr);
 });
 
-Deno.test("worker.ts that is retired ends with 0", async () => {
+Deno.test("worker.ts exits with code 0 when it is retired", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
@@ -112,7 +112,7 @@ Deno.test("worker.ts that is retired ends with 0", async () => {
   assertEquals([(await closed.ended).code, (await left.ended).code], [0, 0], closed.stderr + left.stderr);
 });
 
-Deno.test("Worker.finished rejects with SCHEDULER_LOST after deathTimeout; close ends the search", async () => {
+Deno.test("Worker.finished rejects with SCHEDULER_LOST after deathTimeout, and close stops the reconnect attempts", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   const { process: scheduler, address } = await startScheduler(certificates);

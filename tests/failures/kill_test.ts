@@ -66,7 +66,7 @@ async function progress(
   return { done: holders.filter((held) => held.length > 0).length, precious };
 }
 
-Deno.test("A worker that is killed amidst 3,000 dependent tasks costs time, and no result", async () => {
+Deno.test("Killing a worker during 3,000 dependent tasks loses no results", async () => {
   await using cluster = await ProcessCluster.start(3);
   const { client, workers: [victim], scheduler } = cluster;
   const address = await cluster.workerAddress(0);
@@ -92,7 +92,7 @@ Deno.test("A worker that is killed amidst 3,000 dependent tasks costs time, and 
   );
 });
 
-Deno.test("A scheduler that is killed: clients say so", async () => {
+Deno.test("Clients report that their scheduler was killed", async () => {
   await using cluster = await ProcessCluster.start(2);
   const { client, scheduler } = cluster;
   const hanging = client.submit(() => new Promise<number>(() => {}));
@@ -103,7 +103,7 @@ Deno.test("A scheduler that is killed: clients say so", async () => {
   assertMatch(error.message, /Lost the scheduler at "tls:/);
 });
 
-Deno.test("A task that kills its workers fails as KilledWorker and names the last one", async () => {
+Deno.test("A task that kills its workers fails with KilledWorker, which names the last worker", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   await using scheduler = await Scheduler.start({
@@ -154,7 +154,7 @@ Deno.test("A task that kills its workers fails as KilledWorker and names the las
   assertEquals(await client.submit(() => "well").result(), "well");
 });
 
-Deno.test("A frozen worker is removed after its time-to-live, and registers again when it wakes", async () => {
+Deno.test("A frozen worker is removed after its time-to-live, and registers again when it resumes", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   await using scheduler = await Scheduler.start({
@@ -179,7 +179,7 @@ Deno.test("A frozen worker is removed after its time-to-live, and registers agai
 });
 
 for (const signal of ["SIGTERM", "SIGINT"] as const) {
-  Deno.test(`A worker that gets ${signal} hands its results over and exits with 0`, async () => {
+  Deno.test(`A worker that gets ${signal} moves its results to other workers and exits with code 0`, async () => {
     await using cluster = await ProcessCluster.start(2);
     const { client, workers: [leaving], scheduler } = cluster;
     const futures = client.map((i: number) => `${i} ${Deno.pid} ${"x".repeat(2000)}`, Array(100).keys());
@@ -195,7 +195,7 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
   });
 }
 
-Deno.test("A second signal ends a worker that can't hand its results over", async () => {
+Deno.test("A second signal terminates a worker that can't move its results", async () => {
   await using cluster = await ProcessCluster.start(2);
   const { client, workers: [leaving, receiver], scheduler } = cluster;
   assert(leaving !== undefined && receiver !== undefined);

@@ -27,7 +27,7 @@ const probe = await SplitNetwork.make();
 await probe?.[Symbol.asyncDispose]();
 
 Deno.test({
-  name: "Scheduler, worker and client notice that the network between them is gone (needs root and iproute2)",
+  name: "Scheduler, worker and client detect a network partition (needs root and iproute2)",
   ignore: probe === undefined,
   async fn() {
     await using certificates = await Certificates.make();
@@ -64,7 +64,8 @@ Deno.test({
 
 for (const protocol of ["tls", "tcp"] as const) {
   Deno.test({
-    name: `A scheduler misses clients over ${protocol} that vanish at once (needs root and iproute2)`,
+    name:
+      `A scheduler detects clients over ${protocol} that vanish right after connecting (needs root and iproute2)`,
     ignore: probe === undefined,
     async fn() {
       await using certificates = await Certificates.make();
@@ -96,7 +97,7 @@ for (const protocol of ["tls", "tcp"] as const) {
   });
 }
 
-Deno.test("Worker and client give up a scheduler behind a silent proxy within the time-out", async () => {
+Deno.test("Worker and client disconnect from a scheduler behind an unresponsive proxy within the timeout", async () => {
   const limit = 10; // seconds; until the silence, neither scheduler nor proxy may stand still for so long
   await using certificates = await Certificates.make();
   await using scheduler = startRole("scheduler.ts", [
@@ -117,7 +118,7 @@ Deno.test("Worker and client give up a scheduler behind a silent proxy within th
   for (const [line, seconds] of lines) assert(Number(seconds) <= limit, line);
 });
 
-Deno.test("A program in synchronous code and a frozen worker are not mistaken for gone", async () => {
+Deno.test("A client that is blocked in synchronous code and a frozen worker are not treated as disconnected", async () => {
   await using certificates = await Certificates.make();
   await using scheduler = startRole("scheduler.ts", [
     ...["--host", "127.0.0.1", "--port", "0"],

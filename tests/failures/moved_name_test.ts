@@ -20,7 +20,7 @@ class Name implements Disposable {
   }
 }
 
-Deno.test("Clients, workers and tasks stay with their scheduler when its name moves to another", async () => {
+Deno.test("Clients, workers and tasks stay with their scheduler when its host name resolves to another scheduler", async () => {
   const options = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
   await using ours = await Scheduler.start(options);
   await using other = await Scheduler.start(options);

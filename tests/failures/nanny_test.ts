@@ -52,7 +52,7 @@ function isRunning(pid: number): boolean {
   }
 }
 
-Deno.test("Nanny runs a worker in a process of its own, and another one when that is killed", async () => {
+Deno.test("Nanny runs a worker in a separate process, and restarts it when it is killed", async () => {
   await using nursery = await Nursery.start();
   const { nanny } = nursery;
   const first = await nursery.pid();
@@ -65,7 +65,7 @@ Deno.test("Nanny runs a worker in a process of its own, and another one when tha
   assertEquals([isRunning(second), nanny.pid, nanny.workerAddress], [false, undefined, null]);
 });
 
-Deno.test("Client.restart has nannies replace their workers, and waits for the new ones", async () => {
+Deno.test("Client.restart makes nannies replace their workers, and waits for the new ones", async () => {
   await using nursery = await Nursery.start();
   const first = await nursery.pid();
   await nursery.client.restart({ timeout: "60s" });
@@ -78,7 +78,7 @@ Deno.test("Client.restart has nannies replace their workers, and waits for the n
 });
 
 Deno.test(
-  "Nanny replaces a worker that gives no sign of life",
+  "Nanny replaces a worker that stops sending heartbeats",
   { ignore: Deno.build.os === "windows" },
   async () => {
     await using nursery = await Nursery.start({ hangTimeout: "3s" });
@@ -90,7 +90,7 @@ Deno.test(
 );
 
 Deno.test(
-  "A scheduler that does not hear of a worker has its nanny replace it",
+  "A scheduler that gets no heartbeats from a worker asks its nanny to replace it",
   { ignore: Deno.build.os === "windows" },
   async () => {
     await using nursery = await Nursery.start({ hangTimeout: Infinity }, { workerTtl: "1s" });
@@ -117,7 +117,7 @@ Deno.test("Nanny replaces a worker that exceeds its memory limit, and reports it
   assert(await nursery.pid() !== first);
 });
 
-Deno.test("Nanny ends with a worker whose lifetime is over, or starts another if that is wanted", async () => {
+Deno.test("Nanny closes when its worker's lifetime expires, or restarts the worker if configured to", async () => {
   await using nursery = await Nursery.start({ lifetime: "2s" });
   await nursery.nanny.finished;
   assertEquals(nursery.nanny.pid, undefined);
@@ -126,13 +126,13 @@ Deno.test("Nanny ends with a worker whose lifetime is over, or starts another if
   while (await other.pid() === first) await new Promise((resolve) => setTimeout(resolve, 100));
 });
 
-Deno.test("Nanny ends when the scheduler retires its worker", async () => {
+Deno.test("Nanny closes when the scheduler retires its worker", async () => {
   await using nursery = await Nursery.start();
   await nursery.scheduler.retireWorkers({ names: ["w"], closeWorkers: true });
   await nursery.nanny.finished;
 });
 
-Deno.test("Nanny whose worker can't start says why", async () => {
+Deno.test("Nanny reports why its worker can't start", async () => {
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
   await using _ = await Nanny.start(scheduler.address, { name: "w", nthreads: 1, security });
@@ -143,7 +143,7 @@ Deno.test("Nanny whose worker can't start says why", async () => {
   assert(/name taken/.test(error.message), error.message);
 });
 
-Deno.test("Nanny gives its worker environment variables, and no private key by them or by arguments", async () => {
+Deno.test("Nanny passes environment variables to its worker, but no private key in variables or arguments", async () => {
   await using nursery = await Nursery.start({ env: { NANNY_TEST: "x" }, denoFlags: ["--allow-all"] });
   const seen = await nursery.client.submit(async () => {
     const { readFile } = await import("node:fs/promises");
@@ -153,7 +153,7 @@ Deno.test("Nanny gives its worker environment variables, and no private key by t
   assertEquals([seen.variable, seen.text.includes("PRIVATE KEY")], ["x", false]);
 });
 
-Deno.test("Nanny.closeGracefully hands results to workers that stay, and to none that ends, too", async () => {
+Deno.test("Nanny.closeGracefully moves results only to workers that are not also closing", async () => {
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
   const start = (name: string) => Nanny.start(scheduler.address, { name, nthreads: 1, security });
@@ -169,7 +169,7 @@ Deno.test("Nanny.closeGracefully hands results to workers that stay, and to none
   assertEquals([first.pid, second.pid], [undefined, undefined]);
 });
 
-Deno.test("Nanny gives its first worker the environment that its plugins have made", async () => {
+Deno.test("Nanny gives its first worker the environment variables that its plugins set", async () => {
   await using nursery = await Nursery.start({
     plugins: [{ setup: ({ env }) => void (env["NANNY_TEST"] = "set up") }],
     denoFlags: ["--allow-all"],
@@ -177,7 +177,7 @@ Deno.test("Nanny gives its first worker the environment that its plugins have ma
   assertEquals(await nursery.client.submit(() => Deno.env.get("NANNY_TEST")).result(), "set up");
 });
 
-Deno.test("Nanny's worker has no threads with a permission that its preload has given up", async () => {
+Deno.test("A permission that a preload revokes is also revoked in the threads of a nanny's worker", async () => {
   const preload = ['data:text/javascript,Deno.permissions.revokeSync({ name: "ffi" })'];
   // The nanny does not know of a preload that the variables of the process name.
   for (

@@ -40,7 +40,7 @@ async function gone(pid: number): Promise<void> {
   }
 }
 
-Deno.test("worker.ts with --allow-run has a nanny, which passes signals on and ends with 0", async () => {
+Deno.test("worker.ts with --allow-run has a nanny, which forwards signals and exits with code 0", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
@@ -54,7 +54,7 @@ Deno.test("worker.ts with --allow-run has a nanny, which passes signals on and e
   assertEquals(Object.keys(scheduler.identity().workers), []);
 });
 
-Deno.test("A task that sends SIGTERM to its process is given up, and does not restart workers for ever", async () => {
+Deno.test("A task that sends SIGTERM to its own process fails with KilledWorker instead of restarting workers forever", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   const config = new Config().with({ "distributed.scheduler.allowed-failures": 0 });
@@ -94,7 +94,7 @@ Deno.test("A supervisor that signals a nanny and its worker at once does not fai
   assertEquals(await future.result(), "elsewhere");
 });
 
-Deno.test("SIGHUP to all processes of a worker, as at a logout or a reload, ends none of them", async () => {
+Deno.test("SIGHUP to all processes of a worker, as on logout or reload, terminates none of them", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
@@ -107,7 +107,7 @@ Deno.test("SIGHUP to all processes of a worker, as at a logout or a reload, ends
   assertEquals(await pidOfTasks(), before);
 });
 
-Deno.test("worker.ts --thread-heap fails a task whose heap gets larger, also in a worker with a nanny", async () => {
+Deno.test("worker.ts --thread-heap fails a task that exceeds the heap limit, also in a worker with a nanny", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
@@ -121,7 +121,7 @@ Deno.test("worker.ts --thread-heap fails a task whose heap gets larger, also in 
   assertMatch(String(await hog.exception()), /"distributed\.worker\.thread-heap" is 32 MiB/);
 });
 
-Deno.test("A worker ends when its nanny is killed, even while a task is in an endless loop", async () => {
+Deno.test("A worker exits when its nanny is killed, even while a task is in an endless loop", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
@@ -137,7 +137,7 @@ Deno.test("A worker ends when its nanny is killed, even while a task is in an en
   await gone(pid);
 });
 
-Deno.test("A worker whose main thread hangs ends soon after its nanny was killed", async () => {
+Deno.test("A worker whose main thread hangs exits soon after its nanny is killed", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
@@ -154,7 +154,7 @@ Deno.test("A worker whose main thread hangs ends soon after its nanny was killed
   await gone(pid);
 });
 
-Deno.test("worker.ts ends as its worker does that loses its scheduler, and does not start it again", async () => {
+Deno.test("worker.ts exits with its worker's code when the worker loses its scheduler, and does not restart it", async () => {
   await using certificates = await Certificates.make();
   const flags = ["--host", "127.0.0.1", "--port", "0", ...certificates.flags("scheduler")];
   await using scheduler = startRole("scheduler.ts", flags);
@@ -175,13 +175,13 @@ Deno.test("worker.ts --no-nanny refuses flags that need a nanny", async () => {
   }
 });
 
-Deno.test("nanny.ts without --allow-run says what is missing", async () => {
+Deno.test("nanny.ts without --allow-run names the missing permission", async () => {
   await using refused = startRole("nanny.ts", ["tcp://127.0.0.1:9"]);
   assertEquals((await refused.ended).code, 1);
   assertMatch(refused.stderr, /--allow-run/);
 });
 
-Deno.test("worker.ts pre-starts its worker's process while it looks for a scheduler, and ends it on exit", async () => {
+Deno.test("worker.ts pre-starts its worker's process while it looks for a scheduler, and terminates it on exit", async () => {
   await using nanny = startRole("worker.ts", ["tcp://127.0.0.1:9", "--nthreads", "1"], ["--allow-run"]);
   await nanny.line(/Waiting to connect to:/);
   const pid = await childOf(nanny.pid);
@@ -190,7 +190,7 @@ Deno.test("worker.ts pre-starts its worker's process while it looks for a schedu
   await gone(pid);
 });
 
-Deno.test("Nanny.start and LocalCluster.start that fail leave no process that keeps their program alive", async () => {
+Deno.test("A failed Nanny.start or LocalCluster.start leaves no child process that keeps the program alive", async () => {
   const program = `import { LocalCluster, Nanny } from "${import.meta.resolve("../../mod.ts")}";
     const say = ({ name }: Error) => console.log(name);
     await Nanny.start("tcp://127.0.0.1:9", { nthreads: 1, deathTimeout: 1 }).catch(say);
@@ -200,7 +200,7 @@ Deno.test("Nanny.start and LocalCluster.start that fail leave no process that ke
   assertMatch(stdout, /TimeoutError\nSecurityError\n$/);
 });
 
-Deno.test("A signal to a nanny moves the results of a worker that has found another scheduler", async () => {
+Deno.test("A signal to a nanny moves its worker's results, even after the worker has switched to another scheduler", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   const folder = await Deno.makeTempDir({ prefix: "dask-moved-" });

@@ -133,7 +133,7 @@ Deno.test("A client gives up after its reconnect timeout, and the scheduler rele
   await client.close();
 });
 
-Deno.test("A client that closes while its connection is broken first hands over what was fired and forgotten", async () => {
+Deno.test("A client that closes while disconnected first delivers its fire-and-forget tasks", async () => {
   await using cluster = await start();
   const { proxy, security, scheduler } = cluster;
   await using client = await Client.connect(proxy.address, { security });
@@ -158,7 +158,7 @@ Deno.test("A closing client does not reconnect if the scheduler has all its fire
   await client.close();
 });
 
-Deno.test("A client that closes says that fired tasks may be lost if it finds no scheduler", async () => {
+Deno.test("A closing client warns that fire-and-forget tasks may be lost if it can't reach the scheduler", async () => {
   using log = new LogWatch();
   await using cluster = await start();
   const { proxy, security } = cluster;

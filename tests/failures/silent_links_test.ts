@@ -41,7 +41,7 @@ async function schedulerBehindProxy(protocol: "tcp" | "tls"): Promise<Behind> {
 }
 
 for (const protocol of ["tcp", "tls"] as const) {
-  Deno.test(`An idle client and its scheduler notice that nothing arrives any more, ${protocol}`, async () => {
+  Deno.test(`An idle client and its scheduler detect a silent connection, ${protocol}`, async () => {
     using log = new LogWatch();
     await using cluster = await schedulerBehindProxy(protocol);
     await using client = await Client.connect(cluster.proxy.address, cluster.options);
@@ -53,7 +53,7 @@ for (const protocol of ["tcp", "tls"] as const) {
   });
 }
 
-Deno.test("A client that waits for a result is told that its scheduler is gone", async () => {
+Deno.test("A client that waits for a result is notified that its scheduler is gone", async () => {
   using log = new LogWatch();
   await using cluster = await schedulerBehindProxy("tls");
   await using _worker = await Worker.start(cluster.scheduler.address, { nthreads: 1, ...cluster.options });
@@ -74,7 +74,7 @@ Deno.test("A client that waits for a result is told that its scheduler is gone",
   await log.line(/Remove client/);
 });
 
-Deno.test("A worker and its scheduler notice that nothing arrives any more", async () => {
+Deno.test("A worker and its scheduler detect a silent connection", async () => {
   using log = new LogWatch();
   await using cluster = await schedulerBehindProxy("tls");
   await using worker = await Worker.start(cluster.proxy.address, { nthreads: 1, ...cluster.options });
@@ -85,7 +85,7 @@ Deno.test("A worker and its scheduler notice that nothing arrives any more", asy
   await log.line(new RegExp(`Remove worker addr: ${worker.address}`));
 });
 
-Deno.test("A worker that waits for a result of another one asks elsewhere when nothing arrives", async () => {
+Deno.test("A worker fetches a result from another holder when the connection to the first goes silent", async () => {
   using log = new LogWatch();
   await using cluster = await schedulerBehindProxy("tls");
   const { scheduler, options } = cluster;

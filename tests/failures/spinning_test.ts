@@ -7,7 +7,7 @@ import { rolePermissions, runToEnd } from "../support/processes.ts";
 const PROGRAM = new URL("../support/fixtures/spinning_program.ts", import.meta.url).href;
 
 for (const how of ["close", "retire"]) {
-  Deno.test(`A program ends by itself after ${how} with threads that spin`, async () => {
+  Deno.test(`A program exits by itself after ${how}, even with threads in busy loops`, async () => {
     const command = [Deno.execPath(), "run", ...rolePermissions, PROGRAM, how] as const;
     const { code, stderr } = await runToEnd({ command: [...command] });
     assertEquals(code, 0, stderr);
@@ -16,7 +16,7 @@ for (const how of ["close", "retire"]) {
   });
 }
 
-Deno.test("A worker process ends at SIGTERM with 0 while a task spins", async () => {
+Deno.test("A worker process exits with code 0 on SIGTERM while a task is in a busy loop", async () => {
   await using cluster = await ProcessCluster.start(1);
   const { client, workers: [worker] } = cluster;
   // Without --allow-write a task can't tell that it has begun; what it prints does.

@@ -63,7 +63,7 @@ async function stop(client: Client, future: Future<unknown>, { options }: Endles
 }
 
 Deno.test({
-  name: "worker.ts is idle again after it stopped a task, with --allow-net and --allow-read alone",
+  name: "worker.ts uses no CPU after it has stopped a task, with only --allow-net and --allow-read",
   ignore: !CAN_SEE_CPU,
   fn: async (t) => {
     await using certificates = await Certificates.make();
@@ -112,7 +112,7 @@ Deno.test("A LocalCluster keeps its workers when tasks keep more cores busy than
   assertEquals(stdout.trim(), "2", stderr);
 });
 
-Deno.test("worker.ts ends with 3 when tasks keep more cores busy than it has threads", async () => {
+Deno.test("worker.ts exits with code 3 when tasks keep more cores busy than it has threads", async () => {
   await using certificates = await Certificates.make();
   const { security, folder } = certificates;
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });

@@ -31,7 +31,7 @@ const canMount = await works(onSmallDisk(probe));
 await Deno.remove(probe);
 
 Deno.test({
-  name: "A worker in a container takes its part of the container's memory (needs unshare)",
+  name: "A worker in a container derives its memory limit from the container's limit (needs unshare)",
   ignore: !await works(inContainer(1)),
   fn: async () => {
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
@@ -47,7 +47,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "A worker that can start no thread any more hands its results over, and ends with 1",
+  name: "A worker that can no longer start threads moves its results to other workers, and exits with code 1",
   ignore: Deno.build.os === "windows",
   fn: async () => {
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
@@ -68,7 +68,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "A worker whose disk is full keeps results in memory, says so, and loses none (needs unshare)",
+  name: "A worker whose disk is full keeps results in memory, logs it, and loses none (needs unshare)",
   ignore: !canMount,
   fn: async () => {
     await using stack = new AsyncDisposableStack();
@@ -106,7 +106,7 @@ Deno.test({
   },
 });
 
-Deno.test("A worker on a slow connection is not taken for dead, and its results arrive", async () => {
+Deno.test("A worker on a slow connection is not considered dead, and its results arrive", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ prefix: "dask-slow-" });
   stack.defer(() => Deno.remove(folder, { recursive: true }));
@@ -146,7 +146,7 @@ Deno.test("A worker on a slow connection is not taken for dead, and its results 
   assert(!/No heartbeat from|Remove worker/.test(scheduler.stderr + slow.stderr), scheduler.stderr);
 });
 
-Deno.test("A program whose scheduler is lost for good ends, though it does not close its client", async () => {
+Deno.test("A program exits when its scheduler is permanently lost, even if it does not close its client", async () => {
   await using certificates = await Certificates.make();
   await using scheduler = startRole("scheduler.ts", [
     ...["--host", "127.0.0.1", "--port", "0"],

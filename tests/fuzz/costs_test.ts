@@ -11,7 +11,7 @@ import { FuzzFinding } from "../support/fuzz/fuzz.ts";
 const SEEDS = corpus();
 const INPUTS = 1000;
 
-Deno.test("Messages that are larger than they look cost no more than others", () => {
+Deno.test("Messages that expand when decoded cost no more than ordinary messages", () => {
   fuzzCosts(SEEDS, 3, INPUTS);
 });
 

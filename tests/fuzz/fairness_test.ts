@@ -53,7 +53,7 @@ for (const scheme of ["tcp", "tls"] as const) {
   });
 }
 
-Deno.test("A Server answers a modest peer between the expensive requests of another one", async () => {
+Deno.test("A Server answers a peer's cheap requests between another peer's expensive requests", async () => {
   const ca = await TestCa.make();
   const [own, greedy, modest] = [await ca.security(), await ca.security(), await ca.security()];
   let answered = 0;

@@ -24,7 +24,7 @@ import { STAGES, Targets } from "../support/fuzz/targets.ts";
 
 const SEEDS = corpus();
 
-Deno.test("Damaged input gets an expected error, and state machines stay valid", () => {
+Deno.test("Corrupted input causes only expected errors, and state machines stay valid", () => {
   const report = fuzz(SEEDS, 2, 10_000);
   Deno.stdout.writeSync(new TextEncoder().encode(`${describeReport(report)}\n`));
   assert(pastFraming(report) >= 0.3, "too much is refused by framing to test what is behind it");
@@ -44,7 +44,7 @@ Deno.test("The fuzzer reports an unexpected error, and how to reproduce it", () 
   assertInstanceOf(error.cause, TypeError);
 });
 
-Deno.test("parseLcov and describeCoverage give lines and branches by part", () => {
+Deno.test("parseLcov and describeCoverage report line and branch coverage per component", () => {
   const text = "SF:/r/protocol/a.ts\nBRF:4\nBRH:1\nLF:10\nLH:5\nend_of_record\n" +
     "SF:/r/protocol/b.ts\nBRF:0\nBRH:0\nLF:10\nLH:10\nend_of_record\nSF:/r/cli/x.ts\nLF:9\nLH:0\nend_of_record\n";
   const files = parseLcov(text, new URL("file:///r/"));
@@ -57,11 +57,11 @@ Deno.test("parseLcov and describeCoverage give lines and branches by part", () =
   assertEquals(table.includes("cli/"), false);
 });
 
-Deno.test("The fuzzer's inputs are the same each time", () => {
+Deno.test("The fuzzer's inputs are deterministic", () => {
   for (let i = 0; i < 50; i++) assertEquals(inputOf(SEEDS, 7, i), inputOf(SEEDS, 7, i));
 });
 
-Deno.test("The corpus has each compact encoding, and a repeated string", () => {
+Deno.test("The corpus contains each compact encoding, and a repeated string", () => {
   const has = (first: number, second: number) =>
     SEEDS.own.some(({ frames: [body] }) => body?.some((byte, i) => byte === first && body[i + 1] === second));
   for (let form = 0; COMPACT_FORMS.at(form) !== undefined; form++) {
@@ -70,7 +70,7 @@ Deno.test("The corpus has each compact encoding, and a repeated string", () => {
   assert(has(TABLE_REFERENCE, 0));
 });
 
-Deno.test("The corpus has a message for each row of the tables that is not lacking", () => {
+Deno.test("The corpus has a message for each implemented operation", () => {
   const messages = SEEDS.own.flatMap(({ message }) =>
     Array.isArray(message) ? message as unknown[] : [message]
   );
@@ -88,7 +88,7 @@ Deno.test("The corpus has a message for each row of the tables that is not lacki
   assertEquals(rows.filter((row) => !isUnimplemented(row) && !ops.has(row.op)).map(({ op }) => op), []);
 });
 
-Deno.test("The corpus is handled when it is not damaged", () => {
+Deno.test("The uncorrupted corpus is handled without errors", () => {
   const targets = new Targets();
   const wire = flat(encodeFrames(encodeMessage([{ op: "heartbeat-client" }])));
   assertEquals(STAGES[targets.feed(wire)], "handled");

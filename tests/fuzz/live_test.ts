@@ -16,7 +16,7 @@ const PARTS = [
 /** Per cent of the lines of each part that even a short run must reach. */
 const LEAST = 40;
 
-Deno.test("deno task fuzz: live roles bear damaged input, serve an honest client, and the code behind is reached", async () => {
+Deno.test("deno task fuzz: running roles survive corrupted input and serve a normal client, and the input reaches their handlers", async () => {
   const { code, stdout, stderr } = await runToEnd({
     command: [
       Deno.execPath(),

@@ -98,7 +98,7 @@ Deno.test("The dashboard enforces authorization: observers change nothing, and w
   assertMatch(await exchange(await visit(shown, "worker"), get("/health")), /^HTTP\/1.1 403 /);
 });
 
-Deno.test("Without certificates the dashboard is for this machine, unless plain text is asked for", async () => {
+Deno.test("Without certificates the dashboard serves only localhost, unless plain text is explicitly requested", async () => {
   const plain = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
   await assertRejects(
     () => Scheduler.start({ ...plain, dashboardAddress: "0.0.0.0:0" }),

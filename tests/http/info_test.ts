@@ -49,7 +49,7 @@ Deno.test("The pages at /info show workers, tasks and errors, as text", async ()
   assertEquals((await ask("info/worker/none.html"))[0], 404);
 });
 
-Deno.test("The configuration has a template for the dashboard's URL, and a name for metrics", async () => {
+Deno.test("The configuration sets the dashboard's URL template and the metrics namespace", async () => {
   const config = new Config().with({
     "distributed.dashboard": { link: "/proxy/{port}/status", prometheus: { namespace: "lab" } },
   });

@@ -100,7 +100,7 @@ Deno.test("The dashboard sends only a TLS alert to a peer without a certificate"
   );
 });
 
-Deno.test("A scheduler does not start with a token for probes that can be guessed, or is of no use", async () => {
+Deno.test("A scheduler does not start with a probe token that is guessable or would have no effect", async () => {
   const plain = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
   const file = await Deno.makeTempFile();
   try {

@@ -80,7 +80,7 @@ const TASK = `
 `;
 
 for (const executor of ["threads", "processes"]) {
-  Deno.test(`A trace leads from the program to the tasks' own spans, in ${executor}`, async () => {
+  Deno.test(`A trace connects the client program to the tasks' own spans, in ${executor}`, async () => {
     await using stack = new AsyncDisposableStack();
     const otlp = stack.use(new OtlpReceiver());
     const certificates = stack.use(await Certificates.make());
@@ -110,7 +110,7 @@ for (const executor of ["threads", "processes"]) {
   });
 }
 
-Deno.test("Spans of a task's own are not recorded if the program's trace is not", async () => {
+Deno.test("A task's own spans are not recorded if the client's trace is not sampled", async () => {
   await using stack = new AsyncDisposableStack();
   const otlp = stack.use(new OtlpReceiver());
   const certificates = stack.use(await Certificates.make());
@@ -129,7 +129,7 @@ Deno.test("Spans of a task's own are not recorded if the program's trace is not"
   assertEquals(otlp.spans.filter(({ name }) => name === "dropped"), []);
 });
 
-Deno.test("Failed tasks are failed spans, and their error is a log line of the span", async () => {
+Deno.test("Failed tasks produce failed spans, with the error as a log record of the span", async () => {
   await using stack = new AsyncDisposableStack();
   const otlp = stack.use(new OtlpReceiver());
   const certificates = stack.use(await Certificates.make());
@@ -147,7 +147,7 @@ Deno.test("Failed tasks are failed spans, and their error is a log line of the s
   assertMatch(line.text, /Compute Failed\n\s+Key:\s+bad\n[^]*RangeError: too far/);
 });
 
-Deno.test("What processes of tasks have not exported yet is exported when their worker ends", async () => {
+Deno.test("Pending telemetry of task processes is flushed when their worker closes", async () => {
   await using stack = new AsyncDisposableStack();
   const otlp = stack.use(new OtlpReceiver());
   const certificates = stack.use(await Certificates.make());
@@ -170,7 +170,7 @@ Deno.test("What processes of tasks have not exported yet is exported when their 
   assertEquals(otlp.spans.map(({ name }) => name).sort(), ["last", "run last"]);
 });
 
-Deno.test("What /metrics has is exported under the same names, with histograms of tasks", async () => {
+Deno.test("The metrics of /metrics are exported under the same names, with task histograms", async () => {
   await using stack = new AsyncDisposableStack();
   const otlp = stack.use(new OtlpReceiver());
   const certificates = stack.use(await Certificates.make());
@@ -193,7 +193,7 @@ Deno.test("What /metrics has is exported under the same names, with histograms o
   assertEquals(await latest("dask_scheduler_task_wait_seconds", { task_prefix_name: "one" }), "scheduler");
 });
 
-Deno.test("All lines of a role are exported if OTEL_DENO_CONSOLE is replace, and are on stderr once", async () => {
+Deno.test("All log lines of a role are exported if OTEL_DENO_CONSOLE is replace, and appear on stderr once", async () => {
   await using otlp = new OtlpReceiver();
   const env = { ...otlp.env("scheduler"), OTEL_DENO_CONSOLE: "replace" };
   await using scheduler = startRole("scheduler.ts", ["--host", "127.0.0.1", "--port", "0"], [], env);

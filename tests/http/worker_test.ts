@@ -14,7 +14,7 @@ async function ask(port: number, path: string): Promise<[status: number, text: s
   return [response.status, await response.text()];
 }
 
-Deno.test("A worker shows its health and metrics, and tells the scheduler where", async () => {
+Deno.test("A worker serves its health and metrics, and reports the port to the scheduler", async () => {
   await using scheduler = await Scheduler.start(PLAIN);
   await using worker = await Worker.start(scheduler.address, {
     nthreads: 2,
@@ -33,7 +33,7 @@ Deno.test("A worker shows its health and metrics, and tells the scheduler where"
   assertMatch((await ask(port, "/status"))[1], /<h1>Dask worker &lt;alice&gt;<\/h1>/);
 });
 
-Deno.test("A worker that looks for its scheduler is alive, and not ready", async () => {
+Deno.test("A worker that is looking for its scheduler is live but not ready", async () => {
   const [port, scheduler] = [freePort(), freePort()];
   const stop = new AbortController();
   const starting = Worker.start(`tcp://127.0.0.1:${scheduler}`, {
@@ -63,7 +63,7 @@ async function visit(port: number | undefined, security: Security): Promise<stri
   }
 }
 
-Deno.test("A worker counts visitors without a certificate among those that it refused", async () => {
+Deno.test("A worker counts HTTP clients without a certificate as refused peers", async () => {
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
   const options = { nthreads: 1, security, dashboardAddress: "127.0.0.1:0" };
@@ -74,7 +74,7 @@ Deno.test("A worker counts visitors without a certificate among those that it re
   assertEquals(worker.security()?.refused.handshake, 1);
 });
 
-Deno.test("A worker refuses a revoked visitor, also if that reload fails for its tasks", async () => {
+Deno.test("A worker refuses an HTTP client with a revoked certificate, even if the reload fails for its tasks", async () => {
   const pki = await RuledPki.make();
   const [security, visitor] = [await pki.lenient("all"), await pki.lenient("visitors")];
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });

@@ -19,7 +19,7 @@ interface Outcome {
   readonly retire?: unknown;
 }
 
-Deno.test("authorization gives Dask's client what its certificate may do, and says why it gives no more", async () => {
+Deno.test("authorization allows Dask's client what its certificate permits, and explains each refusal", async () => {
   const python = pythonProgram();
   const folder = await Deno.makeTempDir({ prefix: "dask-interop-" });
   await using stack = new AsyncDisposableStack();

@@ -47,7 +47,7 @@ function tables(): unknown[] {
 }
 
 for (const [release, variable] of [["current", "DASK_PYTHON"], ["oldest", "DASK_PYTHON_OLDEST"]] as const) {
-  Deno.test(`read_columns.py returns what MessagePack would, with the ${release} Dask`, async () => {
+  Deno.test(`read_columns.py returns the same values as MessagePack, with the ${release} Dask`, async () => {
     const pairs = tables().map((table) => {
       const payload = serializeValue(table);
       const [pickle] = payloadForPython(payload).frames;

@@ -69,7 +69,7 @@ async function askPython(env: Readonly<Record<string, string>>, ...keys: string[
   return JSON.parse(stdout.replaceAll(/\bInfinity\b/g, "1e999")); // Python writes what JSON has not
 }
 
-Deno.test("loadConfig gathers what Python's dask.config gathers from the same files and variables", async () => {
+Deno.test("loadConfig gives the same result as Python's dask.config for the same files and variables", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-interop-" });
   try {
     for (const [name, text] of Object.entries(FILES)) {
@@ -98,7 +98,7 @@ Deno.test("loadConfig gathers what Python's dask.config gathers from the same fi
   }
 });
 
-Deno.test("DEFAULTS and UNUSED are distributed.yaml", async () => {
+Deno.test("DEFAULTS and UNUSED together match distributed.yaml", async () => {
   const theirs = new Map(leaves(parse(String(await askPython({}))) as ConfigSection));
   for (const [path, value] of OTHER_DEFAULTS) theirs.set(path, value);
   const ours = new Map(

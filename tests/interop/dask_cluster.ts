@@ -77,7 +77,7 @@ async function printedBy(
   return JSON.parse(stdout);
 }
 
-Deno.test("a Python program runs functions of JavaScript on Dask's own scheduler, and misses nothing", async () => {
+Deno.test("a Python program runs JavaScript functions on Dask's own scheduler, with all features", async () => {
   await using folder = await CertificateFolder.temporary();
   const [cluster, address] = await DaskCluster.start(folder);
   await using _ = cluster;
@@ -98,7 +98,7 @@ Deno.test("a Python program runs functions of JavaScript on Dask's own scheduler
   });
 });
 
-Deno.test("with Dask 2025.4, programs of both languages call functions of TypeScript", async () => {
+Deno.test("with Dask 2025.4, programs in both languages call TypeScript functions", async () => {
   const oldest = pythonProgram("DASK_PYTHON_OLDEST");
   const [cluster, address] = await DaskCluster.start(undefined, oldest);
   await using _ = cluster;
@@ -187,7 +187,7 @@ Deno.test("Client works on Dask's own scheduler as on ours, with functions of bo
   await failsOnUnreadable(client);
 });
 
-Deno.test("Client.run refuses and tasks wait where there are only workers of Python, on both schedulers", async () => {
+Deno.test("Client.run is rejected and tasks wait if there are only Python workers, on both schedulers", async () => {
   const [dask, ofDask] = await startDaskScheduler();
   await using _ = dask;
   await using own = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
@@ -206,7 +206,7 @@ Deno.test("Client.run refuses and tasks wait where there are only workers of Pyt
   }
 });
 
-Deno.test("Client.actor says that it waits for a worker on Dask's own scheduler, though a task did", async () => {
+Deno.test("Client.actor logs that it is waiting for a worker on Dask's own scheduler, even if a task already logged that", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _ = scheduler;
   await using client = await Client.connect(address);
@@ -220,7 +220,7 @@ Deno.test("Client.actor says that it waits for a worker on Dask's own scheduler,
   assertEquals([await task, await actor.two()], [1, 2]);
 });
 
-Deno.test("Dask's own scheduler is asked where an actor is only when that was made", async () => {
+Deno.test("Dask's own scheduler is asked for an actor's location only after the actor was created", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _ = scheduler;
   await using client = await Client.connect(address);
@@ -242,7 +242,7 @@ Deno.test("Dask's own scheduler is asked where an actor is only when that was ma
   assertEquals(await requestsOf(() => counter.next()), ["actor_execute"]);
 });
 
-Deno.test("Client.scatter gives Dask's own scheduler small values of one turn by one request", async () => {
+Deno.test("Client.scatter sends the small values of one event-loop turn to Dask's own scheduler in one request", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _ = scheduler;
   await using client = await Client.connect(address);
@@ -298,7 +298,7 @@ Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's o
   await spreadsRoots(client, address);
 });
 
-Deno.test("Client.cancel on Dask's own scheduler reaches dependents, and no task that is submitted later", async () => {
+Deno.test("Client.cancel on Dask's own scheduler cancels dependents, but no task that is submitted later", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);
@@ -314,7 +314,7 @@ Deno.test("Client.cancel on Dask's own scheduler reaches dependents, and no task
   assertEquals(await client.gather(again, LONG), [1, 2]);
 });
 
-Deno.test("Client.cancel on Dask's own scheduler gives up a shared key, and passes over a released one", async () => {
+Deno.test("Client.cancel on Dask's own scheduler releases a shared key, and skips an already released one", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);
@@ -351,7 +351,7 @@ Deno.test("Client.scatter on Dask's own scheduler stores a value again that was 
   assertEquals(new Set(atOnce.map(({ key }) => key)).size, 1);
 });
 
-Deno.test("Client.cancel on Dask's own scheduler reaches through tasks that have no Future", async () => {
+Deno.test("Client.cancel on Dask's own scheduler propagates through tasks that have no Future", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);
@@ -398,7 +398,7 @@ Deno.test("Dataset.publish on Dask's own scheduler keeps a task that another cli
   }
 });
 
-Deno.test("Client.callStack names running functions on Dask's own scheduler", async () => {
+Deno.test("Client.callStack lists running functions on Dask's own scheduler", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);
@@ -426,7 +426,7 @@ Deno.test("Client refuses consoleLines and links, which Dask's own scheduler doe
   );
 });
 
-Deno.test("Client.shutdown ends Dask's own scheduler, which does not answer, and the client", async () => {
+Deno.test("Client.shutdown closes the client and Dask's own scheduler, which sends no reply", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
   await using client = await Client.connect(address);
@@ -450,7 +450,7 @@ Deno.test("Tasks submit tasks of both languages on Dask's own scheduler, which h
   assertEquals(await client.gather(outer, LONG), [5002, 5004, 5006]);
 });
 
-Deno.test("Worker shares, moves and gives back tasks under Dask's own scheduler, and comes back", async () => {
+Deno.test("Worker shares, transfers and gives up tasks under Dask's own scheduler, and reconnects", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
   await using first = await Worker.start(address, { nthreads: 2, name: "first" });
@@ -490,7 +490,7 @@ Deno.test("Worker shares, moves and gives back tasks under Dask's own scheduler,
   assertEquals(await client.submit((x: number) => x + 1, 1).result(LONG), 2);
 });
 
-Deno.test("programs watch what they do on Dask's own scheduler, too", async () => {
+Deno.test("clients can also monitor their tasks on Dask's own scheduler", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);
@@ -517,7 +517,7 @@ Deno.test("programs watch what they do on Dask's own scheduler, too", async () =
   );
 });
 
-Deno.test("fused chains run under Dask's own scheduler, and Python reads the table that one makes", async () => {
+Deno.test("fused chains run under Dask's own scheduler, and Python reads a table that a chain returns", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);

@@ -18,14 +18,14 @@ async function check(python: string, ...classes: readonly string[]): Promise<voi
   assertEquals(code, 0, stderr);
 }
 
-Deno.test("graphs are read apart from tasks, with the modules and settings of the worker", async () => {
+Deno.test("graphs are deserialized in isolation from tasks, with the worker's modules and settings", async () => {
   await check(pythonProgram(), "Isolation", "Environment");
 });
 
-Deno.test("graphs are read apart from tasks with Dask 2025.4", async () => {
+Deno.test("graphs are deserialized in isolation from tasks with Dask 2025.4", async () => {
   await check(pythonProgram("DASK_PYTHON_OLDEST"), "Isolation");
 });
 
-Deno.test("a graph that is too large or crashes its reader fails alone, and readers end with their worker", async () => {
+Deno.test("a graph that is too large or crashes its reader fails alone, and readers exit with their worker", async () => {
   await check(pythonProgram(), "Failures", "BusyWorker", "Lifetime");
 });

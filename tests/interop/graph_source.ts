@@ -10,7 +10,7 @@ import { runToEnd } from "../support/processes.ts";
 import { pythonProgram } from "../support/python.ts";
 
 for (const [release, variable] of [["current", "DASK_PYTHON"], ["oldest", "DASK_PYTHON_OLDEST"]] as const) {
-  Deno.test(`MATERIALISE saves work, and changes no task, with the ${release} Dask`, async () => {
+  Deno.test(`MATERIALISE saves work without changing any task, with the ${release} Dask`, async () => {
     const script = new URL("graph_source.py", import.meta.url).pathname;
     const { code, stderr } = await runToEnd({ command: [pythonProgram(variable), script, MATERIALISE] });
     assertEquals(code, 0, stderr);

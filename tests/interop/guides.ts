@@ -19,7 +19,7 @@ for (const { name } of Deno.readDirSync(folder)) {
   if (!name.endsWith(".md")) continue;
   const blocks = blocksOf(await Deno.readTextFile(new URL(name, folder)));
   if (!needsPython(blocks)) continue;
-  Deno.test(`docs/guides/${name}: every program and command does what it says`, async () => {
+  Deno.test(`docs/guides/${name}: every program and command behaves as documented`, async () => {
     const python = pythonProgram();
     const programs = python.slice(0, python.lastIndexOf("/"));
     await shared.follow(blocks, { PATH: `${programs}:${Deno.env.get("PATH") ?? ""}` });

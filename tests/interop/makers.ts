@@ -12,7 +12,7 @@ import { madePairs } from "../support/pki/made_certificates.ts";
 import { TestProcess } from "../support/processes.ts";
 import { pythonProgram } from "../support/python.ts";
 
-Deno.test("Dask's schedulers and ours tell each other who they are on certificates of every maker, over TLS 1.2 and 1.3", async () => {
+Deno.test("Dask's scheduler and ours answer identity requests with certificates from every tool, over TLS 1.2 and 1.3", async () => {
   const python = pythonProgram();
   const folder = await Deno.makeTempDir({ prefix: "dask-makers-" });
   await using stack = new AsyncDisposableStack();

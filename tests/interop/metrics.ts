@@ -4,7 +4,7 @@ import { assertEquals } from "@std/assert";
 import { pythonProgram } from "../support/python.ts";
 import { compareMetrics } from "../../tools/metrics.ts";
 
-Deno.test("every metric of Dask's is here with its type and labels, or has a note", async () => {
+Deno.test("every Dask metric is exported with the same type and labels, or has a note that explains why not", async () => {
   const [, problems] = await compareMetrics(pythonProgram());
   assertEquals(problems, []);
 });

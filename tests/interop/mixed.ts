@@ -36,7 +36,7 @@ class MixedCluster extends AsyncDisposableStack {
   }
 }
 
-Deno.test("Client.python runs functions of Python, with results of both languages", async () => {
+Deno.test("Client.python runs Python functions, with results from both languages", async () => {
   const [cluster, address] = await MixedCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);
@@ -89,7 +89,7 @@ Deno.test("Client.python runs functions of Python, with results of both language
   await changesArrays(client);
 });
 
-Deno.test("what Python can't do fails the task that asked for it, and no other", async () => {
+Deno.test("an error in Python fails only the task that caused it", async () => {
   const [cluster, address] = await MixedCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);
@@ -119,7 +119,7 @@ Deno.test("what Python can't do fails the task that asked for it, and no other",
   assertEquals(await client.python("lambda x: x")(1).result({ timeout: "30s" }), 1);
 });
 
-Deno.test("Client.scatter gives values to workers that can read them", async () => {
+Deno.test("Client.scatter sends values to workers that can deserialize them", async () => {
   const [cluster, address] = await MixedCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);
@@ -150,7 +150,7 @@ Deno.test("Client.scatter gives values to workers that can read them", async () 
   }
 });
 
-Deno.test("a Python program runs functions of JavaScript, and dataframes and arrays are shuffled", async () => {
+Deno.test("a Python program runs JavaScript functions, and shuffles dataframes and arrays", async () => {
   const [cluster, address] = await MixedCluster.start();
   await using _ = cluster;
   const program = new URL("mixed.py", import.meta.url).pathname;
@@ -206,7 +206,7 @@ Deno.test("programs of both languages share datasets, metadata, topics and locks
   await shareWithPython(client, address);
 });
 
-Deno.test("a connection to Dask's own scheduler that breaks cancels the Futures, and the client goes on", async () => {
+Deno.test("a broken connection to Dask's own scheduler cancels the Futures, and the client keeps working", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
   await using _worker = await startDaskWorker(address);
@@ -219,7 +219,7 @@ Deno.test("a connection to Dask's own scheduler that breaks cancels the Futures,
   assertEquals(await client.python("math:sqrt")(25).result({ timeout: "60s" }), 5);
 });
 
-Deno.test("a client of Dask's own scheduler hands over what was fired, or says that it may be lost", async () => {
+Deno.test("a client of Dask's own scheduler delivers fire-and-forget tasks, or warns that they may be lost", async () => {
   using log = new LogWatch();
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
@@ -247,7 +247,7 @@ Deno.test("Client.restart names a Python worker without a nanny, which does not 
   );
 });
 
-Deno.test("tasks of Python wait for a Python worker, and hinder no other task", async () => {
+Deno.test("Python tasks wait for a Python worker without blocking other tasks", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1 });
   await using client = await cluster.connectClient();
   const waiting = client.python("math:sqrt")(4);
@@ -255,7 +255,7 @@ Deno.test("tasks of Python wait for a Python worker, and hinder no other task", 
   assertEquals(waiting.status, "pending");
 });
 
-Deno.test("our client runs functions of Python on Dask's own scheduler", async () => {
+Deno.test("our client runs Python functions on Dask's own scheduler", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
   await using _worker = await startDaskWorker(address);
@@ -277,7 +277,7 @@ Deno.test("our client runs functions of Python on Dask's own scheduler", async (
   await shareWithPython(client, address);
 });
 
-Deno.test("workers of Python pass a large broadcast on, and are sent it if they can't", async () => {
+Deno.test("Python workers relay a large broadcast, and receive it directly if they can't", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
   const program = new URL("broadcast.py", import.meta.url).pathname;
   const { code, stdout, stderr } = await runToEnd({ command: [pythonProgram(), program, scheduler.address] });

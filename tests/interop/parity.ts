@@ -8,7 +8,7 @@ const page = await Deno.readTextFile(new URL("docs/parity.md", root));
 const names = await namesOf(Deno.env.get("DASK_PYTHON") ?? "python3");
 
 Deno.test({
-  name: "docs/parity.md reports every name of the Dask that it names",
+  name: "docs/parity.md covers every public name of the Dask version that it cites",
   ignore: !page.includes(`\`distributed\` ${names.version},`), // a newer one is installed
   fn: () => assertEquals(page, parityPage(names), "run deno task docs parity"),
 });

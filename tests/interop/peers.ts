@@ -80,7 +80,7 @@ async function askByUs(address: string, pair?: CertificateFolder): Promise<void>
   }
 }
 
-Deno.test("our scheduler tells Python's comm and rpc who it is, over tcp", async () => {
+Deno.test("our scheduler answers identity requests from Python's comm and rpc, over tcp", async () => {
   const [scheduler, address] = await ourScheduler([]);
   await using _ = scheduler;
   assert(address.startsWith("tcp://"), address);
@@ -88,7 +88,7 @@ Deno.test("our scheduler tells Python's comm and rpc who it is, over tcp", async
 });
 
 for (const [whose, make] of makers) {
-  Deno.test(`our scheduler tells Python's comm and rpc who it is, over tls with ${whose} Security.temporary()`, async () => {
+  Deno.test(`our scheduler answers identity requests from Python's comm and rpc, over tls with ${whose} Security.temporary()`, async () => {
     await using pair = await make();
     const [scheduler, address] = await ourScheduler(pair.flags);
     await using _ = scheduler;
@@ -97,7 +97,7 @@ for (const [whose, make] of makers) {
   });
 }
 
-Deno.test("our scheduler refuses Python with a certificate of another CA, and serves the next", async () => {
+Deno.test("our scheduler refuses a Python peer with a certificate from another CA, and serves the next peer", async () => {
   await using ours = await CertificateFolder.temporary();
   await using other = await madeByPython();
   const [scheduler, address] = await ourScheduler(ours.flags);
@@ -109,14 +109,14 @@ Deno.test("our scheduler refuses Python with a certificate of another CA, and se
   await askByPython(address, `${ours}`);
 });
 
-Deno.test("our comm asks Python's scheduler who it is, over tcp", async () => {
+Deno.test("our comm requests the identity of Python's scheduler, over tcp", async () => {
   const [scheduler, address] = await pythonServer("scheduler.py");
   await using _ = scheduler;
   await askByUs(address);
 });
 
 for (const [whose, make] of makers) {
-  Deno.test(`our comm asks Python's scheduler who it is, over tls with ${whose} Security.temporary()`, async () => {
+  Deno.test(`our comm requests the identity of Python's scheduler, over tls with ${whose} Security.temporary()`, async () => {
     await using pair = await make();
     const [scheduler, address] = await pythonServer("scheduler.py", `${pair}`);
     await using _ = scheduler;
@@ -124,7 +124,7 @@ for (const [whose, make] of makers) {
   });
 }
 
-Deno.test("our comm is refused by Python's scheduler, and refuses it, where the CAs differ", async () => {
+Deno.test("our comm and Python's scheduler refuse each other if their CAs differ", async () => {
   await using theirs = await madeByPython();
   await using other = await CertificateFolder.temporary();
   const [scheduler, address] = await pythonServer("scheduler.py", `${theirs}`);
@@ -148,7 +148,7 @@ async function checkEcho(comm: Comm): Promise<void> {
   assertEquals(back.findIndex((byte, i) => byte !== bytes[i]), -1);
 }
 
-Deno.test("our comm gets back from Python what it sent", async () => {
+Deno.test("messages round-trip unchanged between our comm and Python", async () => {
   const [server, address] = await pythonServer("echo.py", "127.0.0.1");
   await using _ = server;
   await using comm = await connect(address, { timeout: "20s" });
@@ -156,7 +156,7 @@ Deno.test("our comm gets back from Python what it sent", async () => {
   await checkEcho(comm);
 });
 
-Deno.test("our comm gets back from Python what it sent, compressed by lz4", async () => {
+Deno.test("messages round-trip unchanged between our comm and Python with lz4 compression", async () => {
   // Python compresses if the addresses differ; we don't on a machine, unless told to.
   const [server, address] = await pythonServer("echo.py", "127.0.0.2", "lz4");
   await using _ = server;
@@ -191,7 +191,7 @@ Deno.test("a Python program runs on our scheduler and a Python worker with its n
   assertEquals(lock, "no error: True");
 });
 
-Deno.test("a Python program restarts our workers by their nannies, over mutual TLS", async () => {
+Deno.test("a Python program restarts our workers through their nannies, over mutual TLS", async () => {
   await using pair = await CertificateFolder.temporary();
   const [scheduler, address] = await ourScheduler(pair.flags);
   await using _ = scheduler;
@@ -203,7 +203,7 @@ Deno.test("a Python program restarts our workers by their nannies, over mutual T
   assertEquals((await nanny.ended).code, 0, nanny.stderr);
 });
 
-Deno.test("Dask's own scheduler restarts our worker by its nanny", async () => {
+Deno.test("Dask's own scheduler restarts our worker through its nanny", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _ = scheduler;
   await using nanny = startRole("worker.ts", [address, "--name", "w", "--nthreads", "1"], ["--allow-run"]);
@@ -220,7 +220,7 @@ Deno.test("Python's SpecCluster scales down on our scheduler", async () => {
   assertEquals([code, stdout], [0, "2\n1\n"], stderr);
 });
 
-Deno.test("Python's fire_and_forget runs on our scheduler after its client has left, and leaves nothing", async () => {
+Deno.test("Python's fire_and_forget runs on our scheduler after its client has left, and leaves no state behind", async () => {
   const [scheduler, address] = await ourScheduler(["--protocol", "tcp"]);
   await using _ = scheduler;
   const { code, stdout, stderr } = await runToEnd({ command: python("unattended.py", address) });

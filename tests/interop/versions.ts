@@ -39,7 +39,7 @@ Deno.test("clients and workers of Dask 2025.4 work", async () => {
   assertEquals(await runOn(oldest, oldest), { ...FOUND, warnings: 0, at_connect: 0, names: false });
 });
 
-Deno.test("a client whose versions differ from the workers' is warned, when it connects and when it asks", async () => {
+Deno.test("a client whose versions differ from the workers' is warned when it connects and when it requests versions", async () => {
   const found = await runOn(pythonProgram("DASK_PYTHON"), pythonProgram("DASK_PYTHON_OLDEST"));
   assertEquals(found, { ...FOUND, warnings: 2, at_connect: 1, names: true });
 });

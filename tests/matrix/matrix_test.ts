@@ -5,7 +5,7 @@ import { allCases, isLibrary, isProgram, pairwise, testedCases, titleOf } from "
 import { KINDS } from "../support/matrix/expected.ts";
 import { Matrix } from "../support/matrix/run.ts";
 
-Deno.test("pairwise chooses few cases, and every value of each field is in them", () => {
+Deno.test("pairwise chooses few cases, which cover every value of each field", () => {
   const all = allCases(true).filter(isLibrary);
   const chosen = pairwise(all);
   assert(chosen.length * 10 < all.length, `${chosen.length} of ${all.length}`);
@@ -14,7 +14,7 @@ Deno.test("pairwise chooses few cases, and every value of each field is in them"
   assertEquals(new Set(chosen.flatMap(({ parties }) => Object.values(parties))).size, 4);
 });
 
-Deno.test("pairwise adds the pairs that the tested cases lack, which are those with Python", () => {
+Deno.test("pairwise adds the pairs that the tested cases do not cover, which are those with Python", () => {
   const [all, tested] = [allCases(true).filter(isLibrary), testedCases()];
   const rest = pairwise(all, tested);
   assert(rest.every(({ parties }) => Object.values(parties).includes("python")));
@@ -22,7 +22,7 @@ Deno.test("pairwise adds the pairs that the tested cases lack, which are those w
   assertEquals(pairwise(all, [...tested, ...rest]), []);
 });
 
-Deno.test("allCases tries scheduler, worker and client as programs with every kind that flags can name", () => {
+Deno.test("allCases runs scheduler, worker and client as programs with every certificate kind that flags can specify", () => {
   const programs = allCases(false).filter(isProgram);
   const unnameable = ["PEM texts in memory", "forged key", "forged key, v1"];
   for (
@@ -34,7 +34,7 @@ Deno.test("allCases tries scheduler, worker and client as programs with every ki
   }
 });
 
-Deno.test("Connections with every kind of certificate and file, to every peer, end as the table says", async () => {
+Deno.test("Connections with every kind of certificate and file, to every peer, have the outcome in the table", async () => {
   const cases = testedCases();
   await using matrix = await Matrix.start(undefined);
   const results = await matrix.run(cases);

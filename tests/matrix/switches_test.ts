@@ -94,7 +94,7 @@ for (const [name, given] of SWITCHES) {
 }
 
 for (const [name, given] of SWITCHES) {
-  Deno.test(`Under ${name} a client's program refuses a scheduler of another CA, and sends it nothing`, async () => {
+  Deno.test(`Under ${name} a client program refuses a scheduler of another CA, and sends it nothing`, async () => {
     await using files = await TwoCas.make();
     const start = filled(given, files.path("other-ca"));
     await using impostor = await TestListener.start(await files.other.security());
@@ -109,7 +109,7 @@ for (const [name, given] of SWITCHES) {
   });
 }
 
-Deno.test("No option of Security switches verification off", () => {
+Deno.test("No Security option disables certificate verification", () => {
   const made: Security = { tlsCaFile: "ca.pem", tlsClientCert: "client.pem" };
   const attempts: readonly Readonly<Record<string, unknown>>[] = [
     { rejectUnauthorized: false },
@@ -205,7 +205,7 @@ const HALVES: readonly (readonly [name: string, args: (files: TwoCas) => readonl
   ];
 
 for (const [name, args, said] of HALVES) {
-  Deno.test(`A scheduler and a worker with ${name} end with an error, and nobody listens`, async () => {
+  Deno.test(`A scheduler and a worker with ${name} exit with an error, and open no listener`, async () => {
     await using files = await TwoCas.make();
     const flags = args(files);
     const [scheduler, worker] = await Promise.all([
@@ -251,7 +251,7 @@ const CONFIGURATIONS:
   ];
 
 for (const [name, settings, said] of CONFIGURATIONS) {
-  Deno.test(`A scheduler whose file or environment configures ${name} ends with an error`, async () => {
+  Deno.test(`A scheduler whose config file or environment configures ${name} exits with an error`, async () => {
     await using files = await TwoCas.make();
     const file = `${files.folder}/dask.yaml`;
     const lines = Object.entries(settings).map(([key, value]) =>
@@ -275,7 +275,7 @@ for (const [name, settings, said] of CONFIGURATIONS) {
   });
 }
 
-Deno.test("A scheduler whose file writes a TLS setting with dots, which have no effect in YAML, ends with an error", async () => {
+Deno.test("A scheduler exits with an error if its config file has a dotted TLS setting, which has no effect in YAML", async () => {
   await using files = await TwoCas.make();
   const file = `${files.folder}/dask.yaml`;
   for (
@@ -293,7 +293,7 @@ Deno.test("A scheduler whose file writes a TLS setting with dots, which have no 
   }
 });
 
-Deno.test("A role that may not read its files says which and how to let it, with --deny-read", async () => {
+Deno.test("With --deny-read, a role names the files that it can't read and how to grant permission", async () => {
   await using files = await TwoCas.make();
   for (const name of ["ours-ca", "ours-cert", "ours-key"]) {
     const { code, stderr } = await runToEnd({
@@ -309,7 +309,7 @@ Deno.test("A role that may not read its files says which and how to let it, with
   }
 });
 
-Deno.test("A scheduler refuses cipher strings that nothing fits, or that no peer would negotiate, at its start", async () => {
+Deno.test("A scheduler rejects at start-up cipher strings that match no cipher, or that no peer would negotiate", async () => {
   await using files = await TwoCas.make();
   const attempts = [
     [["--tls-ciphers", "aNULL"], /has no suite that Deno can negotiate/],

@@ -66,7 +66,7 @@ const text = await Deno.readTextFile(PROGRAM);
 const line = text.slice(0, text.indexOf("// the line of the error")).split("\n").length;
 
 for (const [withTls, tls] of [[true, "TLSv1.3"], [false, "none"]] as const) {
-  Deno.test(`A program prints the same on Deno, Node and Bun, ${withTls ? "with TLS" : "in plain text"}`, async () => {
+  Deno.test(`A program prints the same output on Deno, Node and Bun, ${withTls ? "with TLS" : "in plain text"}`, async () => {
     await using stack = new AsyncDisposableStack();
     const args = await cluster(stack, withTls);
     const copy = await Deno.makeTempDir({ prefix: "dask-program-" });
@@ -95,7 +95,7 @@ const STACKS: Readonly<Record<Installed["name"], RegExp>> = {
 };
 
 for (const runtime of runtimes) {
-  Deno.test(`On ${runtime.name}, schedulers, workers and clusters are refused, with what to do`, async () => {
+  Deno.test(`On ${runtime.name}, starting a scheduler, worker or cluster fails with advice`, async () => {
     const program = `${runtime.folder}/refused.mjs`;
     await Deno.writeTextFile(
       program,
@@ -118,7 +118,7 @@ for (const runtime of runtimes) {
   });
 }
 
-Deno.test("TypeScript knows the types of the installed package, by its declarations", async () => {
+Deno.test("TypeScript resolves the installed package's types from its declaration files", async () => {
   const [node] = runtimes;
   if (node === undefined) throw new Error("there is no Node");
   const right = await withProgram(node, PROGRAM);
@@ -176,7 +176,7 @@ Client.connect(process.argv[2]).then(async (client) => {
   await client.close();
 });`;
 
-Deno.test("A client works in a bundle that is CommonJS, which has no import.meta", async () => {
+Deno.test("A client works in a CommonJS bundle, which has no import.meta", async () => {
   await using stack = new AsyncDisposableStack();
   const [address] = await cluster(stack, false);
   const made = await bundled(stack, OUTLASTS_A_SECOND);
@@ -184,7 +184,7 @@ Deno.test("A client works in a bundle that is CommonJS, which has no import.meta
   assertEquals(stdout, "2\n", made.stderr + stderr.slice(-1000));
 });
 
-Deno.test("On Node, a client that may start no thread does without one", async () => {
+Deno.test("On Node, a client without permission to start threads works without one", async () => {
   await using stack = new AsyncDisposableStack();
   const [address] = await cluster(stack, false);
   const flags = ["--permission", "--allow-fs-read=*"];
@@ -192,7 +192,7 @@ Deno.test("On Node, a client that may start no thread does without one", async (
   assertEquals(stdout, "2\n", stderr);
 });
 
-Deno.test("On Node, a client in a context of its own, as under Jest, is refused with what to do", async () => {
+Deno.test("On Node, a client in a separate vm context, as under Jest, is rejected with advice", async () => {
   const program = `import { readFileSync } from "node:fs";
   import { createContext, SourceTextModule, SyntheticModule } from "node:vm";
   const context = createContext({ console });
@@ -211,7 +211,7 @@ Deno.test("On Node, a client in a context of its own, as under Jest, is refused 
   assertStringIncludes(stderr, "Run Jest with --runner=jest-light-runner");
 });
 
-Deno.test("A bundler need not rename what workers know by its name", async () => {
+Deno.test("A bundler does not need to rename the identifiers that workers recognize by name", async () => {
   await using stack = new AsyncDisposableStack();
   const { stdout, stderr } = await bundled(
     stack,
@@ -221,7 +221,7 @@ Deno.test("A bundler need not rename what workers know by its name", async () =>
   assertStringIncludes(stdout.slice(-200), "[currentTask, Reschedule, workerClient]", stderr);
 });
 
-Deno.test("On Node, the system is not made to end a connection before its time-out", async () => {
+Deno.test("On Node, TCP keep-alive does not close a connection before its timeout", async () => {
   await using stack = new AsyncDisposableStack();
   const program = `import { Socket } from "node:net";
   import { Client } from "@dask/distributed";

@@ -16,7 +16,7 @@ const AGENT = new URL("../support/runtimes/agent.ts", import.meta.url);
 for (const runtime of installedRuntimes()) {
   const party = runtime.name === "Node" ? "node" : "bun";
 
-  Deno.test(`Connections of a client on ${runtime.name} with every kind of certificate and file end as the table says`, async () => {
+  Deno.test(`Connections of a client on ${runtime.name} with every kind of certificate and file have the outcome in the table`, async () => {
     const cases = allCases(false)
       .filter(({ parties, roles }) =>
         parties.dialler === "ours" && roles.dialler === "client" && roles.listener === "scheduler"
@@ -39,7 +39,7 @@ for (const runtime of installedRuntimes()) {
     );
   });
 
-  Deno.test(`A client on ${runtime.name} connects to a scheduler of a CA in between that it has itself`, async () => {
+  Deno.test(`A client on ${runtime.name} connects to a scheduler whose intermediate CA is also in the client's own chain`, async () => {
     const folder = await Deno.makeTempDir({ prefix: "dask-chain-" });
     await using stack = new AsyncDisposableStack();
     stack.defer(() => Deno.remove(folder, { recursive: true }));

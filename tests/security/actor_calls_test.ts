@@ -20,7 +20,7 @@ const UNITS = { scheduler: "schedulers", worker: "workers", client: "users" };
 const ofTasks = ({ cert, key }: TestPair): Security => ({ tlsClientCert: cert, tlsClientKey: key });
 
 for (const hasRules of [false, true]) {
-  Deno.test(`Tasks call an actor only while their client could (rules: ${hasRules})`, async (t) => {
+  Deno.test(`Tasks can call an actor only while their client is authorized to (rules: ${hasRules})`, async (t) => {
     const pki = await RuledPki.make();
     const recordOf = (unit: string) => hasRules ? pki.security(unit) : pki.lenient(unit);
     await using cluster = await startCluster({ nWorkers: 0, securityOf: (role) => recordOf(UNITS[role]) });
@@ -45,21 +45,21 @@ for (const hasRules of [false, true]) {
       assertEquals(await counter.add(), ++count);
     }
 
-    await t.step("on its own worker they need no connection", async () => {
+    await t.step("on the actor's own worker they need no connection", async () => {
       assertEquals(await callOn(home.address), ++count);
       using logs = new LogWatch();
       await home.reloadSecurity({ ...security, tlsRevoked });
       assertEquals(logs.lines.filter((line) => line.includes("Closed a connection")), []);
     });
 
-    await t.step("a revoked certificate is refused, and its successor is not", async () => {
+    await t.step("a revoked certificate is refused, and its replacement is accepted", async () => {
       await expectAfter({});
       await expectAfter({ tlsRevoked }, "certificate");
       await expectAfter({ tlsRevoked, ...ofTasks(await pki.pair("users")) });
     });
 
     if (!hasRules) return; // the first rules would end all links of the worker
-    await t.step("new rules count", async () => {
+    await t.step("reloaded rules take effect", async () => {
       await expectAfter({});
       const rules = [{ ou: "users", role: "client", access: "observe" } as const, ...RULES.rules];
       await home.reloadSecurity({ ...security, authorization: { rules } });
@@ -70,7 +70,7 @@ for (const hasRules of [false, true]) {
   });
 }
 
-Deno.test("Tasks need no certificate for an actor of their own worker, if that asks nobody for one", async () => {
+Deno.test("Tasks need no certificate to call an actor on their own worker, if the worker requires none", async () => {
   const security = { ...await (await RuledPki.make()).lenient("all"), requireEncryption: false };
   await using cluster = await startCluster({ nWorkers: 0, securityOf: () => Promise.resolve(security) });
   await cluster.addWorker({ protocol: "tcp", security: { ...security, tlsClientCert: "missing.pem" } });

@@ -60,7 +60,7 @@ async function poolOf(security: Security): Promise<ConnectionPool> {
   );
 }
 
-Deno.test("authorization lets clients that may submit compute, with a worker and a scheduler by rule", async () => {
+Deno.test("authorization lets clients with submit rights compute, when rules also identify the worker and the scheduler", async () => {
   await using cluster = await ruledCluster();
   const client = await cluster.client("users");
   const futures = client.map((x: number) => x + 1, [1, 2, 3]);
@@ -76,7 +76,7 @@ Deno.test("authorization refuses a peer that matches no rule at the TLS handshak
   assert((cluster.scheduler.identity().security?.refused.unauthorized ?? 0) > 0);
 });
 
-Deno.test("authorization lets an observer look, and refuses its tasks with the reason", async () => {
+Deno.test("authorization gives an observer read access, and refuses its tasks with the reason", async () => {
   await using cluster = await ruledCluster();
   const client = await cluster.client("watchers");
   assertEquals((await client.schedulerInfo()).nWorkers, 1);
@@ -158,7 +158,7 @@ Deno.test("authorization refuses clients' and schedulers' certificates that regi
   assertEquals(cluster.scheduler.identity().nWorkers, 1);
 });
 
-Deno.test("authorization keeps a worker's certificate from acting as a scheduler, at the dialler's end", async () => {
+Deno.test("authorization keeps a worker's certificate from acting as a scheduler, at the connecting end", async () => {
   const pki = await RuledPki.make();
   const impostor = await pki.lenient("workers");
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security: impostor });
@@ -177,7 +177,7 @@ Deno.test("authorization keeps a worker's certificate from acting as a scheduler
   assertEquals(scheduler.identity().nWorkers, 0);
 });
 
-Deno.test("authorization keeps a client's certificate from acting as a worker, at every dialler's end", async () => {
+Deno.test("authorization keeps a client's certificate from acting as a worker, at every connecting end", async () => {
   const pki = await RuledPki.make();
   const impostor = await pki.lenient("users");
   await using fake = await Scheduler.start({ host: "127.0.0.1", port: 0, security: impostor });
@@ -195,7 +195,7 @@ Deno.test("authorization keeps a client's certificate from acting as a worker, a
   }
 });
 
-Deno.test("authorization refuses values of an observer, and its announcements of them", async () => {
+Deno.test("authorization refuses an observer's scattered values, and its announcements of them", async () => {
   await using cluster = await ruledCluster();
   const client = await cluster.client("watchers");
   const error = await assertRejects(() => client.scatter("x"), RpcError);
@@ -253,7 +253,7 @@ Deno.test("authorization lets a worker act only for itself: it can't retire, unr
   assertEquals(Object.keys(retired), [worker.address]);
 });
 
-Deno.test("authorization hides from an observer why a task of somebody else failed", async () => {
+Deno.test("authorization hides the errors of other clients' tasks from an observer", async () => {
   await using cluster = await ruledCluster();
   const users = await cluster.client("users");
   const failed = users.submit((secret: string): string => {
@@ -277,7 +277,7 @@ Deno.test("authorization hides from an observer why a task of somebody else fail
   }
 });
 
-Deno.test("authorization hides from an observer what tasks of others print, and why they failed", async () => {
+Deno.test("authorization hides the console output and errors of other clients' tasks from an observer", async () => {
   await using cluster = await ruledCluster();
   await using pool = await poolOf(await cluster.pki.lenient("watchers"));
   const look = async ({ op, ...fields }: Readonly<Record<string, string>>) =>
@@ -350,7 +350,7 @@ const WORKER_NAMES: readonly (readonly [
 ];
 
 for (const [what, options, name] of WORKER_NAMES) {
-  Deno.test(`authorization tells workers apart by ${what}, and takes a renewed certificate for the same worker's`, async () => {
+  Deno.test(`authorization distinguishes workers by ${what}, and treats a renewed certificate as the same worker's`, async () => {
     const ca = await TestCa.make();
     const own = await ca.issue("scheduler", { subject: [], uris: ["spiffe://acme/scheduler"] });
     const [first, second, renewed] = [
@@ -403,7 +403,7 @@ for (const [what, options, name] of WORKER_NAMES) {
   });
 }
 
-Deno.test("authorization lets workers that share one certificate speak for each other", async () => {
+Deno.test("authorization lets workers that share one certificate act for each other", async () => {
   const pki = await RuledPki.make();
   const security = async (unit: string) => ({ ...await pki.lenient(unit), authorization: RULES });
   await using scheduler = await Scheduler.start({
@@ -429,7 +429,7 @@ Deno.test("authorization refuses large messages from observers", async () => {
   await assertRejects(() => watcher.write(large), MessageTooLarge);
 });
 
-Deno.test("authorization keeps an observer from writing to a topic by taking its name", async () => {
+Deno.test("authorization keeps an observer from writing to a topic by registering under the topic's name", async () => {
   await using cluster = await ruledCluster();
   const users = await cluster.client("users");
   await using news = await users.topic("audit").subscribe();
@@ -462,7 +462,7 @@ Deno.test("authorization refuses the reconnect of a client that became an observ
   assertMatch((await register({ session }))?.error ?? "", /Cannot resume the session of client/);
 });
 
-Deno.test("authorization lets a nanny log that its worker used too much memory, and nothing else", async () => {
+Deno.test("authorization lets a nanny log only that its worker used too much memory", async () => {
   await using cluster = await ruledCluster();
   await using pool = await poolOf(await cluster.pki.lenient("workers"));
   const log = (...topic: string[]) =>

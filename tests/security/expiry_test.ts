@@ -65,14 +65,14 @@ Deno.test("Each role warns 30, 7 and 1 days before its own and its peers' certif
   assertEquals(workers[worker.address]?.metrics?.certificateDaysLeft, 6);
 });
 
-Deno.test("A role warns of a CA that expires within 30 days", async () => {
+Deno.test("A role warns about a CA that expires within 30 days", async () => {
   const ca = await TestCa.make("test-ca", inDays(20.5));
   using log = new LogWatch();
   await using _ = await Scheduler.start({ ...local, security: await securityOf(ca, {}) });
   await log.line(/WARNING - The certificate of the CA "CN=test-ca" expires in 20 days, on .*: renew it/);
 });
 
-Deno.test("An expired certificate is refused for new connections, and ends no open one", async () => {
+Deno.test("An expired certificate is refused for new connections, but open connections stay open", async () => {
   const ca = await TestCa.make();
   const { tlsClientCert: _cert, tlsClientKey: _key, ...security } = await ca.security();
   using log = new LogWatch();

@@ -11,7 +11,7 @@ import { FalseWorker } from "../support/false_worker.ts";
 import { RuledPki } from "../support/pki/rules.ts";
 import { taskFinished } from "../support/scheduler_simulation.ts";
 
-Deno.test("A worker that claims results which it was not to make or fetch is not believed, nor asked for them", async () => {
+Deno.test("A worker's claim to hold results that it was not assigned is ignored, and they are not fetched from it", async () => {
   const pki = await RuledPki.make();
   await using scheduler = await Scheduler.start({
     host: "127.0.0.1",
@@ -45,7 +45,7 @@ Deno.test("A worker that claims results which it was not to make or fetch is not
   assertEquals(liar.asked, 0);
 });
 
-Deno.test("A worker's certificate gets answers about the keys that it names, and no list of all", async () => {
+Deno.test("A worker's certificate can query the keys that it names, but can't list all keys", async () => {
   const pki = await RuledPki.make();
   await using scheduler = await Scheduler.start({
     host: "127.0.0.1",
@@ -66,7 +66,7 @@ Deno.test("A worker's certificate gets answers about the keys that it names, and
   assertEquals(await users.call(scheduler.address, SCHEDULER_OPERATIONS.who_has, { keys: null }), {});
 });
 
-Deno.test("Workers with one certificate can't have others taken for unreachable, nor take their address", async () => {
+Deno.test("Workers that share one certificate can't get other workers marked as unreachable, or take their addresses", async () => {
   const pki = await RuledPki.make();
   await using scheduler = await Scheduler.start({
     host: "127.0.0.1",
@@ -121,7 +121,7 @@ Deno.test("Workers with one certificate can't have others taken for unreachable,
   assertEquals(await sum.result(), 3e5);
 });
 
-Deno.test("A worker can't hide an address in its name", async () => {
+Deno.test("A worker's name can't contain an encoded address", async () => {
   const pki = await RuledPki.make();
   await using scheduler = await Scheduler.start({
     host: "127.0.0.1",

@@ -4,7 +4,7 @@ import { connect } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("A client can't give a body under the hash of another client's function", async () => {
+Deno.test("A client can't register its own source under the hash of another client's function", async () => {
   await using cluster = await startCluster({ protocol: "tcp" });
   const { client, scheduler } = cluster;
   const inc = (x: number) => x + 1;

@@ -26,7 +26,7 @@ function errorText(answer: unknown): string {
   return isRecord(answer) ? String(answer["exception_text"]) : "no error";
 }
 
-Deno.test("A scheduler and a worker withstand messages that expand to far more than their bytes", async () => {
+Deno.test("A scheduler and a worker withstand messages that expand to far more than their encoded size", async () => {
   await using victims = await Victims.start({ scheme: "tcp" });
   const references = (index: number) =>
     encodeMsgpack({ op: "ncores", x: Array(2200).fill({ __Serialized__: index }) });
@@ -55,7 +55,7 @@ Deno.test("A scheduler and a worker withstand messages that expand to far more t
   assert(await victims.end(), victims.lastWords);
 });
 
-Deno.test("A scheduler keeps nothing of a registration that it does not use", async () => {
+Deno.test("A scheduler does not retain unused fields of a registration", async () => {
   await using victims = await Victims.start({ scheme: "tcp" });
   const { scheduler } = victims;
   const before = (await scheduler.memory()).heap;
@@ -70,7 +70,7 @@ Deno.test("A scheduler keeps nothing of a registration that it does not use", as
   assert(grown < 16 * MIB, `${grown / MIB} MiB more`); // it was 14 MiB for each
 });
 
-Deno.test("A worker's metrics can't keep others from asking for the workers", async () => {
+Deno.test("Deeply nested metrics from one worker do not break schedulerInfo for clients", async () => {
   await using victims = await Victims.start({ scheme: "tcp" });
   const { scheduler, worker, client } = victims;
   let nested: unknown = 1;
@@ -83,7 +83,7 @@ Deno.test("A worker's metrics can't keep others from asking for the workers", as
   assertEquals(Object.values(workers).map(({ name }) => name), ["honest"]);
 });
 
-Deno.test("A scheduler logs that it drops a peer whose request has too many bytes", async () => {
+Deno.test("A scheduler logs that it disconnects a peer whose request is too large", async () => {
   using log = new LogWatch();
   const limits = { messageBytes: 100_000 };
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", limits });

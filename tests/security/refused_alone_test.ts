@@ -173,7 +173,7 @@ const BAD: readonly Bad[] = [
   ],
 ];
 
-Deno.test("A scheduler handles nothing from a refused peer: no task runs, each is logged and counted, no socket stays", async () => {
+Deno.test("A scheduler handles nothing from refused peers: no task runs, each is logged and counted, no socket leaks", async () => {
   using canary = new Canary();
   await using stack = new AsyncDisposableStack();
   const setting = await makeSetting();

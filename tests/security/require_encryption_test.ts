@@ -34,7 +34,7 @@ class PlainPort implements Disposable {
 
 const local = { host: "127.0.0.1", port: 0 };
 
-Deno.test("requireEncryption: no role dials or listens at a plain address from its options", async () => {
+Deno.test("requireEncryption: no role dials or listens on a plain-text address from its options", async () => {
   using port = new PlainPort();
   for (const security of [await Security.temporary(), { requireEncryption: true }]) {
     await assertRejects(
@@ -58,7 +58,7 @@ Deno.test("requireEncryption: no role dials or listens at a plain address from i
   assertEquals(port.connections, 0);
 });
 
-Deno.test("requireEncryption: a worker does not listen in plain text, whatever its protocol says", async () => {
+Deno.test("requireEncryption: a worker does not listen in plain text, regardless of its protocol option", async () => {
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ ...local, security });
   await assertRejects(
@@ -68,7 +68,7 @@ Deno.test("requireEncryption: a worker does not listen in plain text, whatever i
   );
 });
 
-Deno.test("--require-encryption: processes end and dial nobody, wherever the address comes from", async () => {
+Deno.test("--require-encryption: processes exit without dialling a plain-text address, wherever it comes from", async () => {
   using port = new PlainPort();
   const folder = await Deno.makeTempDir();
   await using stack = new AsyncDisposableStack();
@@ -113,7 +113,7 @@ Deno.test("--require-encryption: processes end and dial nobody, wherever the add
   assertEquals(port.connections, 0);
 });
 
-Deno.test("requireEncryption: a scheduler refuses a worker whose contact address is plain", async () => {
+Deno.test("requireEncryption: a scheduler refuses a worker with a plain-text contact address", async () => {
   using port = new PlainPort();
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ ...local, security });
@@ -137,7 +137,7 @@ const REGISTRATION = {
   metrics: { bandwidth: { total: 1, workers: {}, types: {} } },
 };
 
-Deno.test("requireEncryption: a worker does not fetch a dependency from a plain address in who_has", async () => {
+Deno.test("requireEncryption: a worker does not fetch a dependency from a plain-text address in who_has", async () => {
   using port = new PlainPort();
   const security = await Security.temporary();
   await using scheduler = await Peer.start(security);
@@ -157,7 +157,7 @@ Deno.test("requireEncryption: a worker does not fetch a dependency from a plain 
   assertEquals(worker.links().filter((link) => link.peer.startsWith("tcp:")), []);
 });
 
-Deno.test("requireEncryption: a client does not fetch a result from a plain address", async () => {
+Deno.test("requireEncryption: a client does not fetch a result from a plain-text address", async () => {
   using port = new PlainPort();
   const security = await Security.temporary();
   await using scheduler = await Peer.start(security);

@@ -65,7 +65,7 @@ function refusedBy({ scheduler }: Revocable) {
   return scheduler.identity().security?.refused;
 }
 
-Deno.test("tlsCrlFile keeps a revoked client out, and ends the connection that it has", async () => {
+Deno.test("tlsCrlFile refuses a revoked client, and closes its open connection", async () => {
   await using cluster = await revocable();
   const [bad, good] = await Promise.all([cluster.ca.issue("bad"), cluster.ca.issue("good")]);
   const connect = (pair: TestPair) =>
@@ -85,7 +85,7 @@ Deno.test("tlsCrlFile keeps a revoked client out, and ends the connection that i
   assert((refusedBy(cluster)?.revoked ?? 0) >= 1);
 });
 
-Deno.test("tlsRevoked keeps out by serial number and by fingerprint, wherever the role dials, too", async () => {
+Deno.test("tlsRevoked refuses peers by serial number and by fingerprint, also on outgoing connections", async () => {
   const ca = await TestCa.make();
   const { cert, key } = await ca.issue("scheduler");
   const plain = { tlsCaFile: ca.pem, tlsSchedulerCert: cert, tlsSchedulerKey: key };
@@ -112,7 +112,7 @@ Deno.test("tlsRevoked keeps out by serial number and by fingerprint, wherever th
   );
 });
 
-Deno.test("tlsCrlFile: a revoked CA in the chain keeps out the certificates that it signed", async () => {
+Deno.test("tlsCrlFile: certificates that were signed by a revoked CA in the chain are refused", async () => {
   const ca = await TestCa.make();
   const department = await ca.intermediate("department");
   const { cert, key } = await department.issue("somebody");
@@ -147,7 +147,7 @@ Deno.test("tlsCrlFile fails start-up if the list is forged, out of date or inval
   await assertRejects(() => revocable({ tlsCrlFile: "/nowhere/crl.pem" }), SecurityError, "/nowhere/crl.pem");
 });
 
-Deno.test("Scheduler.reloadSecurity keeps the old list if the new one is broken, and says so", async () => {
+Deno.test("Scheduler.reloadSecurity keeps the old revocation list if the new one is invalid, and reports it", async () => {
   await using cluster = await revocable();
   const bad = await cluster.ca.issue("bad");
   const connect = () => Client.connect(cluster.scheduler.address, { security: cluster.clientSecurity(bad) });
@@ -207,7 +207,7 @@ Deno.test("A revoked worker is removed, and its tasks run on another one", async
   assertEquals(await after.result(), 12);
 });
 
-Deno.test("reloadSecurity takes another record, whose tlsRevoked and rules hold for living connections, too", async () => {
+Deno.test("reloadSecurity accepts new security options, whose tlsRevoked and rules also apply to open connections", async () => {
   const ca = await TestCa.make();
   const all = await ca.security();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security: all });
@@ -263,7 +263,7 @@ Deno.test("A fingerprint that is added to tls.revoked in the configuration appli
   assertEquals(context?.generation, 1);
 });
 
-Deno.test("A fingerprint in tls.revoked counts for a client that begins after the configuration was read", async () => {
+Deno.test("A fingerprint in tls.revoked applies to a client that starts after the configuration was read", async () => {
   const folder = await Deno.makeTempDir();
   await using stack = new AsyncDisposableStack();
   stack.defer(() => Deno.remove(folder, { recursive: true }));
@@ -294,7 +294,7 @@ Deno.test("A fingerprint in tls.revoked counts for a client that begins after th
   }
 });
 
-Deno.test("Worker.reloadSecurity counts also while the worker looks for a scheduler", async () => {
+Deno.test("Worker.reloadSecurity also takes effect while the worker is looking for a scheduler", async () => {
   const ca = await TestCa.make();
   const [security, mallory] = [await ca.security(), await ca.issue("mallory")];
   await using first = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
@@ -314,7 +314,7 @@ Deno.test("Worker.reloadSecurity counts also while the worker looks for a schedu
   await assertRejects(async () => (await dial(worker.address, links)).abort(), CommAuthError);
 });
 
-Deno.test("Client.reloadSecurity ends its connections if the scheduler is not trusted any more", async () => {
+Deno.test("Client.reloadSecurity closes its connections if the scheduler is no longer trusted", async () => {
   const ca = await TestCa.make();
   const folder = await Deno.makeTempDir();
   await using stack = new AsyncDisposableStack();
@@ -332,7 +332,7 @@ Deno.test("Client.reloadSecurity ends its connections if the scheduler is not tr
   assertMatch(error.message, /revoked|Lost the scheduler/);
 });
 
-Deno.test("A revocation ends all channels of a connection, and no new one is opened", async () => {
+Deno.test("A revocation closes all channels of a connection, and no new channel is opened", async () => {
   await using cluster = await revocable();
   const bad = await cluster.ca.issue("bad");
   const options = await commOptions(cluster.clientSecurity(bad), "client", await loadConfig());

@@ -59,7 +59,7 @@ async function folderIn(stack: AsyncDisposableStack): Promise<string> {
 
 const local = { host: "127.0.0.1", port: 0, validate: true };
 
-Deno.test("reloadSecurity shows the new certificate on new connections, and leaves those that are up", async () => {
+Deno.test("reloadSecurity presents the new certificate on new connections, and keeps existing connections open", async () => {
   await using stack = new AsyncDisposableStack();
   const files = new RoleFiles(await folderIn(stack), "all");
   const ca = await TestCa.make();
@@ -76,7 +76,7 @@ Deno.test("reloadSecurity shows the new certificate on new connections, and leav
   assertEquals((await first.schedulerInfo()).id, scheduler.id);
 });
 
-Deno.test("reloadSecurity keeps everything as it was if a file can't be used, and says which", async () => {
+Deno.test("reloadSecurity changes nothing if a file is invalid, and names the file", async () => {
   await using stack = new AsyncDisposableStack();
   const files = new RoleFiles(await folderIn(stack), "all");
   const ca = await TestCa.make();
@@ -105,7 +105,7 @@ Deno.test("reloadSecurity keeps everything as it was if a file can't be used, an
   assertEquals((await other.schedulerInfo()).id, (await client.schedulerInfo()).id);
 });
 
-Deno.test("Certificates are renewed again and again under load, broken files in between, and no task fails", async () => {
+Deno.test("No task fails while certificates are repeatedly renewed under load, with invalid files in between", async () => {
   await using stack = new AsyncDisposableStack();
   using log = new LogWatch();
   const folder = await folderIn(stack);
@@ -184,7 +184,7 @@ Deno.test("Certificates are renewed again and again under load, broken files in 
   for (const [what, count] of Object.entries(security?.refused ?? {})) assertEquals(count, 0, what);
 });
 
-Deno.test("A CA is rolled over under a running job without the loss of a task, by a bundle of both", async () => {
+Deno.test("A CA is rotated during a running job without losing a task, using a bundle of both CAs", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await folderIn(stack);
   const [oldCa, newCa] = [await TestCa.make("old-ca"), await TestCa.make("new-ca")];
@@ -253,7 +253,8 @@ Deno.test("A CA is rolled over under a running job without the loss of a task, b
 });
 
 Deno.test({
-  name: "A scheduler's process takes new files over by itself and at SIGHUP, and refuses with the subject",
+  name:
+    "A scheduler process reloads certificate files automatically and on SIGHUP, and names the subject when it refuses a peer",
   ignore: Deno.build.os === "windows",
   fn: async () => {
     await using stack = new AsyncDisposableStack();

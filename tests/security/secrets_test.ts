@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { Scheduler, Security, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
 
-Deno.test("In-memory keys are in no log at debug level, no error, no answer, no inspection, and not in a task's thread", async () => {
+Deno.test("In-memory keys never appear in debug logs, errors, replies, inspection output or a task's thread", async () => {
   const { code, stdout, stderr } = await runToEnd({
     command: [
       Deno.execPath(),

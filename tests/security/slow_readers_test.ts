@@ -44,7 +44,7 @@ async function askOn(comm: Comm, key: Key): Promise<number> {
   }
 }
 
-Deno.test("a client that never reads is dropped, takes little memory, and harms nobody", async () => {
+Deno.test("a client that never reads is disconnected, uses little memory, and does not affect other clients", async () => {
   await using cluster = await ProcessCluster.start(1, "{comm: {limits: {queued-bytes: 16MiB}}}");
   const { client, scheduler } = cluster;
   const done = client.submit((x: number) => x + 1, 1);
@@ -74,7 +74,7 @@ Deno.test("a client that never reads is dropped, takes little memory, and harms 
   await scheduler.line(/Remove client hostile/, { stream: "stderr" });
 });
 
-Deno.test("many clients of one host that never read are dropped before they take much together", async () => {
+Deno.test("many clients from one host that never read are disconnected before they use much memory in total", async () => {
   await using cluster = await ProcessCluster.start(1, "{comm: {limits: {queued-bytes-per-host: 32MiB}}}");
   const { client, scheduler } = cluster;
   const done = client.submit((x: number) => x + 1, 1);
@@ -93,7 +93,7 @@ Deno.test("many clients of one host that never read are dropped before they take
   assert(grown < 400 * MIB, `${grown / MIB} MiB more`); // it was 1.6 GB for one of them
 });
 
-Deno.test("a client that falls behind is spared small results, and reads them later if it likes", async () => {
+Deno.test("small results are not pushed to a client that falls behind, and it can fetch them later", async () => {
   await using cluster = await ProcessCluster.start(1, "{comm: {limits: {queued-bytes: 64MiB}}}");
   const { client } = cluster;
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
@@ -129,7 +129,7 @@ Deno.test("a client that falls behind is spared small results, and reads them la
   assertEquals(Object.keys(data), keys);
 });
 
-Deno.test("a peer that takes nothing of an answer is dropped after stall-timeout", async () => {
+Deno.test("a peer that reads none of a reply is disconnected after stall-timeout", async () => {
   await using cluster = await ProcessCluster.start(1, "{comm: {limits: {stall-timeout: 400ms}}}");
   const { client, scheduler } = cluster;
   const big = client.submit((bytes: number) => new Uint8Array(bytes), 64 * MIB);
@@ -143,7 +143,7 @@ Deno.test("a peer that takes nothing of an answer is dropped after stall-timeout
   assertEquals(await client.submit((x: number) => x + 1, 41).result(), 42);
 });
 
-Deno.test("a client whose messages are too large is dropped, and the log says which limit it met", async () => {
+Deno.test("a client whose messages are too large is disconnected, and the log names the exceeded limit", async () => {
   await using cluster = await ProcessCluster.start(
     1,
     "{comm: {limits: {message-values: 100000, message-bytes: 1MiB}}}",

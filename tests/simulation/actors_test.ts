@@ -8,16 +8,16 @@ import { SimulationError, TestCluster } from "../../testing.ts";
 
 const SEEDS = 60;
 
-Deno.test("Actors answer calls in order, or fail them by name, whatever happens to their workers", async () => {
+Deno.test("Actors answer calls in order, or fail them with a specific error, whatever happens to their workers", async () => {
   await simulateActors({ runs: SEEDS });
 });
 
-Deno.test("Actors that share threads also answer calls in order, or fail them by name", async () => {
+Deno.test("Actors that share threads also answer calls in order, or fail them with a specific error", async () => {
   const config = new Config().with({ "distributed.worker.actor-threads": 0 });
   await simulateActors({ runs: SEEDS, nWorkers: 2, config });
 });
 
-Deno.test("An actor that a program could not reach for a while answers again, and has kept its state", async () => {
+Deno.test("An actor that was temporarily unreachable answers again, and has kept its state", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   using actor = await cluster.client.actor((count: number) => ({ add: (by: number) => count += by }), 1);
   assertEquals(await actor.add(1), 2);

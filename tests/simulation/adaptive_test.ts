@@ -27,7 +27,7 @@ Deno.test("An adaptive cluster goes from 0 to 4 workers and back for each burst,
   }
 });
 
-Deno.test("An adaptive cluster learns to keep its workers between bursts that follow each other", async () => {
+Deno.test("An adaptive cluster learns to keep its workers between closely spaced bursts", async () => {
   for (const seed of SEEDS) {
     await using cluster = await AdaptiveCluster.start(seed, { maximum: 4, targetDuration: "1s" });
     for (let burst = 0; burst < 20; burst++) {
@@ -39,7 +39,7 @@ Deno.test("An adaptive cluster learns to keep its workers between bursts that fo
   }
 });
 
-Deno.test("An adaptive cluster replaces workers that die, and all tasks end well", async () => {
+Deno.test("An adaptive cluster replaces workers that die, and all tasks succeed", async () => {
   for (const seed of SEEDS) {
     await using cluster = await AdaptiveCluster.start(seed, { minimum: 1, maximum: 4 });
     cluster.submit(60, 1);
@@ -55,7 +55,7 @@ Deno.test("An adaptive cluster replaces workers that die, and all tasks end well
   }
 });
 
-Deno.test("An adaptive cluster keeps workers that are at work before their start has ended", async () => {
+Deno.test("An adaptive cluster keeps workers that are already running tasks before their start-up has finished", async () => {
   await using cluster = await AdaptiveCluster.start(1, { maximum: 4 });
   cluster.lag = 1000;
   cluster.submit(8, 10);

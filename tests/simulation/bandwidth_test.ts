@@ -18,7 +18,7 @@ async function inputsMoved({ client }: TestCluster): Promise<number> {
   return copies - inputs.length;
 }
 
-Deno.test("The scheduler leaves tasks with their inputs if the configured bandwidth is low", async () => {
+Deno.test("The scheduler runs tasks where their inputs are if the configured bandwidth is low", async () => {
   for (const [bandwidth, moved] of [["100MB", 1], ["1MB", 0]] as const) {
     const config = new Config().with({ "distributed.scheduler.bandwidth": bandwidth });
     await using cluster = await TestCluster.start({ nWorkers: 2, threadsPerWorker: 1, config });

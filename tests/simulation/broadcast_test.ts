@@ -19,7 +19,7 @@ function watch(seconds: (from: string, to: string) => number = () => 0.001): Tra
 
 const copiesOn = async ({ client }: TestCluster) => Object.values(await client.hasWhat()).flat().length;
 
-Deno.test("A client sends four copies of a large broadcast, and all of a small one", async () => {
+Deno.test("A client sends four copies of a large broadcast, and every copy of a small one", async () => {
   const cases = [[LARGE, true, 4], [LARGE, 9, 4], [LARGE, 8, 8], [LARGE - 2000, true, WORKERS]] as const;
   for (const [length, broadcast, sent] of cases) {
     using traffic = watch();
@@ -30,7 +30,7 @@ Deno.test("A client sends four copies of a large broadcast, and all of a small o
   }
 });
 
-Deno.test("A broadcast is passed on only among the workers that are named", async () => {
+Deno.test("A broadcast is relayed only among the named workers", async () => {
   await using cluster = await TestCluster.start({ nWorkers: WORKERS });
   const workers = Array.from({ length: 12 }, (_, i) => `w${i + 3}`);
   await cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true, workers });
@@ -40,7 +40,7 @@ Deno.test("A broadcast is passed on only among the workers that are named", asyn
   assertEquals(new Set(holders), new Set(workers));
 });
 
-Deno.test("The memory manager drops no copy of a broadcast that is still passed on", async () => {
+Deno.test("The memory manager drops no copy of a broadcast that is still being relayed", async () => {
   using _traffic = watch((_, to) => Number(to.slice(1)) / 40);
   await using cluster = await TestCluster.start({ nWorkers: WORKERS });
   const began = cluster.now;
@@ -51,7 +51,7 @@ Deno.test("The memory manager drops no copy of a broadcast that is still passed 
   assertEquals(await copiesOn(cluster), 1);
 });
 
-Deno.test("A broadcast that is given up while it is passed on leaves no copy", async () => {
+Deno.test("A broadcast that is aborted while it is being relayed leaves no copies", async () => {
   using _traffic = watch(() => 0.3);
   await using cluster = await TestCluster.start({ nWorkers: WORKERS });
   const options = { broadcast: true, timeout: 500 };
@@ -62,7 +62,7 @@ Deno.test("A broadcast that is given up while it is passed on leaves no copy", a
   assertEquals(Object.values(workers).flatMap(({ metrics }) => Object.entries(metrics.taskCounts)), []);
 });
 
-Deno.test("A broadcast that is passed on leaves out a worker that is frozen", async () => {
+Deno.test("A relayed broadcast skips a frozen worker", async () => {
   await using cluster = await TestCluster.start({ nWorkers: WORKERS });
   cluster.freezeWorker("w2");
   const scattering = cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true, timeout: "40s" });
@@ -72,7 +72,7 @@ Deno.test("A broadcast that is passed on leaves out a worker that is frozen", as
   cluster.thawWorker("w2");
 });
 
-Deno.test("A broadcast succeeds though a worker dies while it is passed on", async () => {
+Deno.test("A broadcast succeeds even if a worker dies while it is being relayed", async () => {
   using _traffic = watch(() => 0.3);
   await using cluster = await TestCluster.start({ nWorkers: WORKERS });
   const scattering = cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true });
@@ -82,7 +82,7 @@ Deno.test("A broadcast succeeds though a worker dies while it is passed on", asy
   assertEquals(await cluster.client.submit((bytes: Uint8Array) => bytes.length, future).result(), LARGE);
 });
 
-Deno.test("A broadcast is passed on though a worker leaves while the first copies are sent", async () => {
+Deno.test("A broadcast is relayed even if a worker leaves while the first copies are sent", async () => {
   await using cluster = await TestCluster.start({ nWorkers: NAMES.length });
   await cluster.client.memoryManager("stop");
   cluster.slowDown("client", { latency: 100 }, NAMES);
@@ -93,7 +93,7 @@ Deno.test("A broadcast is passed on though a worker leaves while the first copie
   assertEquals(await copiesOn(cluster), NAMES.length - 1);
 });
 
-Deno.test("A client sends a broadcast itself to the workers that can't reach the others", async () => {
+Deno.test("A client sends a broadcast directly to workers that can't reach the others", async () => {
   for (const [broadcast, copies] of [[true, NAMES.length], [9, 9]] as const) {
     using traffic = watch();
     await using cluster = await TestCluster.start({ nWorkers: NAMES.length });
@@ -104,7 +104,7 @@ Deno.test("A client sends a broadcast itself to the workers that can't reach the
   }
 });
 
-Deno.test("A broadcast is sent again if its first holders die before they pass it on", async () => {
+Deno.test("A broadcast is sent again if its first holders die before they relay it", async () => {
   for (let seed = 1; seed <= 8; seed++) { // the answer to the request may overtake the report of the loss
     await using cluster = await TestCluster.start({ nWorkers: NAMES.length, seed });
     const { client } = cluster;

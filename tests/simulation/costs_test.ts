@@ -16,7 +16,7 @@ const MOST = {
   transitions: 7,
 } as const;
 
-Deno.test("A small task takes a few hundred bytes on its connections, and few transitions", async () => {
+Deno.test("A small task costs a few hundred bytes of traffic, and few transitions", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
   const { client } = cluster;
   const transitions = async () =>
@@ -37,7 +37,7 @@ Deno.test("A small task takes a few hundred bytes on its connections, and few tr
   assert(each <= MOST.transitions, `${each} transitions per task, not ${MOST.transitions}`);
 });
 
-Deno.test("A client sends the key of a task in a graph once, though it is an input and is released", async () => {
+Deno.test("A client sends the key of a task in a graph only once, even if the task is an input and is released", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
   const one = delayed(() => 1, { pure: false });
   const add = delayed((x: number, y: number) => x + y);
@@ -49,7 +49,7 @@ Deno.test("A client sends the key of a task in a graph once, though it is an inp
   assert(each > 0 && each < 90, `${each} bytes per task`);
 });
 
-Deno.test("Workers send each other nothing for a task that takes many small results", async () => {
+Deno.test("A task with many small inputs causes no worker-to-worker traffic", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
   const { client } = cluster;
   const futures = client.map((x: number) => x + 1, Array.from({ length: TASKS }, (_, i) => i));
@@ -62,7 +62,7 @@ Deno.test("Workers send each other nothing for a task that takes many small resu
   assert(each > 0 && each < 8, `${each} bytes per input`);
 });
 
-Deno.test("Small values that are not plain data travel without headers, and nobody fetches them", async () => {
+Deno.test("Small values that are not plain data are sent inline without headers, and are never fetched", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
   const { client } = cluster;
   const kinds = [() => undefined, BigInt, (i: number) => new Date(i), (i: number) => Float64Array.of(i)];
@@ -87,7 +87,7 @@ const LOOPS: Readonly<Record<string, (client: Client, numbers: Iterable<number>)
 };
 
 for (const [name, loop] of Object.entries(LOOPS)) {
-  Deno.test(`The tasks of ${name} share their messages, and so do the releases`, async () => {
+  Deno.test(`The tasks of ${name} are batched into shared messages, and so are their releases`, async () => {
     await using cluster = await TestCluster.start({
       nWorkers: 2,
       threadsPerWorker: 50,
@@ -101,7 +101,7 @@ for (const [name, loop] of Object.entries(LOOPS)) {
   });
 }
 
-Deno.test("Tasks with a signal each share a message, and a repeated one is still cancelled by itself", async () => {
+Deno.test("Tasks with separate signals are batched into one message, and a duplicate can still be cancelled individually", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
   using traffic = new Traffic();
   const submit = (x: number, { signal } = new AbortController()) =>

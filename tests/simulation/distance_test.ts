@@ -46,7 +46,7 @@ async function tripsOf(cluster: TestCluster, act: () => Promise<unknown>): Promi
 const bytesOf = (length: number) => new Uint8Array(length).fill(7);
 const copiesOn = async ({ client }: TestCluster) => Object.values(await client.hasWhat()).flat().length;
 
-Deno.test("A distant client scatters a small value in one round trip, and gets it back in another", async () => {
+Deno.test("A high-latency client scatters a small value in one round trip, and gets it back in another", async () => {
   using way = wayOf(TRIP_MS);
   await using cluster = await start();
   for (const [i, broadcast] of [false, false, true].entries()) {
@@ -61,14 +61,14 @@ Deno.test("A distant client scatters a small value in one round trip, and gets i
   assertEquals(way.between("client", "worker"), 0);
 });
 
-Deno.test("A near client passes no values through its scheduler", async () => {
+Deno.test("A low-latency client sends no values through its scheduler", async () => {
   using way = wayOf(1);
   await using cluster = await start();
   await (await cluster.client.scatter(bytesOf(20_000))).result();
   assert(way.between("client", "scheduler") < 20_000);
 });
 
-Deno.test("A distant client passes no large values through its scheduler, but one copy of a broadcast", async () => {
+Deno.test("A high-latency client sends no large values through its scheduler, except one copy of a broadcast", async () => {
   using way = wayOf(TRIP_MS);
   await using cluster = await start();
   const megabytes = () =>
@@ -82,7 +82,7 @@ Deno.test("A distant client passes no large values through its scheduler, but on
   assertEquals([megabytes(), await copiesOn(cluster)], [[18, 18], 2 + WORKERS.length]);
 });
 
-Deno.test("A distant client that reaches no worker does not wait to find that out", async () => {
+Deno.test("A high-latency client that can't reach any worker does not wait for its dials to fail", async () => {
   using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   cluster.partition("client", WORKERS);
@@ -96,7 +96,7 @@ Deno.test("A distant client that reaches no worker does not wait to find that ou
   }
 });
 
-Deno.test("A distant client that can't dial its scheduler soon asks the worker for a small result", async () => {
+Deno.test("A high-latency client that can't dial its scheduler quickly falls back to the worker for a small result", async () => {
   using _way = wayOf(TRIP_MS);
   await using cluster = await TestCluster.start({ nWorkers: 1, taskDuration: 0 });
   const client = await cluster.connectClient();
@@ -108,7 +108,7 @@ Deno.test("A distant client that can't dial its scheduler soon asks the worker f
   cluster.heal();
 });
 
-Deno.test("A distant client does not count on a scheduler that may be outside of the workers' network", async () => {
+Deno.test("A high-latency client does not rely on a scheduler that may be outside the workers' network", async () => {
   using way = wayOf(TRIP_MS);
   const config = configWith({ [VERIFY]: false });
   await using cluster = await TestCluster.start({ config });
@@ -116,7 +116,7 @@ Deno.test("A distant client does not count on a scheduler that may be outside of
   assert(way.between("client", "scheduler") < 20_000);
 });
 
-Deno.test("Equal values of distant clients are stored once", async () => {
+Deno.test("Equal values from high-latency clients are stored once", async () => {
   using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   await cluster.client.scatter("same");
@@ -124,7 +124,7 @@ Deno.test("Equal values of distant clients are stored once", async () => {
   assertEquals([await (await other.scatter("same")).result(), await copiesOn(cluster)], ["same", 1]);
 });
 
-Deno.test("A value that overtakes its own release is not lost", async () => {
+Deno.test("A value that is scattered again is not lost if it overtakes its earlier release", async () => {
   for (let seed = 1; seed <= 40; seed++) {
     await using cluster = await TestCluster.start({ seed, latency: TRIP_MS });
     for (let round = 0; round < 6; round++) {
@@ -138,7 +138,7 @@ Deno.test("A value that overtakes its own release is not lost", async () => {
   }
 });
 
-Deno.test("A distant client opens more connections for many calls at once", async () => {
+Deno.test("A high-latency client opens more connections for many concurrent calls", async () => {
   using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   await using queue = await cluster.client.queue<number>("numbers");
@@ -149,7 +149,7 @@ Deno.test("A distant client opens more connections for many calls at once", asyn
   assert(trips <= 6, `${trips} round trips`);
 });
 
-Deno.test("A client that reaches no worker waits for two of them, then for none, and sees it change", async () => {
+Deno.test("A client stops dialling workers after two are unreachable, and notices when they are reachable again", async () => {
   using way = wayOf(1);
   await using cluster = await start();
   const { client } = cluster;
@@ -182,7 +182,7 @@ Deno.test("Workers that fail one by one do not cut a client off from the others"
   assertEquals(Math.floor(way.between("client", "worker") / 20_000), 2);
 });
 
-Deno.test("A client that reaches no worker calls actors through the scheduler", async () => {
+Deno.test("A client that can't reach any worker calls actors through the scheduler", async () => {
   using _way = wayOf(1);
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   cluster.partition("client", "w1");
@@ -199,12 +199,12 @@ Deno.test("A client that reaches no worker calls actors through the scheduler", 
   await assertRejects(() => third, ActorLostError, '"nap"');
 });
 
-Deno.test("Actors that are called through the scheduler answer in order, or fail by name", async () => {
+Deno.test("Actors that are called through the scheduler answer in order, or fail with a specific error", async () => {
   const config = configWith({ "distributed.client.direct-to-workers": false });
   await simulateActors({ runs: 40, config });
 });
 
-Deno.test("An actor that is called through the scheduler may take minutes, also after a first answer", async () => {
+Deno.test("An actor call through the scheduler may take minutes, even after a first reply", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const client = await cluster.connectClient({ directToWorkers: false });
   using actor = await client.actor(() => ({
@@ -214,7 +214,7 @@ Deno.test("An actor that is called through the scheduler may take minutes, also 
   assertEquals(await Promise.all([actor.one(), actor.one(), actor.nap()]), [1, 1, 2]);
 });
 
-Deno.test("A distant client's scatter leaves out a worker that is frozen, and loses nothing by it", async () => {
+Deno.test("A high-latency client's broadcast skips a frozen worker without losing the value", async () => {
   using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   const value = bytesOf(2e6);
@@ -228,7 +228,7 @@ Deno.test("A distant client's scatter leaves out a worker that is frozen, and lo
   assertEquals((await held.result()).length, value.length);
 });
 
-Deno.test("A distant client that gives a scatter up leaves no value behind", async () => {
+Deno.test("A high-latency client that aborts a scatter leaves no value behind", async () => {
   using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   cluster.freezeWorker("w1");
@@ -239,7 +239,7 @@ Deno.test("A distant client that gives a scatter up leaves no value behind", asy
   assertEquals(await copiesOn(cluster), 0);
 });
 
-Deno.test("A distant client's scatter waits until its connection is back", async () => {
+Deno.test("A high-latency client's scatter waits until the client has reconnected", async () => {
   using _way = wayOf(TRIP_MS);
   const config = configWith({
     "distributed.client.reconnect": "5m",
@@ -253,7 +253,7 @@ Deno.test("A distant client's scatter waits until its connection is back", async
   assertEquals(await (await scattering).result(), 5);
 });
 
-Deno.test("A distant client asks workers itself if the scheduler does not pass values on", async () => {
+Deno.test("A high-latency client contacts workers directly if the scheduler does not relay values", async () => {
   using _way = wayOf(TRIP_MS);
   await using cluster = await start(
     configWith({ "distributed.scheduler.blocked-handlers": ["gather", "scatter"] }),
@@ -261,7 +261,7 @@ Deno.test("A distant client asks workers itself if the scheduler does not pass v
   assertEquals((await (await cluster.client.scatter(bytesOf(20_000))).result()).length, 20_000);
 });
 
-Deno.test("A client waits for the worker of an actor if the scheduler may not reach it", async () => {
+Deno.test("A client waits for an actor's worker if the scheduler may be unable to reach that worker", async () => {
   const config = configWith({ [VERIFY]: false, "distributed.scheduler.blocked-handlers": ["actor_execute"] });
   await using cluster = await TestCluster.start({ nWorkers: 1, config });
   using actor = await cluster.client.actor(() => ({ one: () => 1 }));
@@ -272,7 +272,7 @@ Deno.test("A client waits for the worker of an actor if the scheduler may not re
   assertEquals(await answer, 1);
 });
 
-Deno.test("A client whose waits are shorter than a dial still learns that it reaches no worker", async () => {
+Deno.test("A client whose timeouts are shorter than the connect timeout still learns that workers are unreachable", async () => {
   using _way = wayOf(1);
   await using cluster = await start();
   cluster.partition("client", WORKERS);
@@ -284,7 +284,7 @@ Deno.test("A client whose waits are shorter than a dial still learns that it rea
   assert(failures < 6, `${failures} waits in vain`);
 });
 
-Deno.test("Scatters of one value that time out harm no later ones, and leave nothing behind", async () => {
+Deno.test("Scatters of a value that time out do not affect later scatters of it, and leave nothing behind", async () => {
   using _way = wayOf(TRIP_MS, TRIP_MS);
   for (let ms = 50; ms <= 500; ms += 30) {
     await using cluster = await start();
@@ -319,7 +319,7 @@ Deno.test("A client that closes while the scheduler stores its value leaves noth
   assertEquals(Object.values(workers).map(({ metrics }) => metrics.managedBytes), WORKERS.map(() => 0));
 });
 
-Deno.test("Values that workers took from a client that is gone are freed, and no others", async () => {
+Deno.test("Values that a disconnected client had sent to workers are freed, and no other values", async () => {
   using _way = wayOf(1);
   await using cluster = await start();
   const held = await cluster.client.scatter(bytesOf(1000), { workers: ["w2"] });
@@ -340,7 +340,7 @@ Deno.test("Values that workers took from a client that is gone are freed, and no
   assertEquals((await held.result()).length, 1000);
 });
 
-Deno.test("A client that dials no worker stores a large value though one of them is frozen", async () => {
+Deno.test("A client that does not connect to workers stores a large value even if one worker is frozen", async () => {
   await using cluster = await start();
   const client = await cluster.connectClient({ directToWorkers: false });
   cluster.freezeWorker("w1");

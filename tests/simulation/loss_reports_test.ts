@@ -21,7 +21,7 @@ function counter(count: number) {
   return { add: (by: number) => count += by, never: () => new Promise<void>(() => {}) };
 }
 
-Deno.test("An actor is made again as soon as the scheduler reports its loss", async () => {
+Deno.test("An actor is recreated as soon as the scheduler reports its loss", async () => {
   await using cluster = await TestCluster.start(OPTIONS);
   using actor = await cluster.client.with({ retries: 1 }).actor(counter, 1);
   await cluster.addWorker();
@@ -33,7 +33,7 @@ Deno.test("An actor is made again as soon as the scheduler reports its loss", as
   await assertAtOnce(cluster, async () => assertEquals(await actor.add(1), 2));
 });
 
-Deno.test("A call of an actor that is out of reach fails when the scheduler reports its loss", async () => {
+Deno.test("A call to an unreachable actor fails when the scheduler reports the actor's loss", async () => {
   await using cluster = await TestCluster.start(OPTIONS);
   using actor = await cluster.client.actor(counter, 1);
   await actor.add(1);
@@ -44,7 +44,7 @@ Deno.test("A call of an actor that is out of reach fails when the scheduler repo
   await failed;
 });
 
-Deno.test("A call of an actor is cancelled if its client closes, also if the worker says first that it is gone", async () => {
+Deno.test("An actor call is cancelled if its client closes, even if the worker first reports that the actor is gone", async () => {
   await using cluster = await TestCluster.start(OPTIONS);
   const client = await cluster.connectClient();
   const actor = await client.actor(counter, 1);
@@ -55,7 +55,7 @@ Deno.test("A call of an actor is cancelled if its client closes, also if the wor
   await failed;
 });
 
-Deno.test("An actor's answer counts although the report of its loss overtakes it", async () => {
+Deno.test("An actor's reply is accepted even if the report of the actor's loss arrives first", async () => {
   await using cluster = await TestCluster.start(OPTIONS);
   using actor = await cluster.client.actor(counter, 1);
   await actor.add(1);
@@ -66,7 +66,7 @@ Deno.test("An actor's answer counts although the report of its loss overtakes it
   assertEquals(await answer, 3);
 });
 
-Deno.test("The task in a variable is not kept for a get that was aborted while its answer was in flight", async () => {
+Deno.test("A variable's task is not kept alive by a get that was aborted while its reply was in flight", async () => {
   await using cluster = await TestCluster.start(OPTIONS);
   const { client } = cluster;
   const variable = client.variable("v");
@@ -86,7 +86,7 @@ Deno.test("The task in a variable is not kept for a get that was aborted while i
   assertEquals(Object.values(await client.hasWhat()), [[]]);
 });
 
-Deno.test("Variable.set fails soon if a restart has cancelled the task of its Future", async () => {
+Deno.test("Variable.set fails quickly if a restart has cancelled its Future's task", async () => {
   await using cluster = await TestCluster.start(OPTIONS);
   const other = await cluster.connectClient();
   const future = cluster.client.submit(() => 1);

@@ -30,20 +30,20 @@ async function expectWithin(
   await cluster.client.cancel(others);
 }
 
-Deno.test("Urgent branches of one result run side by side", () =>
+Deno.test("High-priority branches that depend on one result run in parallel", () =>
   expectWithin(4500, (submit) => {
     const root = submit(1000);
     return times(WORKERS, 1000).map((ms) => submit(ms, root));
   }));
 
 for (const step of [10, 30]) { // after the longer ones, a thread is at once fed ahead
-  Deno.test(`An urgent chain waits for one task of the batch, and not at each step of ${step} ms`, () =>
+  Deno.test(`A high-priority chain waits for a batch task only once, not at each step of ${step} ms`, () =>
     expectWithin(2000, (submit) => [times(20, step).reduce((last, ms) => submit(ms, last), submit(step))]));
 }
 
 for (const count of [WORKERS, 5 * WORKERS]) { // the larger number is queued
   for (const delay of [100, 5000]) {
-    Deno.test(`${count} urgent tasks do not stay behind stragglers that have run for ${delay} ms`, () =>
+    Deno.test(`${count} high-priority tasks do not stay queued behind stragglers that have run for ${delay} ms`, () =>
       expectWithin(5000, (submit) => times(count, 100).map((ms) => submit(ms)), {
         batch: [...times(WORKERS / 2, 60_000), ...BATCH],
         delay,

@@ -27,7 +27,7 @@ const AGAIN: Program = {
   outcomes: new Map<number, Outcome>([[0, "cancelled"], [1, "cancelled"], [2, 2], [3, 4], [4, 5]]),
 };
 
-Deno.test("A program's Futures are cancelled only by what came after they were submitted", async () => {
+Deno.test("A program's Futures are cancelled only by events that follow their submission", async () => {
   runOnMachines(AGAIN);
   await using cluster = await startCluster();
   const clients = [cluster.client];
@@ -42,11 +42,11 @@ Deno.test("A program with an unexpected outcome is reported with all its steps",
   assertThrows(() => runOnMachines({ ...AGAIN, outcomes }), Error, "Future 4 is 5");
 });
 
-Deno.test(`The Futures of ${SEEDS} random programs end as they must on the state machines`, () => {
+Deno.test(`The Futures of ${SEEDS} random programs have the expected outcomes on the state machines`, () => {
   for (let seed = 1; seed <= SEEDS; seed++) runOnMachines(makeProgram(seed));
 });
 
-Deno.test(`The Futures of ${LIVE_SEEDS} random programs end as they must on a cluster`, async () => {
+Deno.test(`The Futures of ${LIVE_SEEDS} random programs have the expected outcomes on a cluster`, async () => {
   await using cluster = await startCluster();
   const clients = [cluster.client, await cluster.connect(), await cluster.connect()];
   const loseWorker = async () => {

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { replay } from "../../tools/replay/replay.ts";
 import { Simulation } from "../support/simulation/simulation.ts";
 
-Deno.test("A recording of a simulated run replays into a fresh machine that does the same", async () => {
+Deno.test("Replaying a recording of a simulated run into a fresh state machine gives the same behaviour", async () => {
   for (let seed = 1; seed <= 3; seed++) {
     const lines: string[] = [];
     const simulation = new Simulation({ seed, steps: 100, onRecord: (line) => lines.push(line) });

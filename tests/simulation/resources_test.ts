@@ -30,7 +30,7 @@ async function secondsOf(
 
 const ones = (count: number) => Array.from({ length: count }, () => 1);
 
-Deno.test("Tasks with one input use the GPUs of all workers, though its holder has a thread for each", async () => {
+Deno.test("Tasks with one shared input use the GPUs of all workers, even if the input's holder has enough threads", async () => {
   for (const count of [4, 12, 32]) {
     await using cluster = await start([1, 1, 1, 1]);
     const model = await cluster.client.scatter(new Uint8Array(1e6));
@@ -38,12 +38,12 @@ Deno.test("Tasks with one input use the GPUs of all workers, though its holder h
   }
 });
 
-Deno.test("Workers get tasks by the number of their GPUs", async () => {
+Deno.test("Workers get tasks in proportion to their number of GPUs", async () => {
   await using cluster = await start([1, 4, 0]);
   assertEquals(await secondsOf(cluster, ones(20)), 4);
 });
 
-Deno.test("Tasks that wait for a GPU behind a long one go to a worker that is done, or new", async () => {
+Deno.test("Tasks that wait for a GPU behind a long task move to an idle or new worker", async () => {
   await using cluster = await start([1, 1]);
   assertEquals(await secondsOf(cluster, [8, ...ones(7)]), 8);
   const seconds = secondsOf(cluster, ones(12));
@@ -52,7 +52,7 @@ Deno.test("Tasks that wait for a GPU behind a long one go to a worker that is do
   assertEquals(await seconds, 1);
 });
 
-Deno.test("Tasks wait for the GPU of their worker if they name it, or stealing is off", async () => {
+Deno.test("Tasks wait for their worker's GPU if they are restricted to that worker, or if stealing is off", async () => {
   await using named = await start([1, 1]);
   assertEquals(await secondsOf(named, ones(4), undefined, { workers: ["w1"] }), 4);
   await using off = await start(
@@ -62,7 +62,7 @@ Deno.test("Tasks wait for the GPU of their worker if they name it, or stealing i
   assertEquals(await secondsOf(off, ones(4), await off.client.scatter(1)), 4);
 });
 
-Deno.test("Short tasks do not stay behind one that holds a GPU, and waits for them", async () => {
+Deno.test("Short tasks do not stay queued behind a task that holds a GPU while it waits for them", async () => {
   await using cluster = await start([1, 1]);
   const parent = cluster.client.with({ resources: { GPU: 1 }, workers: ["w1"] }).submit(async () => {
     await using inner = await workerClient();
@@ -74,7 +74,7 @@ Deno.test("Short tasks do not stay behind one that holds a GPU, and waits for th
   assertEquals(await parent.result({ timeout: "3s" }), 12);
 });
 
-Deno.test("Tasks that hold a GPU get their subtasks, though a backlog for it fills all workers", async () => {
+Deno.test("Subtasks of tasks that hold a GPU still run when a backlog of GPU tasks fills all workers", async () => {
   await using cluster = await start([1, 1]);
   const parents = cluster.client.with({ resources: { GPU: 1 } }).map(async (x: number) => {
     await new Promise((done) => setTimeout(done, 200)); // so the backlog counts as long
@@ -85,7 +85,7 @@ Deno.test("Tasks that hold a GPU get their subtasks, though a backlog for it fil
   assertEquals(await cluster.client.gather(parents, { timeout: "60s" }), Array(60).fill(100));
 });
 
-Deno.test("Random graphs with resources end well while workers come and go, and tasks move", async () => {
+Deno.test("Random graphs with resources succeed while workers join and leave, and tasks move", async () => {
   const sum = (ms: number, ...xs: number[]) =>
     new Promise<number>((done) => setTimeout(done, ms, xs.reduce((a, b) => a + b, 1)));
   const config = new Config().with({ "distributed.scheduler.validate": true }, "the test");

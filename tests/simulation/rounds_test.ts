@@ -26,12 +26,13 @@ async function expectParallel(workers: number, nthreads: number, options: TaskOp
   assert(cluster.now - began < 2 * ROUNDS * STEP_MS, `It took ${cluster.now - began} ms`);
 }
 
-Deno.test("No worker is turned away when dozens fetch a small result", () => expectParallel(32, 1, {}));
+Deno.test("No worker gets a busy reply when dozens fetch the same small result", () =>
+  expectParallel(32, 1, {}));
 
-Deno.test("Steps that need a GPU spread without a wait for stealing", () =>
+Deno.test("Steps that need a GPU are spread over workers without waiting for work stealing", () =>
   expectParallel(4, 8, { resources: { GPU: 1 } }));
 
-Deno.test("Hundreds of steps don't wait on one worker while the threads of others idle", async () => {
+Deno.test("Hundreds of steps do not queue on one worker while other workers' threads are idle", async () => {
   await using cluster = await TestCluster.start({
     nWorkers: 4,
     threadsPerWorker: 100,
@@ -46,7 +47,7 @@ Deno.test("Hundreds of steps don't wait on one worker while the threads of other
   assert(cluster.now - began < 400, `It took ${cluster.now - began} ms`);
 });
 
-Deno.test("Steps with large inputs stay in a short backlog, as the connection may be slower than assumed", async () => {
+Deno.test("Steps with large inputs stay in a short backlog, because moving them may be slower than estimated", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 3, threadsPerWorker: 1, taskDuration: 0 });
   const client = cluster.client.with({ pure: false });
   const use = (_input: unknown) => new Promise((done) => setTimeout(done, 10));

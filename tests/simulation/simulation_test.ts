@@ -12,7 +12,7 @@ class LostOrders extends Parts {
   }
 }
 
-Deno.test("Simulation does the same for the same seed", async () => {
+Deno.test("Simulation is deterministic for a given seed", async () => {
   for (const seed of [1, 2, 3, 77]) {
     const first = new Simulation({ seed });
     const second = new Simulation({ seed });
@@ -22,7 +22,7 @@ Deno.test("Simulation does the same for the same seed", async () => {
   }
 });
 
-Deno.test("Simulation does something else for another seed", async () => {
+Deno.test("Simulation behaves differently for a different seed", async () => {
   assertNotEquals((await runSimulation({ seed: 1 })).digest, (await runSimulation({ seed: 2 })).digest);
 });
 
@@ -61,7 +61,7 @@ Deno.test("Simulation uses no real clock, timer or randomness", async () => {
   }
 });
 
-Deno.test("Simulation fails in the same way for the same seed, and shows how to see it again", async () => {
+Deno.test("Simulation fails in the same way for the same seed, and shows how to reproduce the failure", async () => {
   const fail = () => runSimulation({ seed: 6, steps: 30, parts: new LostOrders() });
   const { message } = await assertRejects(fail, SimulationFailure);
   assertEquals((await assertRejects(fail, SimulationFailure)).message, message);

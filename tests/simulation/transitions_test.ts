@@ -79,7 +79,7 @@ function rowsOf(table: Pick<TransitionTable<number, unknown>, "has">, names: rea
   return all;
 }
 
-Deno.test(`Simulation finds nothing wrong in the seeds 1 to ${SEEDS}; every step is a row of the table, and every row is taken`, async () => {
+Deno.test(`Simulation finds nothing wrong in seeds 1 to ${SEEDS}; every transition is in the table, and every table row occurs`, async () => {
   const { scheduler, workers } = await stepsOfSimulations();
   const rows = rowsOf(TRANSITIONS, STATE_NAMES);
   assertEquals([...scheduler.made.difference(rows)], [], "the scheduler made steps that are no rows");

@@ -48,7 +48,7 @@ async function ruledCluster(
 
 const inc = (x: number): number => x + 1;
 
-Deno.test("Over TLS with rules every connection has both ends' certificates, each with its role", async () => {
+Deno.test("With TLS and authorization, both ends of every connection have a certificate with the right role", async () => {
   await using cluster = await ruledCluster();
   const { client, scheduler, workers } = cluster;
   const parts = workers.map((_, i) =>
@@ -75,7 +75,7 @@ Deno.test("Over TLS with rules every connection has both ends' certificates, eac
   for (const count of Object.values(scheduler.identity().security?.refused ?? {})) assertEquals(count, 0);
 });
 
-Deno.test("Over TLS with rules tasks are submitted, mapped and gathered, with Futures in their arguments", async () => {
+Deno.test("With TLS and authorization, tasks are submitted, mapped and gathered, with Futures in their arguments", async () => {
   await using cluster = await ruledCluster();
   const { client } = cluster;
   assertEquals(await client.submit(inc, 10).result(), 11);
@@ -92,7 +92,7 @@ Deno.test("Over TLS with rules tasks are submitted, mapped and gathered, with Fu
   assertEquals(new Set(used), new Set(cluster.workers.map(({ address }) => address)));
 });
 
-Deno.test("Over TLS with rules values are scattered and read back, by another client too", async () => {
+Deno.test("With TLS and authorization, values are scattered and read back, also by another client", async () => {
   await using cluster = await ruledCluster();
   const { client, workers } = cluster;
   const data = await client.scatter({ y: 20 });
@@ -105,7 +105,7 @@ Deno.test("Over TLS with rules values are scattered and read back, by another cl
   assertEquals((await (await other.scatter({ y: 20 })).result()).y, 20);
 });
 
-Deno.test("Over TLS with rules large results arrive whole, from worker to worker and to the client", async () => {
+Deno.test("With TLS and authorization, large results arrive intact, from worker to worker and to the client", async () => {
   await using cluster = await ruledCluster();
   const { client } = cluster;
   const make = (n: number) => new Uint8Array(n).map((_, i) => i % 251);
@@ -118,7 +118,7 @@ Deno.test("Over TLS with rules large results arrive whole, from worker to worker
   assertEquals([bytes.length, bytes[2_999_999]], [3_000_000, 2_999_999 % 251]);
 });
 
-Deno.test("Over TLS with rules errors come back, and failed tasks are retried", async () => {
+Deno.test("With TLS and authorization, errors are reported, and failed tasks are retried", async () => {
   await using cluster = await ruledCluster({ nWorkers: 1 });
   const { client } = cluster;
   const flaky = (name: string): number => {
@@ -135,7 +135,7 @@ Deno.test("Over TLS with rules errors come back, and failed tasks are retried", 
   assertEquals(await client.with({ retries: 1 }).submit(flaky, "by itself").result(), 2);
 });
 
-Deno.test("Over TLS with rules tasks are cancelled, and computed when they are wanted again", async () => {
+Deno.test("With TLS and authorization, tasks are cancelled, and computed when they are resubmitted", async () => {
   await using cluster = await ruledCluster({ nWorkers: 0 });
   const { client } = cluster;
   const first = client.submit(inc, 1);
@@ -147,7 +147,7 @@ Deno.test("Over TLS with rules tasks are cancelled, and computed when they are w
   assertEquals(await again.result(), 2);
 });
 
-Deno.test("Over TLS with rules asCompleted and wait see every completion", async () => {
+Deno.test("With TLS and authorization, asCompleted and wait see every completion", async () => {
   await using cluster = await ruledCluster();
   const { client } = cluster;
   const fine = client.map(inc, [1, 2, 3]);
@@ -160,7 +160,7 @@ Deno.test("Over TLS with rules asCompleted and wait see every completion", async
   assertEquals((await wait([...fine, failing])).notDone, []);
 });
 
-Deno.test("Over TLS with rules workers import modules of tasks", async () => {
+Deno.test("With TLS and authorization, workers import task modules", async () => {
   await using cluster = await ruledCluster({ nWorkers: 1 });
   const source = "export const double = (x) => 2 * x;";
   const module = remoteModule<{ double: (x: number) => number }>(
@@ -169,7 +169,7 @@ Deno.test("Over TLS with rules workers import modules of tasks", async () => {
   assertEquals(await cluster.client.submit(module.double, 21).result(), 42);
 });
 
-Deno.test("Over TLS with rules results of a worker that is lost are computed again", async () => {
+Deno.test("With TLS and authorization, the results of a lost worker are recomputed", async () => {
   await using cluster = await ruledCluster();
   const { client, workers } = cluster;
   const futures = client.map((x: number) => new Uint8Array(5000).fill(x), [1, 2, 3, 4, 5, 6]);
@@ -178,7 +178,7 @@ Deno.test("Over TLS with rules results of a worker that is lost are computed aga
   assertEquals((await client.gather(futures)).map((bytes) => bytes[0]), [1, 2, 3, 4, 5, 6]);
 });
 
-Deno.test("Over TLS with rules administrators retire workers, whose results are moved and not computed again", async () => {
+Deno.test("With TLS and authorization, administrators retire workers, whose results are moved and not recomputed", async () => {
   await using cluster = await ruledCluster({ nWorkers: 3 });
   const { client, workers } = cluster;
   const futures = client.map(
@@ -199,7 +199,7 @@ Deno.test("Over TLS with rules administrators retire workers, whose results are 
   assertEquals<unknown>(holders, new Set([workers[2]?.address]));
 });
 
-Deno.test("Over TLS with rules a scheduler fetches results of workers for those that ask it", async () => {
+Deno.test("With TLS and authorization, the scheduler fetches results from workers on a peer's behalf", async () => {
   await using cluster = await ruledCluster();
   const { client, scheduler, pki } = cluster;
   const future = client.submit((n: number) => new Uint8Array(n).fill(7), 5000);
@@ -211,13 +211,13 @@ Deno.test("Over TLS with rules a scheduler fetches results of workers for those 
   assertEquals(dialled.map(({ tls }) => tls?.peer.grant?.role), ["worker"]);
 });
 
-Deno.test("Over TLS with rules a closed scheduler ends its workers", async () => {
+Deno.test("With TLS and authorization, closing the scheduler closes its workers", async () => {
   await using cluster = await ruledCluster();
   await cluster.scheduler.close();
   await Promise.all(cluster.workers.map((worker) => worker.finished));
 });
 
-Deno.test("A plain record is enough for each role: the CA and the one certificate that it shows, with the key in its file", async () => {
+Deno.test("Each role needs only a plain options object with the CA and one file that holds its certificate and key", async () => {
   const folder = await Deno.makeTempDir();
   try {
     const ca = await TestCa.make();
@@ -246,7 +246,7 @@ Deno.test("A plain record is enough for each role: the CA and the one certificat
   }
 });
 
-Deno.test("An empty record, and one that only says that encryption is not required, mean plain text", async () => {
+Deno.test("Security options that are empty, or only say that encryption is not required, mean plain text", async () => {
   for (const security of [{}, { requireEncryption: false }]) {
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
     await using worker = await Worker.start(scheduler.address, { nthreads: 1, security });

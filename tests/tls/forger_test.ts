@@ -47,7 +47,7 @@ async function takenOffTheWire(port: number): Promise<Uint8Array> {
 }
 
 for (const version of ["1.2", "1.3"] as const) {
-  Deno.test(`A client and a worker refuse a peer that copied the scheduler's certificate off the wire, over TLS ${version}`, async () => {
+  Deno.test(`A client and a worker refuse a peer that presents a copy of the scheduler's certificate, over TLS ${version}`, async () => {
     const ca = await TestCa.make();
     const rules = (["scheduler", "worker", "client"] as const).map((role) => ({ cn: role, role }));
     const security = { ...await ca.security(), authorization: { rules } };
@@ -84,7 +84,7 @@ function assertEndsWithWords(program: TestProcess, code: number): void {
   assertNotMatch(program.stderr, /Uncaught/);
 }
 
-Deno.test("worker.ts, client.ts check and client.ts status that are led to a forger end with a reason", async () => {
+Deno.test("worker.ts, client.ts check and client.ts status exit with a reason when they connect to an impostor", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   const leaf = derOf(security.tlsSchedulerCert);
@@ -104,7 +104,7 @@ Deno.test("worker.ts, client.ts check and client.ts status that are led to a for
   }
 });
 
-Deno.test("scheduler.ts lives on when a worker leads it to a forger, and when nonsense dials it", async () => {
+Deno.test("scheduler.ts keeps running when a worker points it to an impostor, and when a peer sends it garbage", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   const stolen = derOf(security.tlsWorkerCert);

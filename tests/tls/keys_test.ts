@@ -60,7 +60,7 @@ for (
     ["P-521 with SHA-512", curve("P-521"), "sha512"],
   ] as const
 ) {
-  Deno.test(`Connections are made with keys of ${what}, over TLS 1.2 and 1.3`, async () => {
+  Deno.test(`Connections work with keys of ${what}, over TLS 1.2 and 1.3`, async () => {
     const security = await made(algorithm, digest);
     for (const version of ["1.2", "1.3"] as const) {
       const only = { ...security, tlsMinVersion: version, tlsMaxVersion: version };
@@ -84,7 +84,7 @@ for (
     ["Ed448", ["-algorithm", "ED448"], "a key of type ed448"],
   ] as const
 ) {
-  Deno.test(`A role refuses keys of ${what} at its start, its own and the CA's`, async () => {
+  Deno.test(`A role rejects keys of ${what} at start-up, both its own and the CA's`, async () => {
     const odd = algorithm === undefined ? madeBy("openssl-rsa-8192").security() : await made(algorithm);
     const good = await made(curve("P-256"));
     const start = async (security: Security) =>
@@ -119,7 +119,7 @@ for (
     }],
   ] as const
 ) {
-  Deno.test(`A role whose certificate was signed by ${what} is warned that its peers refuse it, and they do`, async () => {
+  Deno.test(`A role whose certificate was signed by ${what} is warned that peers will refuse it, and they do`, async () => {
     const security = await make();
     using log = new LogWatch();
     await using listener = await TestListener.start(security);
@@ -128,7 +128,7 @@ for (
   });
 }
 
-Deno.test("A role refuses at its start a small RSA key of a CA behind its certificate", async () => {
+Deno.test("A role rejects at start-up a CA with a small RSA key in its certificate chain", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-keys-" });
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
   const issue = async (name: string, bits: number, by?: string) => {

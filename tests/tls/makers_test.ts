@@ -42,7 +42,7 @@ async function start(security: Security): Promise<Running> {
   return { scheduler, worker, client, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
 
-Deno.test("Certificates of other makers are all there, and hold for a lifetime", async () => {
+Deno.test("The certificate fixtures from other tools are complete, and valid beyond the year 2100", async () => {
   assertEquals(ALL.map(({ id }) => id.split("-")[0]).filter((maker, at, all) => all.indexOf(maker) === at), [
     "openssl",
     "cfssl",
@@ -76,7 +76,7 @@ for (const made of ALL) {
     });
   }
 
-  Deno.test(`A role with certificates of ${made.id} refuses others, and is refused by them`, async () => {
+  Deno.test(`A role with certificates of ${made.id} and a peer with other certificates refuse each other`, async () => {
     const others = await (await TestCa.make("stranger-ca")).security();
     await using ours = await TestListener.start(made.security());
     const intruder = await dialAs({ ...others, tlsCaFile: made.ca }, ours.port);
@@ -94,7 +94,7 @@ for (const made of ALL) {
   });
 }
 
-Deno.test("Certificates without a subject are called by their other names in every refusal of a handshake", async () => {
+Deno.test("Handshake errors identify certificates without a subject by their subject alternative names", async () => {
   const own = await (await TestCa.make("own-ca")).security();
   for (
     const [id, name] of [
@@ -158,7 +158,7 @@ function words(...texts: readonly string[]): RegExp {
 }
 
 for (const [id, pattern, name] of RULED) {
-  Deno.test(`authorization tells the roles of ${id} apart at both ends, and calls each by its name`, async () => {
+  Deno.test(`authorization distinguishes the roles of ${id} at both ends, and identifies each by its name`, async () => {
     const made = madeBy(id);
     const rules = (["scheduler", "worker"] as const).map((role) => ({ ...pattern(role), role }));
     const authorization = {

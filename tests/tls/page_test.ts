@@ -17,7 +17,7 @@ const FIELDS = {
   client: ["tlsClientCert", "tlsClientKey"],
 } as const;
 
-Deno.test("Endpoints share one pair, have one per kind, or one each, in any mixture", async () => {
+Deno.test("Endpoints can share one certificate, have one per role, or have one each, in any combination", async () => {
   const ca = await TestCa.make();
   const shared = await ca.issue("shared");
   const perKind = await ca.issue("workers");
@@ -51,7 +51,7 @@ Deno.test("Endpoints share one pair, have one per kind, or one each, in any mixt
   assertEquals(scheduler.identity().security?.refused.handshake, 0);
 });
 
-Deno.test("One cluster is set up in all ways: flags, a configuration file, variables, a record", async () => {
+Deno.test("One cluster can mix flags, a configuration file, environment variables and an options object", async () => {
   await using certificates = await Certificates.make();
   const { folder, security } = certificates;
   const config = `${folder}/dask.yaml`;
@@ -84,7 +84,7 @@ Deno.test("One cluster is set up in all ways: flags, a configuration file, varia
   assertEquals((await client.gather(futures)).at(-1), 20);
 });
 
-Deno.test("Neither side compares names in certificates with host names, and none is on the wire", async () => {
+Deno.test("Neither side checks certificate names against host names, and no host name is sent", async () => {
   const ca = await TestCa.make();
   const elsewhere = await ca.issue("role", { dnsNames: ["elsewhere.example"] });
   const security = await ca.security(elsewhere);
@@ -108,7 +108,7 @@ Deno.test("Neither side compares names in certificates with host names, and none
   await dialling;
 });
 
-Deno.test("AES is what connections are encrypted with unless the cipher string says otherwise", async () => {
+Deno.test("Connections are encrypted with AES unless the cipher string says otherwise", async () => {
   const security = await (await TestCa.make()).security();
   for (const [version, suite] of [["1.2", /AES\d+-GCM/], ["1.3", /^TLS_AES_\d+_GCM/]] as const) {
     await using listener = await TestListener.start({ ...security, tlsMaxVersion: version });
@@ -119,7 +119,7 @@ Deno.test("AES is what connections are encrypted with unless the cipher string s
   }
 });
 
-Deno.test("--tls-ciphers and --tls-min-version hold for every peer of a scheduler's process", async () => {
+Deno.test("--tls-ciphers and --tls-min-version apply to every peer of a scheduler process", async () => {
   await using certificates = await Certificates.make();
   await using scheduler = startRole("scheduler.ts", [
     ...[
@@ -168,7 +168,7 @@ Deno.test("--tls-ciphers and --tls-min-version hold for every peer of a schedule
   assertStringIncludes(error.message, 'compare "tlsMinVersion" and "tlsMaxVersion"');
 });
 
-Deno.test("Small messages are sent at once, and links are probed, unless extraConnArgs says otherwise", async () => {
+Deno.test("TCP_NODELAY and keep-alive are enabled, unless extraConnArgs disables them", async () => {
   // The system does not tell what was set on a socket.
   const { setNoDelay, setKeepAlive } = Socket.prototype;
   const set = { noDelay: [] as unknown[], keepAlive: [] as unknown[] };

@@ -51,7 +51,7 @@ const folder = await Deno.makeTempDir({ prefix: "dask-pem-" });
 globalThis.addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
 
 for (const kind of ["ca", "cert", "key", "crl"] as const) {
-  Deno.test(`loadTlsContext reads PEM of "${FIELDS[kind]}" as OpenSSL does, from a file and as text`, async () => {
+  Deno.test(`loadTlsContext reads PEM of "${FIELDS[kind]}" as OpenSSL does, from a file and from a string`, async () => {
     const expected = await loaded({ ...GOOD, [FIELDS[kind]]: good(kind) });
     const path = `${folder}/${kind}.pem`;
     for (const { id, text, loads } of VECTORS.filter((vector) => vector.kind === kind)) {
@@ -81,7 +81,7 @@ function odd(text: string): string {
   }`;
 }
 
-Deno.test("Connections are made with PEM that Deno itself does not read, from files, configuration and a reload", async () => {
+Deno.test("Connections work with PEM that Deno itself can't read, from files, configuration and a reload", async () => {
   const names = ["ca", "cert", "key", "crl"] as const;
   const at = (name: Kind) => `${folder}/odd-${name}.pem`;
   for (const name of names) await Deno.writeTextFile(at(name), odd(good(name)));
@@ -117,7 +117,7 @@ Deno.test("Connections are made with PEM that Deno itself does not read, from fi
   assertEquals(material(), expected);
 });
 
-Deno.test("loadTlsContext trusts a TRUSTED CERTIFICATE for what its settings say", async () => {
+Deno.test("loadTlsContext honours the trust settings of a TRUSTED CERTIFICATE", async () => {
   await Deno.writeTextFile(`${folder}/ca.pem`, good("ca"));
   const trusting = async (...settings: readonly string[]): Promise<Security> => {
     const tlsCaFile = await openssl("x509", "-in", `${folder}/ca.pem`, "-trustout", ...settings);

@@ -38,7 +38,7 @@ async function opensslServer(...args: string[]): Promise<{ process: TestProcess;
   }
 }
 
-Deno.test("dial refuses OpenSSL playing a scheduler whose public v1 certificate is all that it has", async () => {
+Deno.test("dial refuses an OpenSSL server that has a scheduler's v1 certificate but not its private key", async () => {
   await using folder = new Folder();
   const ca = await TestCa.make();
   const { cert } = await ca.issue("scheduler", { version: 1 });
@@ -75,7 +75,7 @@ Deno.test("dial refuses OpenSSL with a forged key for a v3 certificate", async (
   await assertRejects(async () => await dialAs(await ca.security(), port), TlsRefusedError);
 });
 
-Deno.test("dial's stream tells that OpenSSL refused our certificate, after the handshake of TLS 1.3", async () => {
+Deno.test("dial's stream reports that OpenSSL refused our certificate after the TLS 1.3 handshake", async () => {
   await using folder = new Folder();
   const [ca, other] = [await TestCa.make(), await TestCa.make("other-ca")];
   const { cert, key } = await ca.issue("scheduler");
@@ -119,7 +119,7 @@ Deno.test("listen refuses OpenSSL's client without a certificate", async () => {
   assertEquals((await client.ended).success, false, client.stderr);
 });
 
-Deno.test("Security.temporary makes certificates that pass OpenSSL's strict checks, a pair per role and one for all", async () => {
+Deno.test("Security.temporary generates per-role and shared certificates that pass OpenSSL's strict checks", async () => {
   for (const shared of [false, true]) {
     await using folder = new Folder();
     const security = await Security.temporary({ shared });
@@ -139,7 +139,7 @@ for (
     "-tls1_2",
   ]]] as const
 ) {
-  Deno.test(`listen and dial refuse OpenSSL with TLS ${version} where a later one is demanded`, async () => {
+  Deno.test(`listen and dial refuse OpenSSL with TLS ${version} if a later version is required`, async () => {
     await using folder = new Folder();
     const ca = await TestCa.make();
     const security = {
@@ -194,7 +194,7 @@ Deno.test("listen connects with an independent client: Deno.connectTls with a cl
 });
 
 Deno.test({
-  name: "a listener accepts again after its process was out of file descriptors",
+  name: "a listener accepts connections again after its process ran out of file descriptors",
   ignore: Deno.build.os === "windows",
   async fn() {
     // A listener for plain text tells when it can't accept. By its second failure, both have tried.

@@ -13,7 +13,7 @@ import { TestCa } from "../support/pki/pki.ts";
 import { Arrivals } from "../support/tls_pair.ts";
 
 for (const version of ["tls1_2", "tls1_3"] as const) {
-  Deno.test(`A resumed session of ${version} counts for no more than the certificate that it began with`, async () => {
+  Deno.test(`A resumed ${version} session has no more rights than the certificate that it started with`, async () => {
     const [ca, folder] = [await TestCa.make(), await Deno.makeTempDir()];
     const security = await ca.security();
     const { cert, key } = await ca.issue("guest");

@@ -5,7 +5,7 @@ import { Client, Nanny, Scheduler, Security, Worker } from "../../mod.ts";
 import { SilentProxy } from "../support/silent_proxy.ts";
 
 for (const Role of [Worker, Nanny]) {
-  Deno.test(`${Role.name}.start: schedulerSni is sent, and changes nothing in whom is trusted`, async () => {
+  Deno.test(`${Role.name}.start: schedulerSni is sent, and does not affect which certificates are trusted`, async () => {
     const security = await Security.temporary();
     const schedulerSni = "scheduler-7.example";
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
@@ -28,7 +28,7 @@ for (const Role of [Worker, Nanny]) {
   });
 }
 
-Deno.test("Client.connect: the name in a scheduler's address is sent, as by Dask's client", async () => {
+Deno.test("Client.connect sends the host name of the scheduler's address as SNI, as Dask's client does", async () => {
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
   await using proxy = new SilentProxy(scheduler.address);

@@ -37,8 +37,7 @@ async function clientHello(security: Security): Promise<Uint8Array> {
 }
 
 Deno.test({
-  name:
-    "A thousand links that stop behind their client hello are ended in time, and leave sockets and memory as they were",
+  name: "A thousand connections that stall after their ClientHello time out, and leak no sockets or memory",
   ignore: !CAN_COUNT,
   fn: async () => {
     const hello = await clientHello(await (await TestCa.make()).security());
@@ -67,7 +66,7 @@ Deno.test({
   },
 });
 
-Deno.test("Peers that send their client hello byte by byte have no more time than others", async () => {
+Deno.test("Peers that send their ClientHello byte by byte get the same handshake timeout as others", async () => {
   const security = await (await TestCa.make()).security();
   const hello = await clientHello(security);
   await using listener = await TestListener.start(security, 300);
@@ -246,7 +245,7 @@ Deno.test("Peers with a good certificate and an invalid first message are refuse
   }
 });
 
-Deno.test("Impossible lengths behind the first message end their connection, and leave no socket open", async () => {
+Deno.test("Impossible frame lengths after the first message close the connection, and leave no socket open", async () => {
   const security = await (await TestCa.make()).security();
   const { listener, port, comms, until } = await commListener(security);
   try {
@@ -296,7 +295,7 @@ Deno.test("Clusters that were used, changed and closed leave no socket open", as
 });
 
 for (const how of ["refused", "given up"]) {
-  Deno.test(`A dial that is ${how} before it has a connection leaves nothing in memory`, async () => {
+  Deno.test(`A dial that is ${how} before it connects leaks no memory`, async () => {
     const context = await loadTlsContext(await (await TestCa.make()).security(), "client");
     const dial = async (): Promise<WeakRef<AbortSignal>> => {
       const end = new AbortController();

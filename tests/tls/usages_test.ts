@@ -166,7 +166,7 @@ async function opensslSays(judged: readonly Judged[], purpose: Purpose): Promise
 }
 
 for (const purpose of ["client", "server"] as const) {
-  Deno.test(`findPath judges usages of a ${purpose}'s certificate and its CAs as OpenSSL does, or by a stricter RFC`, async () => {
+  Deno.test(`findPath checks the key usages of a ${purpose}'s certificate and its CAs as OpenSSL does, or more strictly per RFC`, async () => {
     const judged = await cases();
     const theirs = await opensslSays(judged, purpose);
     for (const [at, { what, stricter, chain, trusted }] of judged.entries()) {

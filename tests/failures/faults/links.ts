@@ -5,15 +5,24 @@ export const LINKS: Faults = {
   L1: {
     what: "A peer that vanished without ending its links was never missed, whatever the time-out said.",
     tests: [
-      ["tests/failures/lost_packets_test.ts", "notice that the network between them is gone"],
       [
         "tests/failures/lost_packets_test.ts",
-        "A program in synchronous code and a frozen worker are not mistaken for gone",
+        "Scheduler, worker and client detect a network partition (needs root and iproute2)",
       ],
-      ["tests/failures/silent_links_test.ts", "An idle client and its scheduler notice"],
-      ["tests/failures/silent_links_test.ts", "A client that waits for a result is told"],
-      ["tests/failures/silent_links_test.ts", "A worker and its scheduler notice"],
-      ["tests/failures/silent_links_test.ts", "A worker that waits for a result of another one"],
+      [
+        "tests/failures/lost_packets_test.ts",
+        "A client that is blocked in synchronous code and a frozen worker are not treated as disconnected",
+      ],
+      ["tests/failures/silent_links_test.ts", "An idle client and its scheduler detect a silent connection"],
+      [
+        "tests/failures/silent_links_test.ts",
+        "A client that waits for a result is notified that its scheduler is gone",
+      ],
+      ["tests/failures/silent_links_test.ts", "A worker and its scheduler detect a silent connection"],
+      [
+        "tests/failures/silent_links_test.ts",
+        "A worker fetches a result from another holder when the connection to the first goes silent",
+      ],
       ["comm/rpc/liveness_test.ts", "LivenessMonitor drops a silent peer within the timeout"],
     ],
   },
@@ -42,7 +51,10 @@ export const LINKS: Faults = {
   L4: {
     what: "A stale scheduler file was read once, and the cause of a failed connection was lost.",
     tests: [
-      ["tests/failures/exit_codes_test.ts", "finds the next scheduler by the same file"],
+      [
+        "tests/failures/exit_codes_test.ts",
+        "worker.ts --scheduler-file finds a new scheduler through the same file, at start-up and after a disconnect",
+      ],
       ["comm/core/scheduler_search_test.ts", "leaves a stale scheduler file's address"],
       ["comm/core/scheduler_search_test.ts", "says what is wrong with a scheduler file that ${what}"],
       ["comm/core/retry_test.ts", "reports an earlier cause if the last attempt had too little time"],
@@ -51,12 +63,18 @@ export const LINKS: Faults = {
   L5: {
     what: "A worker that lost its scheduler ended with 0, so that supervisors did not start it again.",
     tests: [
-      ["tests/failures/exit_codes_test.ts", "does not find its lost scheduler again ends with 3"],
-      ["tests/failures/exit_codes_test.ts", "registers again with a scheduler that comes back"],
+      [
+        "tests/failures/exit_codes_test.ts",
+        "worker.ts exits with code 3 if it can't reconnect to its scheduler, and logs the cause as an error",
+      ],
+      [
+        "tests/failures/exit_codes_test.ts",
+        "worker.ts registers again with a scheduler that restarts at the same address, and exits with code 0 on request",
+      ],
       ["tests/failures/exit_codes_test.ts", "Worker.finished rejects with SCHEDULER_LOST"],
       [
         "tests/failures/dying_scheduler_test.ts",
-        "whose scheduler dies while it registers finds the next one",
+        "whose scheduler dies during registration connects to the next scheduler",
       ],
     ],
   },

@@ -17,7 +17,7 @@ export const SECURITY: Faults = {
       ],
       [
         "tests/security/hostile_messages_test.ts",
-        "A scheduler and a worker withstand messages that expand to far more than their bytes",
+        "A scheduler and a worker withstand messages that expand to far more than their encoded size",
       ],
     ],
   },
@@ -29,7 +29,10 @@ export const SECURITY: Faults = {
         "protocol/messages/types/worker_metrics_test.ts",
         "Registrations limit the size of a peer's description",
       ],
-      ["tests/security/hostile_messages_test.ts", "keeps nothing of a registration that it does not use"],
+      [
+        "tests/security/hostile_messages_test.ts",
+        "A scheduler does not retain unused fields of a registration",
+      ],
       ["protocol/messages/types/fields_test.ts", "checkNames removes duplicate workers"],
       ["scheduler/state/scenarios/queries_test.ts", "SchedulerState lists what a worker has once"],
       [
@@ -40,7 +43,7 @@ export const SECURITY: Faults = {
       ["comm/rpc/yielding_test.ts", "answers other peers while it encodes a very long reply"],
       [
         "tests/fuzz/fairness_test.ts",
-        "A Server answers a modest peer between the expensive requests of another one",
+        "A Server answers a peer's cheap requests between another peer's expensive requests",
       ],
     ],
   },
@@ -48,7 +51,7 @@ export const SECURITY: Faults = {
     what: "The certificate of one worker could retire another whose certificate has the same subject.",
     tests: [
       ["security/x509/identity_test.ts", "identityOf differs where any name differs"],
-      ["tests/security/authorization_test.ts", "authorization tells workers apart by ${what}"],
+      ["tests/security/authorization_test.ts", "and treats a renewed certificate as the same worker's"],
     ],
   },
   S4: {
@@ -70,7 +73,7 @@ export const SECURITY: Faults = {
     tests: [
       [
         "tests/tls/usages_test.ts",
-        "findPath judges usages of a ${purpose}'s certificate and its CAs as OpenSSL does",
+        "'s certificate and its CAs as OpenSSL does, or more strictly per RFC",
       ],
       ["tests/support/matrix/expected.ts", "key usage without digitalSignature"],
     ],
@@ -78,10 +81,13 @@ export const SECURITY: Faults = {
   S6: {
     what: "A worker was believed to hold results that it never made or fetched, and could list all keys.",
     tests: [
-      ["tests/security/false_claims_test.ts", "claims results which it was not to make or fetch"],
       [
         "tests/security/false_claims_test.ts",
-        "gets answers about the keys that it names, and no list of all",
+        "A worker's claim to hold results that it was not assigned is ignored, and they are not fetched from it",
+      ],
+      [
+        "tests/security/false_claims_test.ts",
+        "A worker's certificate can query the keys that it names, but can't list all keys",
       ],
       [
         "scheduler/state/handlers/worker_stimuli_test.ts",
@@ -105,7 +111,10 @@ export const SECURITY: Faults = {
     what: "One worker's metrics, nested 509 deep, kept all clients from asking for the workers.",
     tests: [
       ["protocol/messages/types/worker_metrics_test.ts", "metricsOf drops nested values"],
-      ["tests/security/hostile_messages_test.ts", "A worker's metrics can't keep others from asking"],
+      [
+        "tests/security/hostile_messages_test.ts",
+        "Deeply nested metrics from one worker do not break schedulerInfo for clients",
+      ],
     ],
   },
   S9: {

@@ -8,7 +8,7 @@ export const SETTINGS: Faults = {
       ["tests/tls/pem_test.ts", 'loadTlsContext reads PEM of "${FIELDS[kind]}" as OpenSSL does'],
       [
         "tests/tls/pem_test.ts",
-        "Connections are made with PEM that Deno itself does not read, from files, configuration and a reload",
+        "Connections work with PEM that Deno itself can't read, from files, configuration and a reload",
       ],
     ],
   },

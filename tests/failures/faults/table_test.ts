@@ -25,7 +25,7 @@ const KINDS: Readonly<Record<string, Faults>> = {
 /** Number of faults of each kind. */
 const COUNTS: Readonly<Record<string, number>> = { S: 12, L: 6, T: 12, C: 6, P: 3, M: 3, U: 4 };
 
-Deno.test("Every fault that was found has its row", () => {
+Deno.test("Every known fault has a row in the table", () => {
   for (const [letter, faults] of Object.entries(KINDS)) {
     const numbers = Array.from({ length: COUNTS[letter] ?? 0 }, (_, i) => `${letter}${i + 1}`);
     assertEquals(Object.keys(faults).sort(), numbers.sort());

@@ -5,7 +5,7 @@ export const TASKS: Faults = {
   T1: {
     what: "A cancelled task that does not end made its worker a black hole, with idle workers beside it.",
     tests: [
-      ["tests/cluster/endless_tasks_test.ts", "Worker keeps working after a task that"],
+      ["tests/cluster/endless_tasks_test.ts", "forever is no longer wanted"],
       ["tests/cluster/endless_tasks_test.ts", "Scheduler moves tasks that are queued behind a task that"],
       ["worker/state/cancelled_runs_test.ts", "is abandoned after its grace"],
       ["scheduler/state/stealing/stealing_test.ts", "move to an idle worker"],
@@ -14,9 +14,15 @@ export const TASKS: Faults = {
   T2: {
     what: "After a cancellation, tasks that were submitted again were cancelled with the old ones.",
     tests: [
-      ["tests/simulation/programs_test.ts", "are cancelled only by what came after they were submitted"],
-      ["tests/simulation/programs_test.ts", "random programs end as they must on the state machines"],
-      ["tests/simulation/programs_test.ts", "random programs end as they must on a cluster"],
+      [
+        "tests/simulation/programs_test.ts",
+        "A program's Futures are cancelled only by events that follow their submission",
+      ],
+      [
+        "tests/simulation/programs_test.ts",
+        "random programs have the expected outcomes on the state machines",
+      ],
+      ["tests/simulation/programs_test.ts", "random programs have the expected outcomes on a cluster"],
     ],
   },
   T3: {

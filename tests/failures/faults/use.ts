@@ -4,7 +4,10 @@ import type { Faults } from "./fault.ts";
 export const USE: Faults = {
   U1: {
     what: "How to run programs from a clone was not documented, and the narrow permissions failed there.",
-    tests: [["tests/jsr_test.ts", "README.md's command for a clone runs a program of another folder"]],
+    tests: [[
+      "tests/jsr_test.ts",
+      "README.md's command for a git clone runs a program in another folder, and reads only the paths that it allows",
+    ]],
   },
   U2: {
     what:
