@@ -75,7 +75,7 @@ interface RunningScheduler {
   state: SchedulerState | undefined;
 }
 
-/** A worker, from its start to its death. */
+/** A simulated worker of the cluster, from its start until it stops or is killed. */
 interface Member {
   readonly spec: WorkerSpec;
   readonly role: Role;
@@ -83,7 +83,7 @@ interface Member {
   worker: ReconnectingWorker | undefined;
 }
 
-/** The parts of one cluster. */
+/** Creates and controls the scheduler, workers, clients and network of one test cluster. */
 export class Engine {
   /** Virtual time and the event trace. */
   readonly world: World;
@@ -113,7 +113,8 @@ export class Engine {
     this.conditions = new NetworkConditions(this.world, options.way);
     this.#network = new VirtualNetwork(this.conditions);
     this.#outside = new ExternalIo(options.outsideMs);
-    this.#stalled.promise.catch(() => {}); // callers of `run` and `until` get the error
+    // Prevent an unhandled rejection. Callers of `run` and `until` still get the error.
+    this.#stalled.promise.catch(() => {});
     this.timeDriver = new TimeDriver({
       world: this.world,
       outside: this.#outside,
@@ -123,7 +124,7 @@ export class Engine {
     });
   }
 
-  /** Workers that run, by name. */
+  /** Addresses of the running workers, by name. */
   get workers(): ReadonlyMap<string, Address> {
     const running = new Map<string, Address>();
     for (const [name, { worker }] of this.#members) {

@@ -45,7 +45,8 @@ export interface Fault {
 /** Random faults. The cluster's seed decides their kind, time and worker. */
 export interface RandomFaults {
   /**
-   * Maximum number of faults. With more than 3, a task may exceed its allowed worker failures. @default {3}
+   * Maximum number of faults. With more than 3, a task may fail because it was on too many workers that died.
+   * @default {3}
    */
   most?: number;
   /** Mean time between faults: milliseconds, or a string such as `"2s"`. @default {"1s"} */

@@ -40,10 +40,13 @@ const SHRINKING_MAX = 60;
 export class SimulationError extends DistributedError {
   /** Seed of the run. */
   readonly seed: number;
-  /** Faults that make the program fail. As far as shrinking found, each of them is needed. */
+  /**
+   * Faults that make the program fail. The list has been shrunk by removing faults that the failure does not
+   * need.
+   */
   readonly faults: readonly Fault[];
 
-  /** Made by {@linkcode simulate}. */
+  /** Creates the error, which {@linkcode simulate} throws. */
   constructor(seed: number, faults: readonly Fault[], options: SimulateOptions, cause: unknown) {
     const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     const { config: _, silenceLogs: __, ...shown } = options;
@@ -64,7 +67,8 @@ keepErrorClasses([SimulationError, "SIMULATION"]);
  * different times: workers are killed and restarted, frozen, partitioned, or slowed. Inside the program, time
  * is virtual, as in {@linkcode TestCluster.run}.
  *
- * If it throws, the run is repeated with fewer faults, and the error tells which ones are enough.
+ * If the program throws, the run is repeated with fewer faults, and the error lists the faults that are
+ * enough to cause the failure.
  *
  * ```ts
  * import { simulate } from "jsr:@dask/distributed/testing";

@@ -39,7 +39,10 @@ export interface RunPlace {
   readonly scheduler: Address | undefined;
   /** The actors on the task's thread. */
   readonly actors: ActorHost;
-  /** Functions that report whether an actor's client, or a call to another actor, is being awaited. */
+  /**
+   * Functions that each return whether an actor on this thread is waiting for its client, or a task for a
+   * call to an actor.
+   */
   readonly waits: Set<() => boolean>;
   /** Called when the task secedes, with the seconds that it has run. */
   readonly onSecede: (seconds: number) => void;
@@ -98,7 +101,10 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     return this.#controller.signal;
   }
 
-  /** Resolves when the task is stopped without having read its abort signal. */
+  /**
+   * Resolves when the task is asked to stop, unless the task has read its abort signal and so can stop
+   * itself.
+   */
   get stopped(): Promise<void> {
     return this.#stopped.promise;
   }

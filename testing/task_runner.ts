@@ -116,7 +116,8 @@ export class TaskRunner implements Executor {
     if (run === undefined) return this.withdraw([key]);
     run.stopReason ??= reason;
     run.stop(this.#stopError(run));
-    // A real executor's loop checks would stop a synchronous task at once.
+    // End a task that is not awaiting anything at once. A real executor would stop it by the checks that it
+    // inserts into loops.
     if (!run.isAwaiting) return this.#end(run, this.#stopped(run));
     const rules = settingsOf(this.#options);
     if (!rules.isIrreplaceable) return;
@@ -174,8 +175,8 @@ export class TaskRunner implements Executor {
       });
       this.#running.set(request.key, run);
       this.#setting.onStep();
-      // The function call takes no virtual time. Place it at a random point of the task's duration, so that
-      // the worker can die before or after its side effects.
+      // Calling the task's function takes no virtual time. Make the call at a random point within the task's
+      // duration, so that a worker can die either before or after the function's side effects.
       const { random, taskMs } = this.#setting;
       const milliseconds = 2 * taskMs * random.next();
       const before = milliseconds * random.next();

@@ -44,8 +44,8 @@ export interface TestClusterOptions {
   threadsPerWorker?: number;
   /**
    * Seed of all randomness: how long tasks and messages take, the scheduler's random choices, and
-   * `Math.random()` in tasks. The same seed gives the same run. To ensure that, Futures are not released when
-   * they are garbage collected. @default {1}
+   * `Math.random()` in tasks. The same seed gives the same run. Because garbage collection is not
+   * deterministic, a test cluster does not release Futures that are garbage collected. @default {1}
    */
   seed?: number;
   /** Faults to inject: a list, or options for random faults. @default {Nothing} */
@@ -69,7 +69,10 @@ export interface TestClusterOptions {
    * @default {"critical"}
    */
   silenceLogs?: LogLevel | false;
-  /** Configuration. Files and variables are not read. @default {new Config()} */
+  /**
+   * Configuration of the cluster. Configuration files and environment variables are not read. @default {new
+   * Config()}
+   */
   config?: Config;
 }
 
@@ -149,7 +152,7 @@ interface Made {
  * real ones, on a simulated clock and network, with all randomness from a seed. So a one-hour timeout passes
  * instantly, workers die exactly when a test says so, and every run is the same.
  *
- * Tasks run in the program itself. The clock goes on while the program waits for the cluster, and stands
+ * Tasks run in the calling thread. Virtual time advances while the program waits for the cluster, and stands
  * still otherwise.
  *
  * ```ts
@@ -159,7 +162,7 @@ interface Made {
  * const { client } = cluster;
  * const squares = client.map((x: number) => x * x, [1, 2, 3, 4]);
  * await client.gather(squares);
- * cluster.killWorker("w2"); // what it had is computed again
+ * cluster.killWorker("w2"); // its results are computed again
  * console.log(await client.gather(squares)); // [ 1, 4, 9, 16 ]
  * ```
  */
@@ -281,7 +284,7 @@ export class TestCluster implements AsyncDisposable {
    * Kills a worker, losing the results that it holds. Its running tasks run again elsewhere; their side
    * effects so far are not undone.
    *
-   * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
+   * @throws {DistributedError} With code `"NO_WORKER"`, if there is no worker with this name.
    */
   killWorker(name: string, options: KillOptions = {}): void {
     checkOptions("TestCluster.killWorker", options, KILL_OPTIONS);
@@ -290,9 +293,9 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Kills a worker, and starts another one under the same name. Resolves when that is registered.
+   * Kills a worker, and starts a new one under the same name. Resolves when the new worker has registered.
    *
-   * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
+   * @throws {DistributedError} With code `"NO_WORKER"`, if there is no worker with this name.
    */
   async restartWorker(name: string): Promise<void> {
     const spec = this.#engine.killWorker(name, false);
@@ -303,7 +306,7 @@ export class TestCluster implements AsyncDisposable {
   /**
    * Freezes a worker, as SIGSTOP does: the worker sends nothing, but its machine still answers.
    *
-   * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
+   * @throws {DistributedError} With code `"NO_WORKER"`, if there is no worker with this name.
    */
   freezeWorker(name: string): void {
     this.#engine.setHalted(name, true);
@@ -313,7 +316,7 @@ export class TestCluster implements AsyncDisposable {
   /**
    * Resumes a frozen worker, which then handles the messages and timers that it missed.
    *
-   * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
+   * @throws {DistributedError} With code `"NO_WORKER"`, if there is no worker with this name.
    */
   thawWorker(name: string): void {
     this.#engine.setHalted(name, false);

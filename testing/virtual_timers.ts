@@ -59,7 +59,8 @@ export class Timers {
       this.#pending.delete(timer);
       timer.cancel();
     });
-    // At least 1 ms, as with real timers, so that a 0 ms timer that restarts itself can't freeze time.
+    // Wait at least 1 ms, as real timers do. Otherwise a 0 ms timer that restarts itself would keep virtual
+    // time from advancing.
     const least = Math.max(Number(milliseconds) || 0, 1);
     const next = () => {
       if (this.#isStopped) return;

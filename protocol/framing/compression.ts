@@ -11,7 +11,7 @@ import { SerializationError } from "../msgpack/serialized.ts";
 /** Name of a compression; null for none. */
 export type Compression = "lz4" | null;
 
-/** Smaller frames are not compressed (`distributed/protocol/compression.py`, `maybe_compress`). */
+/** Frames smaller than this are not compressed (`distributed/protocol/compression.py`, `maybe_compress`). */
 export const COMPRESS_MIN_BYTES = 10_000;
 const COMPRESS_MAX_BYTES = 2 ** 31 - 1;
 const SAMPLE_BYTES = 10_000;
@@ -21,7 +21,7 @@ const RATIO_MAX = 0.7;
 
 /**
  * Returns the compression to announce in the handshake, from the setting `distributed.comm.compression`.
- * `"auto"` is `"lz4"`: Dask's first choice, and the only one that this package has.
+ * `"auto"` means `"lz4"`, which is Dask's first choice and the only algorithm that this package supports.
  *
  * @throws {TypeError} If the setting is not the name of a compression that this package has.
  */
@@ -48,10 +48,13 @@ function shrunk(bytes: Uint8Array): Uint8Array | undefined {
   return compressed.byteLength <= RATIO_MAX * bytes.byteLength ? compressed : undefined;
 }
 
-/** Reused for every sample: allocating it costs more than compressing it. */
+/** The buffer for samples. It is reused, because allocating it takes longer than compressing its content. */
 let sample: Uint8Array | undefined;
 
-/** Returns evenly spaced parts of a frame, to estimate the ratio. Dask takes random parts. */
+/**
+ * Returns a sample of a frame, from which its compression ratio is estimated. The sample consists of evenly
+ * spaced parts; Dask takes random parts.
+ */
 function sampleOf(frame: Uint8Array): Uint8Array {
   sample ??= new Uint8Array(SAMPLES * SAMPLE_BYTES);
   const step = (frame.byteLength - SAMPLE_BYTES) / (SAMPLES - 1);

@@ -20,8 +20,8 @@ const codesByLength = new Map<number, number[]>();
 
 /**
  * Converts a frame of at most a few hundred bytes to a string. Returns undefined unless the frame holds
- * exactly one MessagePack value: when concatenated into an array, any other frame would shift or swallow its
- * neighbours.
+ * exactly one MessagePack value. Frames are later concatenated into one array, where a frame with more or
+ * less than one value would corrupt the elements after it.
  */
 export function frameToString(frame: Uint8Array): FrameString | undefined { // hot: per task
   const { length } = frame;

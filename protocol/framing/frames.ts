@@ -24,8 +24,8 @@ export class FrameError extends Error {
 export type FrameLimits = Pick<MessageLimits, "bytes" | "frames">;
 
 /**
- * Limits for authenticated peers. A message may be as large as memory allows: memory is allocated while data
- * arrives, so a length alone costs nothing.
+ * Limits for authenticated peers. A message may be as large as memory allows. This is safe because memory is
+ * allocated as the data arrives, so a peer can't exhaust it just by announcing a huge length.
  */
 export const defaultLimits: FrameLimits = { frames: 500_000, bytes: 2 ** 40 };
 
@@ -45,15 +45,21 @@ const TRUSTED_BYTES = 64 * 2 ** 20;
 /** Maximum bytes allocated up front for a *run*: all shards of one frame, read into contiguous memory. */
 const TRUSTED_RUN_BYTES = 512 * 2 ** 20;
 /**
- * Maximum bytes allocated up front for a run on an outgoing connection. It is higher because this side
- * controls how many such connections exist, and results arrive on them.
+ * Maximum bytes allocated up front for all shards of one frame (a run) on an outgoing connection. The limit
+ * is higher than for incoming connections, because this side controls how many outgoing ones exist, and task
+ * results arrive on them.
  */
 const OUTGOING_RUN_BYTES = 4 * 2 ** 30;
-/** A longer run is allocated once 1/64 of it has arrived; the shards received so far are then copied. */
+/**
+ * Memory for a run of shards that exceeds these limits is allocated only once 1/64 of the run has arrived.
+ * The shards received until then are copied into it.
+ */
 const RUN_BYTES_PER_ARRIVED = 64;
-/** Minimum bytes for which a socket reads directly into a frame's buffer. */
+/**
+ * A socket reads directly into a frame's buffer only if at least this many bytes of the frame are missing.
+ */
 const DIRECT_BYTES = 64 * 1024;
-/** Shards contain whole array elements, so a full shard can be up to this many bytes short. */
+/** Shards contain whole array elements, so a full shard can be up to this many bytes smaller than 64 MiB. */
 const SHARD_SLACK_BYTES = 64;
 const HEAD_BYTES = 16;
 /** The buffer that all empty frames share, to avoid an allocation for each. */
@@ -115,9 +121,9 @@ function mergeSmall(frames: readonly Uint8Array[], start: number, chunks: Uint8A
 }
 
 /**
- * Writes the message header. The first bulk read ends before the second big buffer, so that a Python peer can
- * free each buffer separately; shards of one buffer stay together (`distributed/comm/tcp.py`,
- * `_add_frames_header`).
+ * Writes the message header, including the size of the receiver's first bulk read. That read ends before the
+ * second big buffer, so that a Python peer can free each buffer separately. The shards of one buffer stay in
+ * the same read (`distributed/comm/tcp.py`, `_add_frames_header`).
  */
 function writeHead(head: Uint8Array, frames: readonly Uint8Array[]): void {
   let firstRead = 8 + 8 * frames.length;
@@ -182,7 +188,9 @@ export class FrameReader {
   /** Contiguous memory for the current run (all shards of one frame). */
   #run: Uint8Array | undefined = undefined;
   #runAt = 0;
-  /** Number of trailing frames that are shards of a run whose contiguous memory is not allocated yet. */
+  /**
+   * Number of shards of the current frame that were received before contiguous memory was allocated for it.
+   */
   #looseShards = 0;
   /** Memory for small frames of this message. */
   #block: Uint8Array | undefined = undefined;
@@ -203,7 +211,8 @@ export class FrameReader {
   }
 
   /**
-   * The unfilled rest of the current big frame, if any. A socket may read into it, then `push` those bytes.
+   * The part of the current big frame that is not filled yet, if any. A socket may read directly into it, and
+   * then pass those bytes to `push`.
    */
   get room(): Uint8Array | undefined {
     if (this.#frame === undefined || this.#chunk !== undefined) return undefined;
@@ -297,7 +306,7 @@ export class FrameReader {
     );
   }
 
-  /** Collects `size` bytes. Returns false until they are complete. */
+  /** Copies bytes from the chunk into `#part`. Returns true once it holds `size` bytes. */
   #fillPart(size: number): boolean {
     const chunk = this.#chunk as Uint8Array;
     const take = Math.min(size - this.#partLength, chunk.byteLength - this.#at);
@@ -368,7 +377,10 @@ export class FrameReader {
     return memory;
   }
 
-  /** Allocates a run and copies in the shards received so far; undefined if too few bytes have arrived. */
+  /**
+   * Allocates contiguous memory for all shards of the current frame, and copies the shards received so far
+   * into it. Returns undefined if the frame has only one shard, or too few of its bytes have arrived.
+   */
   #startRun(length: number): Uint8Array | undefined {
     const first = this.#frames.length - this.#looseShards;
     const loose = this.#frames.slice(first);

@@ -15,10 +15,10 @@ const LAST_MATCH = 12;
 const LAST_LITERALS = 5;
 const OFFSET_MAX = 0xffff;
 const HASH_BITS = 14;
-/** Maximum ratio of an LZ4 block: a length byte of 255 stands for at most 255 bytes. */
+/** Maximum compression ratio of LZ4: one byte of a match length expands to at most 255 bytes. */
 const RATIO_MAX = 255;
 
-/** Below this many bytes, a loop is faster than `set` or `copyWithin`. */
+/** For copying fewer bytes than this, a loop is faster than `set` or `copyWithin`. */
 const FEW_BYTES = 32;
 /** Maximum bytes of a scratch buffer that is kept for the next block. */
 const SCRATCH_MAX = 2 ** 21;
@@ -67,7 +67,10 @@ export function lz4CompressToScratch(plain: Uint8Array): Uint8Array<ArrayBuffer>
 /** Returns the number of sequences (literals and a match) that {@linkcode lz4CompressToScratch} wrote. */
 export function lz4Sequences(packed: Uint8Array): number {
   let at = 4;
-  /** Reads a variable-length count whose first four bits, from the token, are `half`. */
+  /**
+   * Reads the length of a literal run or a match. `half` is the 4-bit start of that length, from the
+   * sequence's token byte.
+   */
   const lengthFrom = (half: number): number => {
     let length = half;
     for (let byte = half === 15 ? 255 : 0; byte === 255; length += byte) byte = packed[at++] ?? 0;

@@ -111,9 +111,9 @@ function encodeHeader(header: SerializedHeader, count: number): EncodedHeader {
 
 /** Maximum bytes of a string in a message body. Large user values travel as payloads instead. */
 export const STRING_BYTES_MAX: number = 16 * 2 ** 20;
-/** Maximum number of numeric keys per map or set. Dask's own messages have none. */
+/** Maximum number of numeric keys per map or set. Dask's own messages have no such keys. */
 const NUMERIC_KEYS = 1000;
-/** Maximum number of very long string keys per message. Only user data has any. */
+/** Maximum number of very long string keys per message. Such keys occur only in user data. */
 const LONG_KEYS = 32;
 
 /** Builds the limits for decoding a peer's message. Options that are omitted are unlimited. */
@@ -144,7 +144,7 @@ export function decodeMessage(frames: readonly Uint8Array[], limits: DecodeLimit
   return decoder.decode(bodyOf(frames), new FramePayloads(frames), limits);
 }
 
-/** Shared by all decoders, because large and small messages have the same field names. */
+/** The string cache. All decoders share it, because large and small messages have the same field names. */
 const strings = new StringCache();
 const decoder = new Decoder(strings);
 
@@ -175,9 +175,9 @@ function bodyOf(frames: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * Resolves the body's placeholders to the payloads in the following frames. As in Dask, payloads are in the
- * order of their placeholders and never share a frame. So a message can't yield more payloads, or payload
- * frames, than the number of frames received.
+ * Resolves the placeholders in a message body to the payloads in the following frames. As in Dask, payloads
+ * must be in the order of their placeholders, and must not share a frame. This keeps a small message from
+ * expanding to more payloads or payload frames than the frames that were received.
  */
 class FramePayloads implements PayloadSource {
   readonly #frames: readonly Uint8Array[];

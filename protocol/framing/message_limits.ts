@@ -56,7 +56,10 @@ export function tooLarge(what: keyof MessageLimits, has: number, most: number): 
   );
 }
 
-/** Suggests a fix. A peer announces only the numbers, so fixed limits are recognized by their value. */
+/**
+ * Returns advice for the user on how to stay within a limit. A peer does not say whether its limits are
+ * configurable, so the fixed limits are recognized by their values.
+ */
 function adviceOn(what: keyof MessageLimits, most: number): string {
   if (what === "values" && most === REQUEST_VALUES) {
     return "Send less at a time: this limit of requests is not configurable";

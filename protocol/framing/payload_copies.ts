@@ -14,7 +14,10 @@ export function isolated(payload: Uint8Array | Serialized): Uint8Array | Seriali
   return new Serialized(payload.header, payload.frames.map((frame) => frame.slice()));
 }
 
-/** Whether a newly serialized payload may alias user memory. A lone body frame is always newly allocated. */
+/**
+ * Whether a newly serialized payload may share memory with the user's value. A payload that consists only of
+ * an encoded body never does.
+ */
 export function isBorrowed({ header, frames }: Serialized): boolean {
   return frames.length > 1 || header["serializer"] === "dask";
 }

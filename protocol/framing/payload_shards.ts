@@ -160,7 +160,8 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * Like {@linkcode ownBytes}, but doesn't copy shared memory. Callers must not modify it or read past `bytes`.
+ * Like {@linkcode ownBytes}, but doesn't copy bytes that fill a `SharedArrayBuffer`. Callers must not modify
+ * the result, or read its buffer beyond `bytes`.
  */
 export function sharedBytes(bytes: Uint8Array): Uint8Array {
   return bytes.buffer instanceof SharedArrayBuffer && fillsBuffer(bytes) ? bytes : ownBytes(bytes);

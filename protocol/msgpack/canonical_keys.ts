@@ -18,7 +18,7 @@ export const MARK = "\u0001";
 export const MARK_CODE = 1;
 /** Maximum nesting of a tuple key. Real keys are rarely nested more than twice. */
 export const DEPTH_MAX = 32;
-/** Maximum characters of an invalid key that is still quoted in the error sent to its sender. */
+/** Maximum characters of an invalid task key that is quoted in the error for its sender. */
 const FORM_MAX = 2 ** 20;
 
 /** Returns the canonical form of a decoded key; `undefined` if Dask has no such keys. */
@@ -125,7 +125,10 @@ function revive(value: unknown): unknown {
   return fromHex(bytes as string); // throws if `bytes` is missing too
 }
 
-/** Falls back to a float beyond 64 bits, where MessagePack has no integers. */
+/**
+ * Returns a bigint that fits in 64 bits unchanged. Converts a larger one to a float, because MessagePack has
+ * no such integers.
+ */
 function bigOrFloat(value: bigint): bigint | number {
   return BigInt.asUintN(64, value) === value || BigInt.asIntN(64, value) === value ? value : Number(value);
 }

@@ -19,7 +19,7 @@ export const REPEATED_FIELDS = 16;
 export interface ValueWriter {
   /** Writes the next value. */
   value(value: unknown): void;
-  /** Writes the next value, unless it equals that of the previous message. */
+  /** Writes the next value, unless the same field of the previous message had the same value. */
   repeated(value: unknown): void;
 }
 
@@ -27,7 +27,10 @@ export interface ValueWriter {
 export interface ValueReader {
   /** Returns the next value. */
   next(): unknown;
-  /** Returns the next value, or that of the previous message. Several messages may share the same object. */
+  /**
+   * Returns the next value. If the writer omitted it as repeated, returns the value of that field in the
+   * previous message, so several messages may share one object.
+   */
   repeated(): unknown;
 }
 

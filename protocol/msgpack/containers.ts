@@ -85,7 +85,10 @@ export function isSafeStringKey(key: unknown): boolean {
 
 /** Number of buckets for numeric strings, which V8 hashes by the low bits of their number. */
 const RESIDUES = 2 ** 16;
-/** Maximum number of numeric strings per bucket. These cost no more than the numeric keys allowed anyway. */
+/**
+ * Maximum number of numeric string keys in one hash bucket. This few collisions cost no more time than the
+ * numeric keys that are allowed anyway.
+ */
 const ALIKE_MAX = 16;
 
 /** Limits the numeric keys of one map or set, including numeric strings, to prevent hash flooding. */
@@ -95,7 +98,10 @@ export class NumericKeys {
   /** For numeric strings beyond the limit: how many fall into each bucket. */
   #alike: Uint8Array | undefined;
 
-  /** @param most Maximum number of numeric keys. More numeric strings, such as IDs, pass if few collide. */
+  /**
+   * @param most Maximum number of numeric keys. Numeric strings, such as IDs, are accepted beyond this limit,
+   * as long as few of their hashes collide.
+   */
   constructor(most: number) {
     this.#most = most;
   }
@@ -118,7 +124,10 @@ export class NumericKeys {
   }
 }
 
-/** Limits very long string keys per message, not per map: V8 interns all property names in one table. */
+/**
+ * Limits the number of very long string keys. The limit applies to a whole message rather than to each map,
+ * because V8 interns all property names in one hash table.
+ */
 export class LongKeys {
   #most = Infinity;
   #count = 0;

@@ -59,7 +59,10 @@ export interface PayloadSource {
 /** Reads consecutive top-level values; see {@linkcode Decoder.decodeSeries}. */
 export type SeriesReader = Pick<Decoder, "next" | "floats">;
 
-/** Maximum preallocated entries. Longer arrays grow as they are read, because a peer can claim any length. */
+/**
+ * Maximum number of array entries that are allocated in advance. Longer arrays grow as they are read, because
+ * a peer can claim any length.
+ */
 const PREALLOCATED_ENTRIES = 4096;
 /** Minimum length of an array for which the all-numbers fast path is tried. */
 const NUMBER_ENTRIES = 8;
@@ -199,7 +202,10 @@ export class Decoder implements ValueReader {
     return this.#numbers ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
-  /** Drops references to the message, to free it and so that the next peer's message can't refer to it. */
+  /**
+   * Drops all references to the decoded message. This frees its memory, and keeps the next message, which may
+   * be from another peer, from referring to its strings and fields.
+   */
   #reset(): void {
     this.#bytes = NO_BYTES;
     this.#numbers = undefined;
@@ -227,7 +233,8 @@ export class Decoder implements ValueReader {
 
   #arrayOrPart(count: number, begun: Container[]): unknown {
     this.#enter(count);
-    const array = new Array<unknown>(Math.min(count, FIRST_ENTRIES)); // an empty one would grow to 17
+    // Preallocate, because V8 would grow an empty array to 17 entries at the first write.
+    const array = new Array<unknown>(Math.min(count, FIRST_ENTRIES));
     for (let read = 0; read < count; read++) {
       const value = this.#entry(begun);
       if (value === OPENED) {
@@ -323,7 +330,7 @@ export class Decoder implements ValueReader {
   /** Reads this package's extensions of MessagePack: compact forms and string-table entries. */
   #extension(tag: number): unknown { // hot: per message
     const { forms, repeatedBytes } = this.#limits;
-    if (forms === undefined) return this.#number(tag); // throws
+    if (forms === undefined) return this.#number(tag); // throws, because the tag is not a number's
     if (tag === COMPACT_FORM) return this.#compact(forms);
     if (tag === TABLE_REFERENCE) return this.#stringTable.repeat(this.#uint32(), repeatedBytes);
     const count = this.#uint8();
@@ -350,8 +357,8 @@ export class Decoder implements ValueReader {
   }
 
   /**
-   * Reads a message in compact form without yielding, since it has few values. Compact forms can't nest:
-   * repeated fields within repeated fields would let a few bytes expand to billions of values.
+   * Reads a message in compact form. It has few values, so this does not yield. A compact form must not
+   * contain another one: nested repeated fields would let a few bytes expand to billions of values.
    */
   #compact(forms: CompactForms): unknown { // hot: per message
     if (this.#depth !== 1) {
@@ -414,17 +421,25 @@ export class Decoder implements ValueReader {
     return shape === undefined ? this.#entries({}, 0, count) : this.#entriesOfShape(shape);
   }
 
-  /** Shapes are used only for user values, which `shared` decodes, and pay off only for larger ones. */
+  /**
+   * Returns the shape cache for records with `count` fields, if one should be used. Shapes are used only for
+   * user values, which the decoder `shared` reads. They pay off only if the input has at least
+   * `ROWS_BYTES_MIN` bytes.
+   */
   #shapeCacheFor(count: number): RecordShapeCache | undefined {
     return this === shared && this.#bytes.length >= ROWS_BYTES_MIN ? shapeCacheFor(count) : undefined;
   }
 
-  /** Reads a map that probably has the given shape. Falls back to the general path at the first other key. */
+  /**
+   * Reads a map that probably has the given shape. At the first key that differs from the shape, it continues
+   * with the general code.
+   */
   #entriesOfShape({ names, packed, fill }: RecordShape): unknown { // hot: per record
     const view = this.#view();
     const end = this.#bytes.length;
     const record: Record<string, unknown> = {};
-    const values: unknown[] = names.slice(); // the fastest way to get an array of generic elements
+    // Copying `names` is the fastest way to get an array that V8 has not specialized for numbers.
+    const values: unknown[] = names.slice();
     for (let i = 0; i < packed.length; i++) {
       const name = packed[i] as PackedName;
       if (!name.isAt(view, this.#at, end)) {

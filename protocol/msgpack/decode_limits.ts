@@ -20,11 +20,20 @@ export interface DecodeLimits {
    * choose numbers that all collide and make insertion quadratic.
    */
   readonly numericKeys: number;
-  /** Maximum number of keys, in all maps and sets together, so long that V8 hashes only their length. */
+  /**
+   * Maximum number of very long string keys in all maps and sets together. V8 hashes such strings by their
+   * length only, so they collide easily.
+   */
   readonly longKeys: number;
-  /** Maximum number of entries of one map or set, because growing it copies them all without yielding. */
+  /**
+   * Maximum number of entries of one map or set. When a map or set grows, V8 copies all of its entries at
+   * once, which blocks the event loop.
+   */
   readonly mapEntries: number;
-  /** Maximum total bytes that string-table references expand to. Forwarding the message costs that much. */
+  /**
+   * Maximum total bytes that string-table references expand to. A peer that forwards the message may have to
+   * write all of those bytes.
+   */
   readonly repeatedBytes: number;
   /** Compact forms that the sender may use. Default: none. */
   readonly forms?: CompactForms | undefined;

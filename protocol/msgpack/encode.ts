@@ -45,26 +45,31 @@ const INITIAL_BYTES = 4096;
 /** A buffer that grew beyond this size is not kept for the next message. */
 const KEPT_BYTES = 1 << 20;
 /**
- * Maximum length of a string that is encoded by a loop. Up to here a loop is at least as fast as
- * `TextEncoder.encodeInto` (`msgpack_bench.ts`). This covers function hashes, for which the loop is much
- * faster when CPU caches are cold.
+ * Maximum length of a string that is encoded by a loop. Up to this length, a loop is at least as fast as
+ * `TextEncoder.encodeInto` (`msgpack_bench.ts`). Function hashes are within the limit; for them the loop is
+ * much faster when CPU caches are cold.
  */
 const LOOP_LENGTH = 64;
 
-/** Number of numbers for which buffer space is reserved at a time, at 9 bytes each. */
+/** When an array of numbers is written, buffer space is reserved for this many at a time, 9 bytes each. */
 const NUMBERS_AT_ONCE = 4096;
 
 /**
- * Maximum characters of repeated long strings in plain data, unless they are a small part of it. Beyond that,
- * structured clone is used, which writes each string once.
+ * Maximum total characters of repeated long strings in plain data. More are allowed only if they are a small
+ * part of the value. A value that exceeds the limit is encoded by structured clone, which writes each string
+ * once.
  */
 export const REPEATED_MAX = 2 ** 20;
 
-/** A table found after this many bytes is not worth restarting for in the columnar format. */
+/**
+ * If a table (a long array of similar items) starts within this many bytes of output, encoding restarts in
+ * the columnar format. For a later table, restarting is not worth the lost work.
+ */
 const BEFORE_TABLE_BYTES = 16 * 1024;
 
 const textEncoder = new TextEncoder();
-const stringTable = new StringTableWriter(); // shared: batches are written one at a time
+// All encoders can share one table, because batches are written one at a time.
+const stringTable = new StringTableWriter();
 
 /**
  * Writes values into one growing buffer. Not re-entrant: {@linkcode Encoder.begin}, any number of values,
@@ -81,7 +86,10 @@ export class Encoder implements ValueWriter {
   #length = 0;
   /** Containers that are being written, to detect a cycle at its first repetition. */
   #open: object[] = [];
-  /** The containers seen so far in plain data. One that occurs twice would be decoded as two copies. */
+  /**
+   * The arrays and objects seen so far in plain data. If one occurs twice, the value is not plain data,
+   * because decoding would produce two separate copies.
+   */
   #first: object | undefined = undefined;
   readonly #others = new Set<object>();
   #longStrings: LongStrings | undefined = undefined;
@@ -188,7 +196,10 @@ export class Encoder implements ValueWriter {
     return typeof value === "bigint" ? this.#bigint(value) : this.#refuse(value);
   }
 
-  /** Writes an array that is private to the caller, and so needs no plain-data checks itself. */
+  /**
+   * Writes the items of an array that this package created. The items are checked for being plain data, but
+   * the array itself is not.
+   */
   items(values: readonly unknown[]): void { // hot: per task
     this.#head(values.length, 0x90, 0xdc);
     for (let i = 0; i < values.length; i++) this.value(values[i]);
@@ -558,7 +569,7 @@ export class Encoder implements ValueWriter {
     }
     if (this.#plain && value.length >= LONG_STRING_LENGTH) {
       (this.#longStrings ??= new LongStrings()).note(value);
-      // a character can take 3 bytes
+      // The output so far is divided by 4 to estimate its characters, each of which can take 3 bytes.
       if (this.#longStrings.repeated > Math.max(REPEATED_MAX, start / 4)) throw NOT_PLAIN;
     }
     const guess = stringHeadBytes(value.length);

@@ -74,9 +74,10 @@ const WIDTHS = new Uint8Array(256).fill(1, 0, 0x80).fill(1, 0xe0);
 WIDTHS.set([5, 9, 2, 3, 5, 9, 2, 3, 5, 9], 0xca);
 
 /**
- * Templates for V8's specialized arrays of small integers and of floats, which take a third of the memory of
- * a generic array, or convert to a typed array 10 times faster. A copy keeps the elements kind of its
- * template, whereas the kind of a literal depends on how earlier arrays were used.
+ * Templates for V8's specialized arrays of small integers and of floats. Compared with a generic array, a
+ * specialized one takes a third of the memory, or converts to a typed array 10 times faster. New arrays are
+ * copied from a template, because a copy keeps its elements kind. The kind of an array literal would depend
+ * on how earlier arrays were used.
  */
 const INTEGERS: readonly number[] = JSON.parse(`[0${",0".repeat(255)}]`);
 const FLOATS: readonly number[] = JSON.parse(`[0.5${",0".repeat(255)}]`);
@@ -126,7 +127,10 @@ function readIntegers(view: DataView, from: number, count: number): number[] | u
   return integers;
 }
 
-/** A separate loop from `readIntegers`: V8 would unify the elements kinds of arrays that one loop writes. */
+/**
+ * Reads numbers into an array of floats. This loop is separate from that of `readIntegers`, because V8 would
+ * give all arrays that one loop writes the same elements kind.
+ */
 function readFloats(view: DataView, from: number, count: number): number[] {
   const floats = arrayLike(FLOATS, count);
   for (let i = 0, at = from; i < count; i++) { // hot: per value

@@ -33,7 +33,10 @@ export function isBareArray(array: readonly unknown[]): boolean { // hot: per ar
   return hasOnlyIndices(array) || Object.values(array).length === length;
 }
 
-/** `Object.assign` to this object throws if the source has a property, which is faster than listing keys. */
+/**
+ * A frozen object. `Object.assign` to it throws if the source has any property, which is a faster test than
+ * listing the source's keys.
+ */
 const REJECTS_WRITES: object = Object.freeze(Object.create(null));
 
 /** Whether an object is a `Date` without own properties. A fast path for tables with many dates. */
@@ -54,7 +57,8 @@ export function isPlainPrototype(prototype: object | null): boolean {
 }
 
 /**
- * Maximum number of names in a shape (a shared list of field names), to bound how far a reference expands.
+ * Maximum number of names in a shape, which is a list of field names that several records share. The limit
+ * bounds how much data a short reference to a shape can expand to.
  */
 export const SHAPE_NAMES_MAX = 256;
 /** Maximum characters of each name in a shape. */

@@ -10,18 +10,24 @@ import { Encoder } from "./encode.ts";
 import { NOT_PLAIN } from "./plain_data.ts";
 import { HAS_TABLE, hasTableAtTop } from "./table_detection.ts";
 
-/** If a non-plain value, such as a date, occurs within this many values, the rest is searched for a table. */
+/**
+ * If the encoder meets a non-plain value, such as a date, within the first this many values, it checks
+ * whether the value contains a table that suits the columnar format.
+ */
 const SCANNED_VALUES_MAX = 256;
 
 const plain = new Encoder(true);
-/** Small blocks, because a long-lived argument or result keeps its whole block alive. */
+/**
+ * Pooled memory for encoded values. Its blocks are small, because one long-lived argument or result keeps its
+ * whole block alive.
+ */
 const slab = new Slab(1024);
 
 /**
  * Encodes a value so that {@linkcode decodeMsgpack} restores it exactly. Returns undefined if it is not plain
  * data.
  *
- * @param isOwn Whether the value is an array private to the caller, which needs no checks itself.
+ * @param isOwn If true, the value is an array that this package created, so only its items are checked.
  */
 export function encodePlain(value: unknown, isOwn = false): Uint8Array<ArrayBuffer> | undefined {
   return encode(value, isOwn, false) as Uint8Array<ArrayBuffer> | undefined;

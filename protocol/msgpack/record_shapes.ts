@@ -20,10 +20,14 @@ const NAME_LENGTH_MAX = 64;
 const SIMILAR_MAX = 4;
 
 /**
- * Number of cache misses after which a shape is learned. A prime, so that alternating shapes are all seen.
+ * Number of cache misses after which the shape of the current record is added to the cache. It is a prime, so
+ * that when records alternate between shapes, each shape eventually gets added.
  */
 export const MISSES_FIRST = 1021;
-/** The miss threshold doubles with each eviction, up to this: V8 takes milliseconds to optimize a codec. */
+/**
+ * Upper limit of the number of misses before a shape is added. That number doubles with each eviction,
+ * because V8 takes milliseconds to optimize each new codec.
+ */
 const MISSES_MOST = 65_521;
 
 type Fields = Record<string, unknown>;
@@ -91,19 +95,23 @@ export interface RecordShape extends Access {
   readonly names: readonly string[];
   /** The field names encoded as MessagePack. */
   readonly packed: readonly PackedName[];
-  /** Keeps the hidden class alive, without which a wide record would be a dictionary (`wide_records.ts`). */
+  /**
+   * A record of this shape that keeps V8's hidden class alive. Without the hidden class, a record with many
+   * fields would become a slow dictionary (`wide_records.ts`).
+   */
   readonly template: object | undefined;
 }
 
 /** A cache of the shapes that have one particular number of fields. */
 export class RecordShapeCache {
-  /** Most recently learned first. */
+  /** The cached shapes, most recently added first. */
   readonly #shapes: RecordShape[] = [];
   #interval = MISSES_FIRST;
   #misses = 0;
 
   /**
-   * Returns the shape with these names. Otherwise counts `records` misses, and learns it at the threshold.
+   * Returns the cached shape with these field names. If there is none, counts one cache miss for each of
+   * `records` records, and adds the shape once there have been enough misses.
    */
   named(names: readonly string[], records = 1): RecordShape | undefined { // hot: per record
     for (const shape of this.#shapes) if (areSameNames(shape.names, names)) return shape;
@@ -146,14 +154,15 @@ export function shapeCacheFor(fields: number): RecordShapeCache | undefined { //
 
 function newShape(given: readonly string[]): RecordShape | undefined {
   if (!given.every(isUsual)) return undefined;
-  // Using the names as keys interns them, so V8 compares them by identity and they retain no longer string.
+  // Use the names as property keys, which interns them. V8 then compares them by identity, and a name that is
+  // a slice of a longer string no longer keeps that string alive.
   const dictionary = Object.create(null) as Fields;
   for (const name of given) dictionary[name] = null;
   const names = Object.keys(dictionary);
   const access = names.length === given.length ? accessorsFor(names.length)?.(...names) : undefined;
   if (access === undefined) return undefined;
-  // Only for wide records: the template's nulls make V8 box each float that user code stores in such a
-  // record.
+  // Only wide records get a template, because it has a cost: its null fields make V8 box each float that user
+  // code stores in a record of this shape.
   const template = isWide(names.length) ? templateOf(names) : undefined;
   const packed = names.map((name) => new PackedName(name));
   const { read, fill, split, join } = access;

@@ -15,7 +15,8 @@ export const TABLE_STRING = 0xc7;
 /** Tag of a reference to a string in the table. Its number follows in four bytes. */
 export const TABLE_REFERENCE = 0xd6;
 /**
- * Minimum length of a string in the table. Shorter ones are cheap to write, and mostly cached by the reader.
+ * Minimum length of a string in the table. Shorter strings are cheap to write in full, and the decoder
+ * usually finds them in its string cache.
  */
 const TABLE_LENGTH_MIN = 32;
 /** Maximum length of a string in the table, which bounds how far references can expand a message. */
@@ -23,7 +24,10 @@ export const TABLE_LENGTH_MAX = 64;
 
 /** Initial number of hash slots, small enough for the CPU cache. */
 const FEW_SLOTS = 1024;
-/** Minimum number of hash slots per string. With fewer, collisions make more strings be written again. */
+/**
+ * Minimum number of hash slots per string. With fewer slots, more strings would be evicted by collisions and
+ * have to be written in full again.
+ */
 const SLOTS_PER_STRING = 4;
 /** Number of trailing characters that are hashed. Task keys differ in the token at their end. */
 const HASHED = 6;
@@ -34,7 +38,10 @@ const HASHED = 6;
  */
 export class StringTableWriter {
   readonly #fewSlots = new Int32Array(FEW_SLOTS);
-  /** By hash, the number of the latest string. Stale entries are harmless, because strings are compared. */
+  /**
+   * For each hash slot, the number of the latest string with that hash. Stale entries are harmless, because a
+   * lookup also compares the string.
+   */
   #slots = this.#fewSlots;
   /** The strings, indexed by their number. */
   #strings: string[] = [];

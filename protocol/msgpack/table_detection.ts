@@ -7,9 +7,15 @@
 
 import { LONG_STRING_LENGTH } from "./long_strings.ts";
 
-/** Minimum length of a table. Shorter arrays gain less than a payload costs, as plain data is sent inline. */
+/**
+ * Minimum length of an array that counts as a table. The columnar format needs a separate payload, whereas
+ * plain data is sent inline. For shorter arrays, that overhead outweighs the gain.
+ */
 const TABLE_LENGTH = 256;
-/** Number of strings sampled, and their minimum mean length. For single words, plain data is just as fast. */
+/**
+ * Number of strings that are sampled from an array, and the minimum mean length for the array to count as a
+ * table. For single words, plain MessagePack is as fast as the columnar format.
+ */
 const SAMPLE_STRINGS = 8;
 const LINE_LENGTH_MIN = 24;
 /** Maximum number of objects sampled before the columnar format is tried. */
@@ -67,7 +73,10 @@ function partsOf(value: unknown): unknown[] | undefined {
   return isListed ? Object.values(value) : undefined;
 }
 
-/** Avoids `list[index]`, which can deoptimize arrays of floats: see `internal/v8/float_arrays.ts`. */
+/**
+ * Returns `list[index]` without the index operator, which can deoptimize arrays of floats: see
+ * `internal/v8/float_arrays.ts`.
+ */
 function elementOf(list: readonly unknown[], index: number): unknown {
   return Reflect.get(list, index);
 }

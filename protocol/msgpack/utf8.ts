@@ -11,7 +11,10 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** The character that a lenient decoder substitutes for invalid UTF-8. */
 const REPLACEMENT = "\ufffd";
 
-/** Strings in shared memory are copied here first. For longer strings, an allocation is negligible. */
+/**
+ * A string in shared memory is copied into this buffer before it is decoded, to avoid an allocation. Longer
+ * strings are not copied, because for them the allocation is negligible.
+ */
 const scratch = new Uint8Array(16 * 1024);
 
 /**

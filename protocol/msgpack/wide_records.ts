@@ -15,17 +15,24 @@ const FIELDS_MIN = 20;
 /** V8 always makes a dictionary of an object with more fields than this. */
 export const FIELDS_MAX = 128;
 
-/** Peers choose the names, so the number of shapes and their characters are capped. The oldest is evicted. */
+/**
+ * Maximum number of cached shapes, and maximum total characters of the field names of one shape. Both are
+ * limited because peers choose the names. When the cache is full, the oldest shape is evicted.
+ */
 export const SHAPES_MAX = 64;
 const NAMES_LENGTH_MAX = 8192;
 
 /**
- * Rate-limits new shapes, because a hidden class is slow to create and objects such as word counts never
- * repeat their names. Each record earns one credit, and a new shape costs 127: a prime, so that alternating
- * shapes are all seen.
+ * The cost of adding a shape to the cache, in credits; each decoded record earns one credit. This limits the
+ * rate of new shapes, because a hidden class is slow to create, and objects such as word counts never repeat
+ * their names. The cost is a prime, so that when records alternate between shapes, each shape eventually gets
+ * added.
  */
 export const SHAPE_CREDITS = 127;
-/** Maximum credits: enough for the first rows of several tables. */
+/**
+ * Maximum number of credits that can be saved up. It is enough to add the shapes of several tables at their
+ * first rows.
+ */
 const CREDITS_MAX = 16 * SHAPE_CREDITS;
 
 /** Whether a record with this number of fields needs {@linkcode WideRecords}. */
@@ -70,7 +77,10 @@ export class WideRecords {
 /** The cache that all decoders of this thread share. */
 export const wideRecords: WideRecords = new WideRecords();
 
-/** Builds a fast-mode record. Without `values` its fields are null, so its hidden class suits any values. */
+/**
+ * Builds a record that is not in V8's dictionary mode. If `values` is omitted, all fields are null, which
+ * gives a hidden class that fits values of any type.
+ */
 export function templateOf(
   names: readonly string[],
   values?: Readonly<Record<string, unknown>>,

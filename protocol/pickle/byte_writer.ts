@@ -10,7 +10,10 @@ import { encodePythonString } from "./strings.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 
 const BLOCK_BYTES = 64 * 1024;
-/** Maximum length of bytes and strings that are copied into the block. A character takes up to 3 bytes. */
+/**
+ * Maximum length of a byte array or string that is copied into the block. It leaves room for 3 bytes per
+ * character.
+ */
 const COPIED_LENGTH = BLOCK_BYTES / 4;
 /** Up to this length a loop over the characters is as fast as `TextEncoder.encodeInto`, or faster. */
 const LOOP_LENGTH = 64;
@@ -53,7 +56,10 @@ export class ByteWriter {
     else this.#safeLong(value);
   }
 
-  /** Like {@linkcode ByteWriter.long} for safe integers, such as timestamps; bigints are 10 times slower. */
+  /**
+   * Like {@linkcode ByteWriter.long}, for safe integers such as timestamps. It avoids bigints, which are 10
+   * times slower.
+   */
   #safeLong(value: number): void {
     let count = 5;
     for (let limit = 2 ** 39; value >= limit || value < -limit; limit *= 0x100) count++;

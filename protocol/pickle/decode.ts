@@ -70,8 +70,8 @@ export class PyObject {
 }
 
 /**
- * The callable of a persistent ID: a {@linkcode PyObject} that calls it with an ID refers to an object
- * outside the pickle, such as a result that is sent separately.
+ * A stand-in for pickle's persistent IDs. A {@linkcode PyObject} with this callable and an ID as its argument
+ * refers to an object outside the pickle, such as a result that is sent separately.
  */
 export const PERSISTENT: PyGlobal = new PyGlobal("pickle", "persistent_id");
 
@@ -80,7 +80,10 @@ const LONG_BYTES_MAX = 4096;
  * Integers of up to this many bytes, such as timestamps in milliseconds, are read exactly without a bigint.
  */
 const SAFE_LONG_BYTES = 6;
-/** Maximum characters of a module or member name, because a pickle can refer to one many times. */
+/**
+ * Maximum characters of the name of a Python module or member. The limit exists because a small pickle can
+ * refer to one long name many times.
+ */
 const NAME_MAX = 1000;
 
 /** Decodes and caches short strings, several times faster than `TextDecoder`. */
@@ -117,7 +120,10 @@ class PickleReader {
   #marks: number[] = [];
   /** The memo entries that were stored at consecutive indexes, as Python's pickler does. */
   readonly #memo: unknown[] = [];
-  /** The other memo entries. In an array, gaps would let a peer make V8 rebuild it repeatedly. */
+  /**
+   * The memo entries at non-consecutive indexes. They are kept in a map, because a peer could use gaps in an
+   * array to make V8 rebuild the array repeatedly.
+   */
   readonly #scattered = new Map<number, unknown>();
 
   constructor(bytes: Uint8Array, buffers: readonly Uint8Array[], keep: KeyFilter) {

@@ -12,7 +12,10 @@ import { ByteWriter } from "./byte_writer.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 
 const DEPTH_MAX = 100;
-/** Field names longer than this are memoized, if a clone's shape could have repeated them cheaply. */
+/**
+ * Field names longer than this are written once and then referred to. That applies only to names that fit in
+ * a shape of the clone format, where a peer can repeat them in very few bytes.
+ */
 const SHORT_NAME = 12;
 
 /** A reusable writer; undefined while in use, because a getter could start another pickle. */
@@ -57,7 +60,7 @@ class Pickler {
   #texts: Map<number, { readonly text: string; readonly place: number }> | undefined = undefined;
   /** Memo indexes of long field names. */
   #names: Map<string, number> | undefined = undefined;
-  /** For each memo index, the nesting depth within its object. */
+  /** For each memo index, how deeply the memoized object is nested internally. */
   readonly #heights: number[] = [];
   /** The greatest depth so far in the object that is being written. */
   #deepest = 0;
@@ -90,9 +93,9 @@ class Pickler {
   }
 
   /**
-   * Writes an object, or a reference to it. An object is memoized only when complete, so a cycle fails as too
-   * deep. Its depth counts at every occurrence, because Dask traverses values recursively and pickles their
-   * items separately.
+   * Writes an object, or a reference to it if it was written before. An object is memoized only once it is
+   * complete, so a cyclic value fails with the error for too deep nesting. A reference counts with the full
+   * depth of its object, because Dask traverses values recursively and pickles their items separately.
    */
   #once(value: object, depth: number): void {
     const out = this.#out;
@@ -112,10 +115,12 @@ class Pickler {
   }
 
   /**
-   * Writes a long string, or a reference to it. A clone can repeat one string per signature at almost no
-   * cost, so the latest string of each signature is remembered, even if it equals the previous one. To make
-   * this code write or compare a string again, a peer must then send another string of that length in
-   * between.
+   * Writes a long string, or a reference to it if it was written before.
+   *
+   * The value may come from a peer's clone, which can repeat one string per signature in very few bytes. So
+   * for each signature this method remembers the latest string instance, even if it equals the previous one.
+   * A repeat of that instance is then recognized at once. To force another full write or comparison, the peer
+   * has to send another string of the same length.
    */
   #longString(text: string): void {
     const signature = signatureOf(text);
@@ -162,8 +167,8 @@ class Pickler {
       this.write(value.callable, depth);
       out.byte(0x28); // MARK
       for (const arg of value.args) {
-        // Don't memoize bytes: calls copy or unpack them, and the memo would keep them until the pickle is
-        // read.
+        // Don't memoize bytes that are arguments of a call. The call copies or unpacks them, but Python's
+        // memo would keep them in memory until the whole pickle is read.
         if (arg instanceof Uint8Array) this.#object(arg, depth + 1);
         else this.write(arg, depth + 1);
       }

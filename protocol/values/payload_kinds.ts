@@ -9,7 +9,10 @@ import { Slab } from "../../internal/v8/slab.ts";
 import { ndarrayHeader } from "./python/numpy.ts";
 import { Serialized, type SerializedHeader } from "../msgpack/serialized.ts";
 
-/** The kind numbers on the wire. Those of {@linkcode ARRAYS} follow them. */
+/**
+ * The numbers of the payload kinds on the wire. The kinds of the typed arrays in {@linkcode ARRAYS} have the
+ * next higher numbers.
+ */
 export const PayloadKind = {
   /** Plain data. */
   plain: 0,
@@ -49,10 +52,16 @@ const FIXED_HEADERS: readonly SerializedHeader[] = [
   }),
 ];
 
-/** The kinds of all locally created headers. A peer's header may have extra fields, so it has no kind. */
+/**
+ * The payload kind of each header that this process created. A header from a peer is not in this map, because
+ * it may have extra fields that a kind would lose.
+ */
 const kinds = new WeakMap(FIXED_HEADERS.map((header, kind) => [header, kind]));
 
-/** The latest header per array kind. It includes the length, which the next array usually shares. */
+/**
+ * The latest header for each kind of typed array. A header includes the array's length, and is reused if the
+ * next array has the same length, as it usually does.
+ */
 const lastArrays = new Map<number, { readonly bytes: number; readonly header: SerializedHeader }>();
 
 function arrayHeader(kind: number, bytes: number): SerializedHeader {
@@ -100,7 +109,10 @@ export function kindOf({ header, frames }: Serialized): number | undefined { // 
 
 /** Maximum bytes of a value that is sent in the body of a message (`docs/wire.md`, "Inline values"). */
 const INLINE_BYTES = 1024;
-/** First byte of an inline value that is not plain data; its kind follows. MessagePack never uses it. */
+/**
+ * First byte of an inline value that is not plain data. The payload kind follows it. No MessagePack value
+ * starts with this byte.
+ */
 const MARK = 0xc1;
 const HEAD_BYTES = 2;
 

@@ -28,9 +28,9 @@ export interface RoleOptions {
   readonly number: number;
   /** Name in the event trace, such as `"w3"`. */
   readonly name: string;
-  /** Address of its machine. */
+  /** Address of the machine that the role runs on. */
   readonly host: string;
-  /** Seconds since the epoch that its clock shows when virtual time begins. */
+  /** The time on the role's clock when the simulation begins, in seconds since the epoch. */
   readonly epoch: number;
   /** Set if the role emulates another implementation, such as Python's. */
   readonly emulation?: PeerEmulation | undefined;
@@ -42,7 +42,7 @@ export class Role {
   readonly name: string;
   /** Scheduler, worker or client. */
   readonly kind: RoleKind;
-  /** Address of its machine. */
+  /** Address of the machine that the role runs on. */
   readonly host: string;
   /** The clock, ids and network for the role's shell. */
   readonly platform: Platform;
@@ -50,7 +50,7 @@ export class Role {
   readonly emulation: PeerEmulation | undefined;
   /** The role's ends of its open connections. */
   readonly comms: Set<VirtualComm> = new Set();
-  /** Addresses where it listens. */
+  /** Addresses on which the role listens. */
   readonly listening: Set<string> = new Set();
   readonly #world: World;
   readonly #clock: VirtualClock;
@@ -59,7 +59,7 @@ export class Role {
   /** Callbacks deferred until the role resumes; undefined if it is not halted. */
   #due: (() => void)[] | undefined;
 
-  /** A process that just started. */
+  /** Creates a process that has just started. */
   constructor(world: World, network: VirtualNetwork, options: RoleOptions) {
     const { kind, number, name, host, epoch, emulation } = options;
     this.emulation = emulation;
@@ -81,7 +81,7 @@ export class Role {
     return this.#isDead;
   }
 
-  /** Resolves when the role is killed. Its other pending promises then never settle. */
+  /** Resolves when the role is killed. The role's other pending promises never settle after that. */
   get killed(): Promise<undefined> {
     return this.#death.promise;
   }
@@ -110,7 +110,10 @@ export class Role {
     else this.#due.push(run);
   }
 
-  /** Kills the role. Peers see their connections close, or only time out later if the machine is gone too. */
+  /**
+   * Kills the role. Its peers see their connections close. If `isMachineGone` is true, they are not notified,
+   * and only notice by a timeout.
+   */
   kill(isMachineGone: boolean): void {
     this.#isDead = true;
     this.#death.resolve(undefined);

@@ -21,8 +21,8 @@ const BUFFER = 65_536;
 /** Seconds after which the kernel closes a dead connection of a Python role, which sets a TCP timeout. */
 const KERNEL_SECONDS = 2;
 /**
- * Seconds after which the kernel gives up retransmitting at the other end of such a connection (really 15
- * minutes on Linux).
+ * Seconds after which the kernel closes a dead connection to a Python role, at the end that runs this
+ * package. Real Linux retransmits for 15 minutes before it gives up.
  */
 const KERNEL_SECONDS_MOST = 20;
 /**
@@ -44,7 +44,7 @@ export interface Traffic {
   alter(from: VirtualComm, message: unknown): unknown;
   /** Called when a message has arrived. */
   arrived(at: VirtualComm, message: unknown): void;
-  /** Whether the peer misses the notification that this connection has closed. */
+  /** Whether the peer is not notified when `comm` closes, so that its end silently goes dead. */
   losesEnd(comm: VirtualComm): boolean;
 }
 

@@ -21,8 +21,8 @@ const FIRST_PORT = 30_000;
 /** Milliseconds until a machine answers a TCP probe. */
 const KNOCK_MS = 10;
 /**
- * Maximum milliseconds between TCP probes. The interval doubles up to this limit, because each probe costs a
- * simulation event; real TCP waits at least as long.
+ * Maximum milliseconds between TCP probes. The interval doubles up to this limit, which saves simulation
+ * events. Real TCP waits at least as long.
  */
 const KNOCK_AGAIN_MS = 1000;
 

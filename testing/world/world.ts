@@ -131,7 +131,10 @@ export class World {
     this.#quiet.push(run);
   }
 
-  /** Fails the run with `error`. For code whose promise nobody awaits. */
+  /**
+   * Fails the run with `error`. Code whose promise nobody awaits calls this, because throwing would go
+   * unnoticed.
+   */
   fail(error: unknown): void {
     if (this.#isFailed) return;
     this.#isFailed = true;
@@ -152,8 +155,8 @@ export class World {
 }
 
 /**
- * Resolves when all microtasks have run: the next event-loop turn starts only then, and a simulation has
- * nothing else pending.
+ * Resolves when all microtasks have run. It waits for the next event-loop turn, which starts only after them.
+ * Nothing else can run in between, because a simulation has no real timers or I/O.
  */
 function allSettled(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));

@@ -19,20 +19,21 @@ import type { TaskArguments } from "../types/run_spec.ts";
 
 /** Maximum number of calls sent in one request. */
 export const CALLS_MAX = 1000;
-/** Maximum bytes of arguments sent in one request, unless it has only one call. */
+/** Maximum total bytes of the arguments in one request. A single call may exceed it. */
 const BYTES_MAX = 2 ** 20;
 
 /** The response when the actor was lost before any call started. */
 export const NONE_STARTED: ActorReplies = { replies: [], hasMore: false };
 
 /**
- * Error codes that `isConnectionFailure` in `comm/` matches. In a task, such errors arrive without their
- * class.
+ * The error codes that `isConnectionFailure` in `comm/` matches. Codes are compared instead of classes,
+ * because such errors lose their class on the way into a task's thread.
  */
 const CONNECTION_FAILURES = ["COMM_AUTH", "COMM_CLOSED", "TIMEOUT"];
 
 /**
- * A registered symbol, because a task's module may import a different copy of this package than its worker.
+ * Key of the method that returns the actor address of a handle. It is a registered symbol, because a task's
+ * module may import a different copy of this package than its worker.
  */
 const ADDRESS = Symbol.for("@dask/distributed/actorAddress");
 
@@ -56,7 +57,7 @@ export class ActorLostError extends DistributedError {
   /** Address of the actor's worker; undefined if the actor was lost before the client learned it. */
   readonly worker: Address | undefined;
 
-  /** Creates the error. `started` names a method call that may have started. */
+  /** Creates the error. `started` is the name of the called method, if the call may already have started. */
   constructor(key: Key, worker: Address | undefined, started?: string, options?: ErrorOptions) {
     const call = started === undefined ? "" : `. The call of "${started}" may or may not have started`;
     const place = worker === undefined ? "" : ` on ${worker}`;
@@ -77,7 +78,8 @@ export interface ActorCaller {
   /** Calls a method after all earlier calls. The arguments are captured immediately. */
   call(method: string, args: readonly unknown[]): Promise<unknown>;
   /**
-   * Returns the actor's address, and keeps the actor alive for its recipients. Throws if it is disposed of.
+   * Returns the actor's address for sending to another process, and keeps the actor alive for the recipients.
+   * Throws if the handle has been disposed of.
    */
   addressToSend(): ActorAddress;
   /** Called when the handle is disposed of. */

@@ -25,7 +25,10 @@ export interface ActorExecute {
   readonly actor: Key;
   /** Not in Dask, which sends one pickle: the serialized method name and arguments of each call. */
   readonly calls: readonly TaskArguments[];
-  /** Not in Dask: the response ends soon after its results exceed this many bytes. Default: no limit. */
+  /**
+   * Not in Dask: the worker ends its response soon after the results in it exceed this many bytes. Default:
+   * no limit.
+   */
   readonly result_bytes?: number;
 }
 

@@ -85,7 +85,10 @@ export type SharedRecord =
     readonly token?: string;
   };
 
-/** One transition in a task's story. In `others`, Dask's scheduler lists the transitions that it caused. */
+/**
+ * One transition in a task's story. In `others`, Dask's scheduler lists the further transitions that this one
+ * caused.
+ */
 export type StoryRow = readonly [
   key: Key,
   start: string,
@@ -135,7 +138,10 @@ function namesOf(message: RawMessage): DatasetNames {
   return { names: checkKeys(message, "names") };
 }
 
-/** The flush of the client's stream that a request must wait for; nulls if the client waited itself. */
+/**
+ * Identifies the flush of a client's stream that the scheduler must wait for before it handles a request.
+ * Both fields are null if the client has already waited for the flush itself.
+ */
 interface Flushed {
   readonly uid: string | null;
   readonly client: ClientId | null;
@@ -186,7 +192,7 @@ export function checkTopics(message: RawMessage): readonly string[] {
   return isValid ? topics : refuse(message, "topic", `a name, or a list of at most ${TOPICS_MAX} names`);
 }
 
-/** Maximum number of topics that one client subscribes to. Observers may subscribe too. */
+/** Maximum number of topics that one client may subscribe to. */
 export const SUBSCRIPTIONS_MAX = 100;
 
 /** A logged event with its arrival time, in seconds since the epoch. */
@@ -198,7 +204,7 @@ export interface CopyReply {
   readonly status: "OK" | "partial-fail";
   /** Keys of the results that could not be copied. */
   readonly keys?: readonly Key[];
-  /** Not in Dask: why the first of those results was not copied. */
+  /** Not in Dask: why the first result in `keys` could not be copied. */
   readonly reason?: string;
 }
 
@@ -216,7 +222,8 @@ export const COORDINATION = {
     name: checkKey(message, "name"),
     max_leases: checkCount(message, "max_leases"),
     lease_timeout: optionalSeconds(message, "lease_timeout"),
-  }), numberOrNull)), // not in Dask: the effective lease timeout, if it is shorter
+    // Not in Dask: the reply is the lease timeout in effect, if that is shorter than the requested one.
+  }), numberOrNull)),
   semaphore_acquire: forTasks(timed("semaphore_acquire", (message) => ({
     ...leased(message),
     timeout: optionalSeconds(message, "timeout"),
@@ -259,7 +266,8 @@ export const COORDINATION = {
     maxsize: optionalNumber(message, "maxsize") ?? 0,
   }), nothing),
   queue_put: timed("queue_put", (message) => {
-    // Not in Dask: limits only the wait for an unknown task; `timeout` also limits the wait for queue space.
+    // `arrival` is not in Dask. It limits only the wait for a task that the scheduler does not know yet,
+    // whereas `timeout` also limits the wait for space in the queue.
     const arrival = optionalSeconds(message, "arrival");
     return { ...namedWithin(message), ...shared(message), ...arrival !== null && { arrival } };
   }, nothing),
@@ -297,7 +305,8 @@ export const COORDINATION = {
     (value) => value,
   ),
 
-  // Workers may send this request because a nanny has a worker's certificate but no stream.
+  // Peers with a worker's certificate may send this request. Nannies need it, because they have such a
+  // certificate but no stream on which to log events.
   log_event: forTasks(
     row("log_event", (message) => ({ topic: checkTopics(message), msg: message["msg"] ?? null }), nothing),
   ),

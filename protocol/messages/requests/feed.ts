@@ -52,14 +52,26 @@ export interface Feed {
 }
 
 const PROGRESS = "distributed.diagnostics.progressbar";
-/** Maximum number of dict or set keys whose hashes a peer can make collide: numbers and very long strings. */
+/**
+ * Maximum number of dict keys or set members in a pickle that are numbers or very long strings. A peer could
+ * choose such values so that their hashes collide.
+ */
 const COLLIDING_MAX = 1000;
-/** Maximum characters of expanded keys per byte of their pickle, in which they can share strings. */
+/**
+ * Maximum total characters of the decoded task keys, per byte of their pickle. A pickle can refer to one
+ * string many times, so it can expand greatly.
+ */
 const CHARACTERS_PER_BYTE = 128;
-/** A tuple or a byte counts as this many characters, because it takes about as long to process. */
+/**
+ * In the limit on the size of keys, each tuple or byte counts as this many characters, because it takes about
+ * as long to process.
+ */
 const PART_CHARACTERS = 32;
 
-/** Wraps a numeric string key such as `"20260101"`. A peer can choose its hash, but not that of an object. */
+/**
+ * Wraps a key that is a numeric string, such as `"20260101"`, to prevent hash flooding. A peer can predict
+ * the hash of such a string, but not the hash of a wrapper object.
+ */
 class Digits {
   readonly text: string;
 
@@ -146,7 +158,8 @@ function progressOf(variables: ReadonlyMap<unknown, unknown>, by: Grouping | nul
 }
 
 /**
- * Converts tuple keys to arrays, within a budget: pickled tuples share parts, and can expand exponentially.
+ * Converts tuple keys to arrays. Throws if they expand to more than `room` characters: pickled tuples can
+ * share their parts, and so can expand exponentially.
  */
 function plainKeys(keys: ReadonlySet<unknown>, room: number): unknown[] {
   let left = room;

@@ -37,7 +37,10 @@ import { type Digests, digestsOf } from "../types/performance.ts";
 
 /** Maximum number of threads of a worker. */
 export const NTHREADS_MAX = 65_536;
-/** Maximum characters of a stimulus ID, which stories retain for a long time. A longer ID is dropped. */
+/**
+ * Maximum characters of a stimulus ID; a longer ID is dropped. The limit exists because task stories keep
+ * these IDs for a long time.
+ */
 const CAUSE_MAX = 256;
 
 /**
@@ -64,7 +67,8 @@ export interface RegisterClient {
    */
   readonly session?: string;
   /**
-   * Not in Dask: key of the task that this client runs in. Dask's clients send it with each graph instead.
+   * Not in Dask: if the client runs inside a task, the key of that task. Dask's clients send this key with
+   * each graph instead.
    */
   readonly task?: Key;
 }
@@ -94,7 +98,8 @@ export interface StreamStart {
 
 /**
  * Not in Dask, client → scheduler: a heartbeat that a helper thread sends while the client's main thread is
- * busy. The main thread sends the first one when it starts the helper, to announce that more will follow.
+ * busy. The main thread itself sends the first such heartbeat when it starts the helper, to announce that
+ * more will follow.
  */
 export interface ClientPulse {
   /** Operation name. */
@@ -108,8 +113,8 @@ export interface ClientPulse {
 }
 
 /**
- * Worker → scheduler: registers the worker, and turns the comm into its stream, after a reply that is a
- * single map.
+ * Worker → scheduler: registers the worker. The scheduler replies with a single map, and then the comm
+ * becomes the worker's stream.
  */
 export interface RegisterWorker {
   /** Operation name. */
@@ -118,7 +123,7 @@ export interface RegisterWorker {
   readonly reply: false;
   /** Address that peers dial. */
   readonly address: Address;
-  /** `"init"`; `"running"` follows on the stream. */
+  /** The worker's initial status, `"init"`. The worker later reports `"running"` on its stream. */
   readonly status: WorkerStatus;
   /** Number of tasks that the worker runs at once. */
   readonly nthreads: number;
@@ -144,7 +149,7 @@ export interface RegisterWorker {
   readonly versions: Versions;
   /** Initial metrics. */
   readonly metrics: WorkerMetrics;
-  /** Any data; workers of this package send `{ runtime: "deno" }`. */
+  /** Arbitrary extra information. Workers of this package send `{ runtime: "deno" }`. */
   readonly extra: Readonly<Record<string, unknown>>;
   /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
@@ -182,7 +187,7 @@ export interface HeartbeatWorker {
   readonly digests?: Digests | undefined;
   /** Seconds that each running task has run, by key. */
   readonly executing: Readonly<Record<string, number>>;
-  /** Any data, by extension. */
+  /** Additional heartbeat data, by the name of the worker extension that provides it. */
   readonly extensions: Readonly<Record<string, unknown>>;
 }
 
@@ -215,8 +220,9 @@ export interface Unregister {
 }
 
 /**
- * Prefix of a retirement's `stimulus_id` when the workers will close even if it fails, as in Dask's
- * `Worker.close_gracefully`. It isn't a field because Dask's scheduler rejects unknown fields.
+ * Prefix of the `stimulus_id` of a `retire_workers` request whose workers will close even if the retirement
+ * fails, as in Dask's `Worker.close_gracefully`. A prefix is used instead of a field, because Dask's
+ * scheduler rejects unknown fields.
  */
 export const CLOSES_ANYWAY = "worker-close-gracefully";
 
@@ -228,13 +234,15 @@ export interface RetireWorkers {
   readonly workers?: readonly string[] | undefined;
   /** Names of the workers to retire, instead of addresses. */
   readonly names?: readonly string[] | undefined;
-  /** Number of workers to retire, the cheapest first, if no workers are named. */
+  /**
+   * If no workers are named: number of workers to retire, starting with those that are cheapest to retire.
+   */
   readonly n?: number | undefined;
   /** Number of workers to keep, if no workers are named. */
   readonly target?: number | undefined;
   /** Minimum number of workers to keep, if no workers are named. */
   readonly minimum?: number | undefined;
-  /** Memory of the workers that stay, as a multiple of the bytes in use, if no workers are named. */
+  /** If no workers are named: the remaining workers must have this many times the memory that is in use. */
   readonly memory_ratio?: number | undefined;
   /** Whether the workers are told to shut down. Default false. */
   readonly close_workers?: boolean | undefined;
@@ -271,7 +279,10 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
 
 const TEXTS = ["warning", "error", "pulse", "id", "session"] as const;
 
-/** Whether `value` is the first batch of a client's stream, in which other messages may follow the start. */
+/**
+ * Whether `value` is the first batch of a client's stream: a `stream-start`, possibly followed by other
+ * messages.
+ */
 export function isStreamStart(value: unknown): value is readonly [StreamStart, ...RawMessage[]] {
   const start: unknown = Array.isArray(value) ? value[0] : undefined;
   if (!isRecord(start) || start["op"] !== "stream-start") return false;
@@ -297,7 +308,8 @@ export function parseRegisterWorker(message: RawMessage): RegisterWorker {
   const { name, nanny } = message as { readonly name?: unknown; readonly nanny?: unknown };
   if (!isWorkerName(name)) refuse(message, "name", `a number, or a name of at most ${NAME_MAX} characters`);
   const extra = stringsOf(message["extra"]);
-  const isOurs = extra["runtime"] !== undefined; // `--name 7` is a number in Dask
+  // Dask parses `--name 7` as a number, so a numeric name of this package's workers counts as one too.
+  const isOurs = extra["runtime"] !== undefined;
   return {
     op: "register-worker",
     reply: false,
@@ -438,7 +450,8 @@ export function parseRetireWorkers(message: RawMessage): RetireWorkers {
   const cause = optional(message, "stimulus_id", isString);
   return {
     op: "retire_workers",
-    // Python's `SpecCluster` sends its own names here, such as numbers. Like Dask, skip non-addresses.
+    // Python's `SpecCluster` sends its own worker names here, which can be numbers. Like Dask, skip the
+    // entries that can't be addresses.
     workers: optional<unknown[]>(message, "workers", Array.isArray)?.filter(isName),
     names: optional(message, "names", listOf(isWorkerName))?.map((name) => canonicalForm(name) ?? ""),
     n: optional(message, "n", isInteger),
@@ -457,7 +470,7 @@ function threadsOf(message: RawMessage): number {
   return isValid ? nthreads : refuse(message, "nthreads", `a number of threads from 1 to ${NTHREADS_MAX}`);
 }
 
-/** Missing versions become empty maps. */
+/** Parses the field `versions`. Its missing parts become empty maps. */
 function versionsOf({ versions }: RawMessage): Versions {
   const { host, packages } = isRecord(versions) ? versions : {};
   return { host: stringsOf(host), packages: stringsOf(packages) };

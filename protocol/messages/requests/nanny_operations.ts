@@ -26,7 +26,7 @@ import {
 import { pluginAdd, pluginRemove } from "./plugins.ts";
 import { CLOSE, ECHO, LINKS } from "./server_operations.ts";
 
-/** Administrators and the scheduler. */
+/** Access for the scheduler, and for clients that may administer the cluster. */
 const CONTROL: Access = { client: "administer", roles: ["scheduler"] };
 
 /** Level and text of a line in the log. */

@@ -16,7 +16,10 @@ import {
   SUBMIT,
 } from "../types/operation_table.ts";
 
-/** The response: the last message before the connection is multiplexed or, on refusal, closed. */
+/**
+ * The response to `open_channels`. After it, the connection is multiplexed, or closed if the request was
+ * refused.
+ */
 export interface ChannelsStart {
   /** Why the request was refused; absent on success. */
   readonly error?: string;
@@ -33,7 +36,8 @@ export const CHANNEL_OPERATIONS: Named<{
   };
 }> = named({
   "open_channels": {
-    access: SUBMIT, // not observers: their memory use is bounded by their number of connections
+    // Observers may not open channels, so that the connection limit bounds the memory that they can use.
+    access: SUBMIT,
     answer: "stream",
     request: plain("open_channels"),
     reply: expecting("a response to open_channels", isChannelsStart),

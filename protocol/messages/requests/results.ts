@@ -31,8 +31,8 @@ import { keyedFromWire, keyList } from "../types/keys.ts";
 const SCATTER_SECONDS = 2;
 
 /**
- * Any peer → worker: asks for results. The response is a {@linkcode GetDataReply}; the caller confirms data
- * with `"OK"`.
+ * Any peer → worker: asks for results. The response is a {@linkcode GetDataReply}. If it contains data, the
+ * caller confirms receipt by sending `"OK"`.
  */
 export interface GetData {
   /** Operation name. */
@@ -41,7 +41,10 @@ export interface GetData {
   readonly keys: readonly Key[];
   /** Address of the caller, if it is a worker. */
   readonly who: Address | null;
-  /** Serializer families that the caller can read. Default: all for this package's peers, else Python's. */
+  /**
+   * Serializer families that the caller can read. Default: all families if the caller runs this package,
+   * otherwise those that Python can read.
+   */
   readonly serializers?: readonly string[];
 }
 
@@ -84,7 +87,10 @@ export type GatherReply =
   | { readonly status: "OK"; readonly data: Readonly<Record<string, Serialized>> }
   | { readonly status: "error"; readonly keys: readonly Key[] };
 
-/** Client → scheduler: stores these values on workers; the client wants them. The response has the keys. */
+/**
+ * Client → scheduler: stores these values on workers, and records that the client wants them. The response
+ * lists their keys.
+ */
 export interface Scatter {
   /** Operation name. */
   readonly op: "scatter";
@@ -118,12 +124,13 @@ export interface UpdateWorkerData {
 
 /** Response to {@linkcode UpdateWorkerData}. */
 export interface UpdateWorkerDataReply {
-  /** Bytes by key. */
+  /** Size in bytes of each stored value, by key. */
   readonly nbytes: Readonly<Record<string, number>>;
   /** Always `"OK"`. */
   readonly status: "OK";
   /**
-   * Not in Dask: number of keys that the scheduler had ordered the worker to free when it stored the values.
+   * Not in Dask: the total number of keys that the scheduler had told the worker to free, at the moment when
+   * the worker stored these values. The scheduler uses it to detect whether a later `free-keys` deleted them.
    */
   readonly frees?: number;
 }
@@ -213,8 +220,8 @@ export function parseScatter(message: RawMessage): Scatter {
 }
 
 /**
- * Parses an `update_data` request to a scheduler as the stream's `update-data`. Throws
- * {@linkcode MessageError}.
+ * Parses an `update_data` request to a scheduler, and converts it to the equivalent stream message
+ * `update-data`. Throws {@linkcode MessageError}.
  */
 export function parseUpdateDataRequest(message: RawMessage): UpdateData {
   return { ...parseUpdateData(message), op: "update-data" };

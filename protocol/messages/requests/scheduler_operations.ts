@@ -312,7 +312,10 @@ function parseAddKeys(message: RawMessage): AddKeysRequest {
   return { op: "add_keys", worker: checkAddress(message, "worker"), keys: checkKeys(message, "keys") };
 }
 
-/** Refuses a stream with an error reply, since its callers treat the first message as the response. */
+/**
+ * Returns the error reply that refuses a request for a stream. The callers of these operations treat the
+ * first message on the stream as the response.
+ */
 function forbidden(text: string): unknown {
   return errorReply(Object.assign(new Error(text), { name: "PermissionError" }));
 }

@@ -81,7 +81,9 @@ export type CallStacks = Readonly<Record<Key, readonly string[]>>;
 
 /** Recent resource usage of a worker's process and machine (`distributed/system_monitor.py`). */
 export interface MonitorInfo {
-  /** Samples by metric name, oldest first; or only the latest sample of each. */
+  /**
+   * Samples by metric name, oldest first. If the request set `recent`, only the latest sample of each metric.
+   */
   readonly range_query: Readonly<Record<string, number | readonly number[]>>;
   /** Number of samples that were taken so far. */
   readonly count: number;
@@ -89,10 +91,13 @@ export interface MonitorInfo {
   readonly last_time: number;
 }
 
-/** Bytes per second by size, such as `"10 MiB"`. */
+/** A benchmark result: bytes per second, by the size of the test data, such as `"10 MiB"`. */
 export type Speeds = Readonly<Record<string, number>>;
 
-/** Parses the seconds for which a benchmark measures each size: at most 2; 0 measures nothing. */
+/**
+ * Parses the `duration` of a benchmark: the seconds spent on each data size. It is capped at 2, and 0
+ * measures nothing.
+ */
 function durationOf(message: RawMessage): { readonly duration: number } {
   return { duration: Math.min(optionalSeconds(message, "duration") ?? 0.1, 2) };
 }
@@ -163,7 +168,7 @@ export const WORKER_OPERATIONS = named({
     mayWait: true,
   },
   "actor_execute": {
-    // not workers: tasks call actors through their own client
+    // Workers need no access, because tasks call actors through a client of their own.
     access: { client: "submit", roles: ["scheduler"] },
     answer: "parts",
     request: parseActorExecute,

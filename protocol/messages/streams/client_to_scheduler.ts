@@ -118,11 +118,15 @@ export interface UpdateGraph extends Numbered {
   /** Options of the tasks whose group names no variant. */
   readonly annotations: GraphAnnotations;
   /**
-   * Alternative sets of options, all with the same priority. They let differing tasks share one message,
-   * which matters because only the tasks of one message are ordered together.
+   * Alternative sets of task options, all with the same priority. They allow tasks with different options to
+   * be sent in one message. That matters because the scheduler optimizes the order of tasks only within a
+   * message.
    */
   readonly variants?: readonly GraphAnnotations[];
-  /** Seconds within which graphs share a generation. */
+  /**
+   * Graphs that are submitted within this many seconds of each other have the same first-in, first-out
+   * priority (Dask's generation).
+   */
   readonly fifo_timeout: number;
 }
 
@@ -140,7 +144,10 @@ export interface ClientDesiresKeys extends Numbered {
   readonly op: "client-desires-keys";
   /** Keys of the tasks. */
   readonly keys: readonly Key[];
-  /** With {@linkcode FIRE_AND_FORGET} here, the message means {@linkcode FireAndForget}. */
+  /**
+   * The client that wants the keys. If it is {@linkcode FIRE_AND_FORGET}, the message is a
+   * {@linkcode FireAndForget}.
+   */
   readonly client?: ClientId;
 }
 
@@ -212,8 +219,8 @@ function parseReleaseFunctions(message: RawMessage): ClientReleasesFunctions {
 }
 
 /**
- * Parses keys that are only looked up. Overlong keys are tolerated: they match no task, and must not make the
- * valid keys in the same message fail.
+ * Parses the `keys` of a message that refers to existing tasks. Keys that are too long are accepted here.
+ * They simply match no task, whereas rejecting the message would also fail its valid keys.
  */
 function namedKeys(message: RawMessage): readonly Key[] {
   const { keys } = message;
@@ -345,7 +352,8 @@ export const CLIENT_STREAM = named({
   },
   "cancel-keys": { access: SUBMIT, parse: parseCancelKeys, parts: cancelParts },
   "update-data": { access: SUBMIT, parse: parseUpdateData, parts: valueParts },
-  // Not for observers: the report can contain a small result, or an error that quotes arguments.
+  // Observers may not send this, because the report can contain a small result, or an error that quotes a
+  // task's arguments.
   "report-key": { access: SUBMIT, parse: aboutKey<ReportKey> },
   "heartbeat-client": { access: OBSERVE, parse: unchecked<HeartbeatClient> },
   "close-client": { access: OBSERVE, parse: unchecked<CloseClient> },

@@ -143,7 +143,10 @@ const releaseWorkerData: CompactForm<ReleaseWorkerData> = { // hot: per task
   read: (from) => ({ op: "release-worker-data", key: from.next(), stimulus_id: from.repeated() }),
 };
 
-/** All compact forms. Their order and layout are wire format: a new one needs a feature (`docs/wire.md`). */
+/**
+ * All compact forms. Their order and their fields are part of the wire format, so adding a form requires a
+ * feature that peers negotiate (`docs/wire.md`).
+ */
 export const COMPACT_FORMS: CompactForms = new CompactForms(
   [computeTask, taskFinished, keyInMemory, releaseWorkerData],
   { graphs: ["update-graph"] },

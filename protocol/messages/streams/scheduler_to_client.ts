@@ -31,8 +31,8 @@ import { withShortError } from "../types/shorten_error.ts";
 import { aboutKey, type CloseStream } from "./client_to_scheduler.ts";
 
 /**
- * Scheduler → client, not in Dask: acknowledges the client's message with this number. Later reports reflect
- * that message; earlier ones don't.
+ * Scheduler → client, not in Dask: acknowledges the client's message with this sequence number. Reports that
+ * follow the acknowledgement take that message into account; reports that precede it don't.
  */
 export interface Heard {
   /** Operation name. */
@@ -49,7 +49,7 @@ export interface KeyInMemory {
   readonly key: Key;
   /** Pickle of the result's type, or of its name. */
   readonly type?: Uint8Array | null;
-  /** Holders of the result; Python's scheduler usually leaves it out. */
+  /** Addresses of the workers that hold the result. Python's scheduler usually omits this field. */
   readonly workers?: readonly Address[];
   /** The result itself as an inline value, if it is small and was just computed (see `docs/wire.md`). */
   readonly result?: Uint8Array | undefined;
@@ -75,9 +75,9 @@ export interface ClientTaskErred {
 export interface Blame {
   /** Keys from the task that raised the error to the requested task. A long path has its middle omitted. */
   readonly path: readonly Key[];
-  /** The worker that ran the task which raised the error; null if it never ran. */
+  /** Address of the worker on which the error was raised; null if the failing task never ran on a worker. */
   readonly worker: Address | null;
-  /** Attempt number of that run, starting at 1. */
+  /** Attempt number of the run that raised the error, starting at 1. */
   readonly attempt: number;
 }
 
@@ -125,7 +125,8 @@ export interface StreamClosed {
 
 /**
  * Scheduler → client, not in Dask: after a reconnect, lists tasks that the scheduler still holds for the
- * client. Any that are not listed before {@linkcode Resumed} were cancelled while it was disconnected.
+ * client. A task that is not listed before {@linkcode Resumed} arrives was cancelled while the client was
+ * disconnected.
  */
 export interface StillWanted {
   /** Operation name. */

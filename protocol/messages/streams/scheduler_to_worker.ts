@@ -58,7 +58,10 @@ export interface ComputeTask {
   readonly op: "compute-task";
   /** Key of the task. */
   readonly key: Key;
-  /** Increases with each assignment, so that reports about an earlier one can be recognized. */
+  /**
+   * ID of this run. It increases each time a task is assigned to a worker, so that the scheduler can
+   * recognize reports about an earlier assignment.
+   */
   readonly run_id: number;
   /** Priority of the task; smaller runs first. */
   readonly priority: Priority;
@@ -79,8 +82,9 @@ export interface ComputeTask {
   /** Dask's span, or null. */
   readonly span_id: string | null;
   /**
-   * Not in Dask: the dependencies as an array, replacing `who_has` and `nbytes`, because V8 is slow to create
-   * objects with new property names each time. {@linkcode inputsOf} reads both forms.
+   * Not in Dask: the dependencies as an array, in place of `who_has` and `nbytes`. Those maps have new
+   * property names in every message, and V8 is slow to create such objects. {@linkcode inputsOf} reads both
+   * forms.
    */
   readonly inputs?: readonly Input[];
   /** Not in Dask: whether {@linkcode TaskFinished} should include the result, if it is small. */
@@ -104,8 +108,8 @@ export interface FreeKeys extends AboutKeys {
   /** Operation name. */
   readonly op: "free-keys";
   /**
-   * Not in Dask: the scheduler knew that this worker held these results, and already counts them as freed.
-   * The worker need not confirm those that it only ever reported as computed.
+   * Not in Dask: if true, the scheduler already counts these results as freed on this worker. The worker then
+   * need not confirm freeing a result, if its only report about that result was `task-finished`.
    */
   readonly quiet?: true;
 }
@@ -181,7 +185,7 @@ export interface CloseWorker {
 /** The reason given to a worker that is closed for a restart. */
 export const RESTART = "scheduler-restart";
 
-/** Not in Dask, scheduler → worker: bodies of functions that later tasks name. */
+/** Not in Dask, scheduler → worker: the bodies of functions that later tasks refer to by hash. */
 export interface RegisterFunctions {
   /** Operation name. */
   readonly op: "register-functions";
@@ -190,8 +194,8 @@ export interface RegisterFunctions {
 }
 
 /**
- * Not in Dask, scheduler → worker: forget these functions. A later task that needs one is preceded by its
- * body again.
+ * Not in Dask, scheduler → worker: forget these functions. If a later task needs one of them, the scheduler
+ * first sends its body again.
  */
 export interface FreeFunctions {
   /** Operation name. */
@@ -224,8 +228,10 @@ export function isTaskOutputTopic(topic: string): boolean {
 
 /**
  * Scheduler → worker: give a task back if it has not started. This package's scheduler steals this way only
- * from Python workers; Deno workers get `recall-tasks`. With a key that is not a task, it is a barrier: the
- * response shows that earlier `free-keys` messages were handled (`docs/wire.md`).
+ * from Python workers; Deno workers get `recall-tasks`.
+ *
+ * The scheduler also sends this message with a key that belongs to no task, as a barrier. The worker's
+ * response then shows that it has handled all earlier `free-keys` messages (`docs/wire.md`).
  */
 export interface StealRequest {
   /** Operation name. */

@@ -17,9 +17,15 @@ import { graphParts, PART_SIZE, type Parts } from "../types/message_parts.ts";
 
 /** Candidate numbers of tasks or keys per part. The largest one that splits the message is used. */
 const SIZES = [10_000, 1000, 100, 10, 1];
-/** Number of tasks in the first parts of a large map, while V8 has not yet optimized the scheduler's code. */
+/**
+ * Number of tasks in each of the first parts of a large `client.map`. These parts are small, because V8 has
+ * not optimized the scheduler's code yet when they arrive.
+ */
 const FIRST_PART_SIZE = 125;
-/** Number of leading parts that are split further, to that size. The first may hold only the function. */
+/**
+ * Number of leading parts that are split further, into parts of `FIRST_PART_SIZE` tasks. The very first part
+ * may hold only the function body.
+ */
 const FIRST_PARTS = 3;
 
 /**
@@ -49,7 +55,8 @@ export function splitMessage<Message extends { readonly op: string }>(
 export function splitMap(message: ClientStreamMessage): readonly ClientStreamMessage[] | undefined {
   if (message.op !== "update-graph") return undefined;
   if (taskCount(message) <= PART_SIZE || takesResults(message)) return undefined;
-  // Parts with several functions stay whole: from a few tasks, the scheduler can't tell which to queue.
+  // A part with several functions is not split further. The scheduler needs to see many tasks of a function
+  // to decide whether to queue them.
   return cutTo(message, PART_SIZE).flatMap((part, i) =>
     i < FIRST_PARTS && part.groups.length === 1 ? cutTo(part, FIRST_PART_SIZE) : part
   );

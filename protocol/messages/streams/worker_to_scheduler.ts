@@ -120,7 +120,7 @@ export interface ReleaseWorkerData {
   readonly stimulus_id: string;
 }
 
-/** Worker → scheduler: the sender does not run this task after all; it has to be placed again. */
+/** Worker → scheduler: the worker will not run this task, so the scheduler must assign it again. */
 export interface Reschedule {
   /** Operation name. */
   readonly op: "reschedule";
@@ -149,7 +149,10 @@ export interface LongRunning {
   readonly stimulus_id: string;
 }
 
-/** Worker → scheduler: none of the holders that the sender knows has these keys. */
+/**
+ * Worker → scheduler: asks for the current holders of these keys, because none of the holders that the worker
+ * knows of has them.
+ */
 export interface RequestRefreshWhoHas extends AboutKeys {
   /** Operation name. */
   readonly op: "request-refresh-who-has";
@@ -162,7 +165,7 @@ export interface RequestRefreshWhoHas extends AboutKeys {
 export interface FetchFailed extends AboutKeys {
   /** Operation name. */
   readonly op: "fetch-failed";
-  /** Address of that peer. */
+  /** Address of the worker from which the fetch failed. */
   readonly worker: Address;
   /** The reason, as a sentence that names both workers. */
   readonly reason: string;
@@ -170,7 +173,8 @@ export interface FetchFailed extends AboutKeys {
 
 /**
  * Not in Dask, worker → scheduler: these values were scattered to the worker over connections that have since
- * closed. The scheduler orders it to free those that no client has announced.
+ * closed. The scheduler then tells the worker to free each value that no client has announced with
+ * `update-data`.
  */
 export interface CheckData extends AboutKeys {
   /** Operation name. */
@@ -188,8 +192,8 @@ export interface WorkerStatusChange {
 }
 
 /**
- * Not in Dask, worker → scheduler: the number of tasks that the sender can run at once has changed, because
- * cancelled tasks hold threads, or no longer do.
+ * Not in Dask, worker → scheduler: the number of tasks that the worker can run at once has changed. It drops
+ * while cancelled tasks still occupy threads, and rises when they end.
  */
 export interface WorkerThreads {
   /** Operation name. */

@@ -82,7 +82,10 @@ const DEPRECATED_FIELDS: readonly (keyof DeprecatedFields)[] = [
   "kept_out",
 ];
 
-/** Fields whose values are maps keyed by data (addresses, resource names, states), so their keys are kept. */
+/**
+ * Fields whose values are maps with data as keys, such as addresses, resource names or states. The keys of
+ * these maps are not converted to camelCase.
+ */
 const MAPS = new Set([
   "workers",
   "resources",

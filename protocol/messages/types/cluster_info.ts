@@ -16,9 +16,9 @@ export interface Versions {
   readonly packages: Readonly<Record<string, string | null>>;
 }
 
-/** Metrics that a worker sends with each heartbeat; the part that a scheduler uses. */
+/** The metrics that a worker sends with each heartbeat. Only those that the scheduler uses are listed. */
 export interface WorkerMetrics {
-  /** Bytes per second: overall, by peer, by type. */
+  /** Network bandwidth in bytes per second: overall, by peer worker, and by type of result. */
   readonly bandwidth: {
     readonly total: number;
     readonly workers: Readonly<Record<string, unknown>>;
@@ -43,8 +43,8 @@ export interface WorkerMetrics {
   /** Processor use in percent, 100 per core. */
   readonly cpu: number;
   /**
-   * Not in Dask: cancelled tasks that still run and hold a thread, with the seconds since they were
-   * cancelled. The scheduler does not count their threads. Absent if there are none.
+   * Not in Dask: for each cancelled task that still runs and occupies a thread, the seconds since it was
+   * cancelled. The scheduler does not count those threads as available. Absent if there are no such tasks.
    */
   readonly held_threads?: Readonly<Record<string, number>>;
   /** Not in Dask: number of task runs that failed since the worker registered, including retried ones. */
@@ -109,7 +109,7 @@ export interface SchedulerIdentity {
   readonly dashboard_link?: string;
   /** Not in Dask: work that waits because no worker can run it; absent if there is none. */
   readonly waiting?: readonly WaitingFacts[];
-  /** Not in Dask: certificates and refusals; absent without TLS. */
+  /** Not in Dask: the certificates in use, and counts of refused peers and requests. Absent without TLS. */
   readonly security?: SecurityFacts;
 }
 
@@ -155,13 +155,13 @@ export interface WorkerOwnIdentity {
   readonly memory_limit: number | null;
   /** Not in Dask: see {@linkcode WorkerMetrics.held_threads}; absent if there are none. */
   readonly held_threads?: Readonly<Record<string, number>>;
-  /** Not in Dask: certificates and refusals; absent without TLS. */
+  /** Not in Dask: the certificates in use, and counts of refused peers and requests. Absent without TLS. */
   readonly security?: SecurityFacts;
 }
 
 /**
- * Not in Dask: a role's own certificate, the certificates of its peers, and the number of refusals. Part of
- * `identity`.
+ * Not in Dask: a server's own certificate, the certificates of its peers, and counts of the connections and
+ * requests that it refused. Part of the response to `identity`.
  */
 export interface SecurityFacts {
   /** The server's own certificate. */
@@ -170,18 +170,19 @@ export interface SecurityFacts {
   readonly ca: readonly CertificateFacts[];
   /** The distinct certificates of the peers on open connections. */
   readonly peers: readonly CertificateFacts[];
-  /** Revocation lists by issuer: days until the next one is due. */
+  /** For each issuer of a certificate revocation list, the days until its next list is due. */
   readonly crl_days_left: Readonly<Record<string, number>>;
-  /** Refusals since the start. */
+  /** Numbers of connections and requests that were refused since the server started. */
   readonly refused: RefusalCounts;
-  /** Number of times that certificates, keys or lists were reloaded. */
+  /** Number of times that certificates, keys or revocation lists were reloaded. */
   readonly reloads: number;
 }
 
 /** A summary of a certificate. */
 export interface CertificateFacts {
   /**
-   * Name in logs: `subject`; if that has no common name, a URI or DNS name, or the fingerprint.
+   * Name of the certificate in logs. It is `subject` if that has a common name; otherwise a URI or DNS name
+   * of the certificate, or its fingerprint.
    */
   readonly name: string;
   /** Distinguished name; may be empty. */
@@ -194,19 +195,24 @@ export interface CertificateFacts {
   readonly days_left: number;
 }
 
-/** Refusals by reason. */
+/** Numbers of connections and requests that a server refused, by reason. */
 export interface RefusalCounts {
-  /** TLS handshakes and policy: no certificate, another CA, expired, version, cipher. */
+  /**
+   * Connections refused in the TLS handshake or by TLS policy: the certificate is missing, expired or from an
+   * untrusted CA, or the TLS version or cipher is not allowed.
+   */
   readonly handshake: number;
-  /** Revoked certificates. */
+  /** Connections refused because the peer's certificate is revoked. */
   readonly revoked: number;
-  /** Certificates that match no rule, or whose rule gives them another role. */
+  /**
+   * Connections refused because the certificate matches no authorization rule, or is for a different role.
+   */
   readonly unauthorized: number;
-  /** Operations that the peer may not use. */
+  /** Requests refused because the peer may not use their operation. */
   readonly operation: number;
   /** Open connections that were closed because their peer is no longer trusted. */
   readonly ended: number;
-  /** Connections that were closed before their handshake because of limits. */
+  /** Connections that were closed before their handshake, because a connection limit was reached. */
   readonly kept_out: number;
 }
 

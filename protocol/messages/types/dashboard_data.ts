@@ -11,7 +11,7 @@
 import type { Key } from "./fields.ts";
 import type { TaskExplanation, WaitingFacts } from "./cluster_info.ts";
 
-/** Columns of equal length. */
+/** A list of rows, stored as one array per field. All arrays have the same length. */
 type Columns<Row> = { readonly [Name in keyof Row]: readonly Row[Name][] };
 
 /** A worker, as the page shows it. */
@@ -64,7 +64,7 @@ export interface ShownPrefix {
   readonly processing: number;
   /** Number of results that are held. */
   readonly memory: number;
-  /** Number of tasks that are done and needed no more. */
+  /** Number of tasks that have finished, and whose results are no longer needed. */
   readonly released: number;
   /** Number of tasks that failed. */
   readonly erred: number;
@@ -82,7 +82,7 @@ export interface ShownRun {
   readonly length: number;
   /** Milliseconds within the block during which a task ran. */
   readonly busy: number;
-  /** Number of runs. */
+  /** Number of task runs in the block. */
   readonly count: number;
 }
 
@@ -92,11 +92,11 @@ export interface ShownRuns extends Columns<ShownRun> {
   readonly lanes: readonly string[];
   /** Task prefixes. A leading `!` marks failed runs, and a leading `>` marks transfers. */
   readonly names: readonly string[];
-  /** Number of runs on threads that are not shown. */
+  /** Number of task runs that are omitted, because their threads have no row in the task stream. */
   readonly hidden: number;
 }
 
-/** Sums over all workers. */
+/** The statistics of {@linkcode ShownWorker}, summed over all workers. */
 export type ShownTotals =
   & Omit<ShownWorker, "name" | "address" | "status" | "silence">
   & {
@@ -114,7 +114,7 @@ export interface Moment {
   readonly finished: number;
   /** Number of runs that failed without a retry since the previous sample. */
   readonly failed: number;
-  /** Sums over all workers. */
+  /** Worker statistics, summed over all workers. */
   readonly totals: ShownTotals;
   /** The runs since the previous sample. */
   readonly runs: ShownRuns;

@@ -118,7 +118,10 @@ export function checkAboutKey(message: RawMessage): RawMessage { // hot: per tas
   return key === message["key"] ? message : { ...message, key };
 }
 
-/** Maximum characters of an ID, name or address, which servers retain for as long as the peer stays. */
+/**
+ * Maximum characters of an ID, name or address. Servers keep these strings for as long as the peer is
+ * connected.
+ */
 export const NAME_MAX = 1000;
 
 /** Checks that `message[field]` is an id or a name. Throws {@linkcode MessageError}. */
@@ -165,7 +168,10 @@ export function optionalSeconds(message: RawMessage, field: string): number | nu
   return refuse(message, field, 'a duration, such as "30 s"');
 }
 
-/** Maximum bytes of a result, so that sums of many results stay exact. */
+/**
+ * Maximum size of a task result in bytes. It is low enough that adding up the sizes of many results stays
+ * exact.
+ */
 const SIZE_MAX = 2 ** 43;
 
 /** Whether `value` is a valid size of a result in bytes; -1 means unknown. */

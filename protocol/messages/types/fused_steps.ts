@@ -11,7 +11,7 @@ import { decodeMsgpack, encodeMsgpack } from "../../msgpack/msgpack.ts";
 
 /** A step of a fused task, which takes the result of the previous step. */
 export type FusedStep = readonly [
-  /** Index among the `bodies` of the task's function. */
+  /** Index of the step's function in the `bodies` of the fused function. */
   fn: number,
   /** The step's arguments, as an inline value of any size. */
   args: Uint8Array,
@@ -19,7 +19,10 @@ export type FusedStep = readonly [
   places: readonly (readonly (string | number)[])[],
 ];
 
-/** Encodes steps. `token` only affects the task's key, to keep impure chains distinct. */
+/**
+ * Encodes steps as a string. `token` is included only to change the task's key, so that two identical chains
+ * of impure tasks get different keys.
+ */
 export function encodeSteps(steps: readonly FusedStep[], token: string): string {
   return toBase64(encodeMsgpack([steps, token]));
 }

@@ -39,7 +39,10 @@ export function inputUseOf(body: Readonly<Record<string, unknown>>): InputUse {
   };
 }
 
-/** Returns the use of a fused chain. Any step may pass an input on, so the least safe step decides. */
+/**
+ * Returns how a fused chain of functions uses its inputs. Any step may pass an input on to the next, so the
+ * chain allows only as much sharing as its most restrictive step.
+ */
 export function useOfChain(steps: readonly InputUse[]): InputUse {
   return {
     sharing: LEVELS.find((level) => steps.some(({ sharing }) => sharing === level)) ?? "none",

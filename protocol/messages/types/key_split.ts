@@ -31,8 +31,9 @@ export function keySplit(key: string): string {
 }
 
 /**
- * The name of the group of tasks that a key belongs to (`dask/utils.py`, `key_split_group`): `"x-2"` of
- * `"('x-2', 1)"`, else as {@linkcode keySplit}.
+ * Returns the name of the task group that a key belongs to (`dask/utils.py`, `key_split_group`). For a tuple
+ * key such as `"('x-2', 1)"` that is its first element, `"x-2"`. For other keys it is the result of
+ * {@linkcode keySplit}.
  */
 export function keySplitGroup(key: string): string {
   return key.startsWith("(") ? strip(key.split(",")[0] ?? "", "()\"'") : keySplit(key);

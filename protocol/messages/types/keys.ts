@@ -8,7 +8,10 @@
 import { keyWithin, MARK_CODE } from "../../msgpack/canonical_keys.ts";
 import type { Key } from "./fields.ts";
 
-/** Maximum length of a key in characters: stories and logs keep keys after their tasks are forgotten. */
+/**
+ * Maximum length of a task key in characters. The limit exists because stories and logs keep keys even after
+ * their tasks are forgotten.
+ */
 export const KEY_MAX = 10_000;
 
 /** Returns the canonical form of a key that was sent as `value`; `undefined` if it is not a valid key. */

@@ -15,15 +15,18 @@ import { isRecord, type RawMessage } from "./fields.ts";
 export const PART_SIZE = 1000;
 /** Number of graph rows processed between two yields. */
 const ROWS_AT_ONCE = 10_000;
-/** A graph that holds at most this many results at a time, as a tree does, is not worth reordering. */
+/**
+ * A graph is not reordered if it needs at most this many results in memory at a time, as a tree reduction
+ * does.
+ */
 const FEW_RESULTS = 64;
 
 /** The parts of a message, in order. `undefined` marks a point at which to yield to other work. */
 export type Parts = Iterable<RawMessage | undefined>;
 
 /**
- * Splits a message that has more than `size` tasks or keys. Senders pass a size, and their parts may be split
- * again; receivers pass none.
+ * A function that splits a message with more than `size` tasks or keys into parts. A sender passes `size`,
+ * and the receiver may split those parts again. A receiver omits `size`.
  */
 export type Cut = (message: RawMessage, size?: number) => Parts | undefined;
 
@@ -37,8 +40,8 @@ export const resultParts: Cut = listParts("results");
 export const functionParts: Cut = listParts("functions");
 
 /**
- * Splits a `cancel-keys` message. Only the last part keeps the sequence number, so that it is acknowledged
- * when all keys are cancelled.
+ * Splits a `cancel-keys` message. Only the last part keeps the sequence number, so that the message is
+ * acknowledged only after all of its keys are cancelled.
  */
 export function cancelParts(message: RawMessage, size: number = PART_SIZE): Parts | undefined {
   const { number: _, ...unnumbered } = message;
@@ -143,8 +146,10 @@ export function graphParts(message: RawMessage, size?: number): Parts | undefine
 }
 
 /**
- * @param mayRegroup Whether each part has only one group per function. That is cheaper, but can put a task
- * before its dependency, so it is only for parts that are not split again.
+ * Yields the parts of a graph: first its function bodies, then its tasks.
+ *
+ * @param mayRegroup If true, all tasks of a function within a part are put in one group. That is cheaper, but
+ * can put a task before its dependency. So it is only allowed for parts that are not split again.
  */
 function* cutGraph(
   message: RawMessage,
@@ -220,7 +225,7 @@ class PartGroups {
 function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, Uint32Array> {
   /** For each row, the index of the last root task that it depends on; its own index if it is a root. */
   const last = new Uint32Array(rows.length);
-  /** Row indexes by key, filled lazily: only the first `known` rows are in it. */
+  /** Row indexes by task key. The table is filled lazily, and so far holds only the first `known` rows. */
   const indices = new KeyTable<string, number>();
   let known = 0;
   const inputs = new Edges(rows.length, edges);
@@ -231,7 +236,8 @@ function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, 
     for (let j = 0; j < references.length; j++) {
       const reference = references[j];
       if (!Array.isArray(reference)) continue;
-      // Try the preceding rows first, so that chains and full reductions never need the map.
+      // First look for the dependency among the directly preceding rows. In chains and in reductions over all
+      // tasks it is always there, so they never need to fill `indices`.
       let index: number | undefined = i - references.length + j;
       if (index < 0 || rows[index]?.[0] !== reference[0]) {
         while (known < i) {

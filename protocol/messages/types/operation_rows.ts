@@ -8,8 +8,9 @@ import type { RawMessage } from "./fields.ts";
 import { type Access, SUBMIT } from "./operation_table.ts";
 
 /**
- * Access for clients that may submit tasks, and for workers, because Python tasks acquire semaphores and
- * locks through their worker. For everything else a task uses its own client, with a client certificate.
+ * Access for clients that may submit tasks, and for workers. Workers need it because Python tasks acquire
+ * semaphores and locks through their worker. For all other requests, a task uses its own client, which has a
+ * client certificate.
  */
 const TASKS: Access = { client: "submit", roles: ["worker"] };
 

@@ -86,8 +86,9 @@ export interface Operation<Request = unknown, Reply = unknown> {
    */
   refusal?(text: string, time: number): unknown;
   /**
-   * Whether the response may take long and matters only to the caller, so that the server cancels the handler
-   * when the connection closes. Such a request does not count towards its pool's limit. Default false.
+   * Whether the response may take long and matters only to the caller. If true, the server cancels the
+   * handler when the connection closes, and the request does not count towards the limit of the caller's
+   * connection pool. Default: false.
    */
   readonly mayWait?: boolean;
   /**
@@ -115,7 +116,7 @@ export const CONFIRMATION = "OK";
 /** Sent ahead of a slow response to show that the server is alive. Only between peers of this package. */
 export const KEEP_ALIVE: Readonly<{ op: "keep-alive" }> = { op: "keep-alive" };
 
-/** Whether a message is {@linkcode KEEP_ALIVE}; no response has such a field. */
+/** Whether a message is {@linkcode KEEP_ALIVE}. No real response has `op: "keep-alive"`. */
 export function isKeepAlive(message: unknown): boolean {
   return typeof message === "object" && message !== null && "op" in message && message.op === KEEP_ALIVE.op;
 }

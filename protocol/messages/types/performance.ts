@@ -8,20 +8,24 @@
 import { isNumber, type RawMessage } from "./fields.ts";
 
 /**
- * Sums by their labels (context, task prefix, activity, unit), such as `["execute", "inc", "deserialize",
- * "seconds"]` and `["gather-dep", "network", "seconds"]`.
+ * Totals of measured seconds, bytes or counts. Each is identified by its labels (context, task prefix,
+ * activity, unit), such as `["execute", "inc", "deserialize", "seconds"]` or `["gather-dep", "network",
+ * "seconds"]`.
  */
 export type Digests = readonly (readonly [labels: readonly string[], sum: number])[];
 
 /** An empty list of measurements. */
 export const NO_DIGESTS: Digests = [];
 
-/** Maximum number of labels per sum, and maximum characters per label. */
+/** Maximum number of labels of one measurement, and maximum characters of one label. */
 const [LABELS_MAX, LABEL_MAX] = [5, 200];
-/** Maximum number of sums kept from one heartbeat. */
+/** Maximum number of labelled measurements that are kept from one worker heartbeat. */
 const DIGESTS_MAX = 1000;
 
-/** A histogram of durations: `counts[i]` is the number from 2^(i-1) µs up to, but excluding, 2^i µs. */
+/**
+ * A histogram of durations. `counts[i]` is the number of durations that are at least 2^(i-1) µs and less than
+ * 2^i µs.
+ */
 export interface DurationCounts {
   /** Count per bucket, without trailing zeros. */
   readonly counts: readonly number[];
@@ -47,7 +51,7 @@ export interface SpanInfo {
 
 /** Response to `performance`. */
 export interface PerformanceInfo {
-  /** Sums of all workers since the scheduler's start. */
+  /** The labelled measurements of all workers, added up since the scheduler started. */
   readonly digests: Digests;
   /** The latest spans. */
   readonly spans: readonly SpanInfo[];
@@ -57,13 +61,14 @@ export interface PerformanceInfo {
   >;
 }
 
-/** Returns the labelled sums in a heartbeat, up to the limit. */
+/** Returns the labelled measurements in a worker's heartbeat; at most `DIGESTS_MAX` of them. */
 export function digestsOf(message: RawMessage): Digests {
   const { metrics } = message as { readonly metrics?: RawMessage };
   const sent = metrics?.["digests_total_since_heartbeat"];
   if (!(sent instanceof Map)) return NO_DIGESTS;
   const digests: [readonly string[], number][] = [];
-  for (const [labels, value] of sent) { // some of Dask's have a plain name, such as "latency"
+  // Some of Dask's measurements have a plain name instead of labels, such as "latency". They are skipped.
+  for (const [labels, value] of sent) {
     if (digests.length === DIGESTS_MAX) break;
     if (isLabels(labels) && isNumber(value) && Number.isFinite(value)) digests.push([labels, value]);
   }

@@ -127,7 +127,10 @@ const isBelow = (folder: string, path: string): boolean =>
 const isHost = (host: string, place: string): boolean =>
   place === host || (place.startsWith(`${host}:`) && /^:\d+$/.test(place.slice(host.length)));
 
-/** Whether the first value allows what the second does; by default if they are equal. */
+/**
+ * For each permission, a function that returns whether the value `outer` allows everything that `inner`
+ * allows. For permissions that are not listed, the two values must be equal.
+ */
 const COVERS: { readonly [Name in PermissionName]?: (outer: string, inner: string) => boolean } = {
   ffi: isBelow,
   import: isHost,
@@ -136,7 +139,10 @@ const COVERS: { readonly [Name in PermissionName]?: (outer: string, inner: strin
   write: isBelow,
 };
 
-/** Whether two sets of permissions are equivalent. Their strings are ambiguous: a folder may be "write". */
+/**
+ * Whether two sets of permissions are equivalent. Comparing their string forms would not be enough: in
+ * `"read=/data,write"`, "write" could be a folder or a permission.
+ */
 export function areSame(some: Permissions, others: Permissions): boolean {
   return excessOf(some, others) === undefined && excessOf(others, some) === undefined;
 }

@@ -42,9 +42,12 @@ export interface PickledGraph {
   readonly order: Readonly<Record<Key, number>> | null;
   /** Key of the task that submits the graph, if one does. */
   readonly submittingTask: Key | null;
-  /** Seconds within which graphs share a generation. */
+  /**
+   * Graphs that are submitted within this many seconds of each other have the same first-in, first-out
+   * priority (Dask's generation).
+   */
   readonly fifoTimeout: number;
-  /** Keys of tasks that are actors; true for all wanted ones. */
+  /** Keys of the tasks that create actors. `true` means all tasks in `keys`. */
   readonly actors: boolean | readonly Key[];
   /** Pickle of the annotations of all tasks, or null. */
   readonly annotations: Uint8Array | null;
@@ -99,7 +102,9 @@ export interface FailedGraph {
 export function parsePickledGraph(message: RawMessage): PickledGraph {
   const { expr_ser, internal_priority, actors, annotations, span_metadata } = message;
   if (!(expr_ser instanceof Serialized)) return refuse(message, "expr_ser", "serialized");
-  const keys = checkKeys(message, "keys"); // first: a bad key is in both fields, and users know this one
+  // Check `keys` first. An invalid key is also in `internal_priority`, but an error that names `keys` is
+  // easier for users to understand.
+  const keys = checkKeys(message, "keys");
   const hasOrder = internal_priority !== null && internal_priority !== undefined;
   const order = hasOrder ? checkKeyed(message, "internal_priority") : null;
   return {

@@ -22,8 +22,10 @@ import { keyFromWire } from "./keys.ts";
 
 /**
  * The arguments of a task, serialized by the client as an array with a placeholder for each Future. A
- * placeholder is the Future's index among the distinct Futures of the call; `null` means one value per key.
- * Plain data and other small values are inline in the message (`Uint8Array`, the usual case); anything else
+ * placeholder is the Future's index among the distinct Futures of the call. If it is `null`, all references
+ * to the same key get the same value.
+ *
+ * Plain data and other small values are inline in the message (`Uint8Array`, the usual case). Anything else
  * is a `Serialized`.
  */
 export type TaskArguments = Uint8Array | Serialized;
@@ -106,8 +108,9 @@ export function isTaskArguments(value: unknown): value is TaskArguments {
 }
 
 /**
- * Checks a peer's run spec, and returns it with canonical keys. Only the limits of messages bound its size:
- * Dask's scheduler sends large arguments in it. Throws {@linkcode MessageError}.
+ * Validates a run spec from a peer, and returns it with canonical keys. Its size is limited only by the
+ * message limits, because Dask's scheduler sends large arguments inside run specs. Throws
+ * {@linkcode MessageError}.
  */
 export function parseRunSpec(value: unknown): RunSpec {
   if (value instanceof Pickled) return value;
@@ -154,7 +157,10 @@ function isPositionRun(value: unknown): value is PositionRun {
   return Array.isArray(value) && value.length >= 2 && isSize(value[0]) && value.every(isStep);
 }
 
-/** Whether a value is a valid path step. A string starting with U+0001 would be re-encoded as a task key. */
+/**
+ * Whether a value is a valid step in a path. Strings that start with U+0001 are not, because the message
+ * encoder would mistake them for the canonical form of a task key.
+ */
 function isStep(value: unknown): boolean {
   return typeof value === "string" ? !value.startsWith(MARK) : typeof value === "number";
 }

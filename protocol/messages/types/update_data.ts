@@ -28,11 +28,12 @@ export interface UpdateData extends Numbered {
   readonly who_has: Readonly<Record<Key, readonly Address[]>>;
   /** Size in bytes of each value. */
   readonly nbytes: Readonly<Record<Key, number>>;
-  /** The sender; Dask requires it. */
+  /** ID of the client that sends the message. Dask's scheduler requires this field. */
   readonly client: ClientId;
   /**
-   * Not in Dask: per worker, the number of keys that it had been ordered to free when it stored the values. A
-   * later order to free one of these keys deletes the value.
+   * Not in Dask: for each worker, the total number of keys that the scheduler had told it to free at the
+   * moment when it stored the values. With this count, the scheduler can detect whether a later `free-keys`
+   * has deleted one of the values.
    */
   readonly frees?: Readonly<Record<Address, number>>;
 }

@@ -8,7 +8,10 @@
 import { checkRecord, isNumber, isRecord, type RawMessage, refuse } from "./fields.ts";
 import type { WorkerMetrics } from "./cluster_info.ts";
 
-/** Maximum characters of the names and values kept from one map; a number counts as eight. */
+/**
+ * Maximum total characters of the names and values that are kept from one map. A numeric value counts as
+ * eight characters.
+ */
 const ROOM = 4096;
 const NUMBER_ROOM = 8;
 

@@ -13,11 +13,15 @@ const ALIGNMENT = 8;
 /** Buffers smaller than this are inlined in the body. */
 const INLINE_BYTES = 1024;
 /**
- * If a value has more buffers than this, only big ones become frames. Connections and threads would copy each
- * small frame anyway, and the number of frames in a message is limited.
+ * If a value has more buffers than this, only the big ones are sent as separate frames. Small frames would
+ * gain nothing, because connections and threads copy them anyway. Also, the number of frames in a message is
+ * limited.
  */
 const FEW_BUFFERS = 16;
-/** Gaps between views are cut out, at the cost of a copy, if they exceed the views by this many bytes. */
+/**
+ * The unused gaps between the views of a buffer are removed before sending if they are this many bytes larger
+ * than the views themselves. Removing them costs a copy.
+ */
 const GAP_BYTES = 1024;
 /** Maximum bytes of a table entry for a view, or for a buffer excluding its data. */
 const ENTRY_BYTES = 9;

@@ -119,7 +119,8 @@ class CloneReader {
   #offsets: readonly unknown[] = [];
   #views = 0;
   /**
-   * Remaining budget of array elements. Each takes a byte of input, so a claimed length can't exhaust memory.
+   * Number of array elements that may still be allocated. Each element takes at least one byte of input, so
+   * this starts at the input's size. That keeps a false array length from exhausting memory.
    */
   #elementsLeft: number;
 
@@ -147,7 +148,12 @@ class CloneReader {
     return value;
   }
 
-  /** @param isKey Keys can't be string references: comparing cheaply repeated long keys could take hours. */
+  /**
+   * Reads a slot, and returns its value.
+   *
+   * @param isKey Whether the slot is a key of a `Map` or `Set`. A key must not be a reference to a long
+   * string, because a small input could then cause hours of string comparisons.
+   */
   #slot(isKey: boolean): unknown { // hot: per value
     let value = this.#input.next();
     if (typeof value === "number") return value;
@@ -311,7 +317,8 @@ class CloneReader {
   #values(count: number): readonly unknown[] { // hot: per object
     const values = this.#scratch;
     for (let i = 0; i < count; i++) {
-      i = this.#input.floats(values, i, count); // a float is its own slot
+      // a float needs no kind tag, so read consecutive floats directly
+      i = this.#input.floats(values, i, count);
       if (i < count) values[i] = this.#value();
     }
     return values;
@@ -367,7 +374,8 @@ function buffersOf(
   return entries.map((entry) => {
     if (entry instanceof Uint8Array) return ownBytes(entry).buffer;
     const index = indexOf(entry);
-    if (index < taken) throw damaged("a buffer that occurs twice"); // each use could cost a copy
+    // Each frame may be used only once, because every use could cost a copy.
+    if (index < taken) throw damaged("a buffer that occurs twice");
     taken = index + 1;
     return take(frames[index] ?? missing(`frame ${index}`)).buffer;
   });

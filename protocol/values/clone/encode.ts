@@ -35,7 +35,10 @@ import { adviceFor } from "./serialization_advice.ts";
 
 /** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
 const HOLES_MAX = 64;
-/** Maximum number of shapes per value, and per first field name. Further objects are written without one. */
+/**
+ * Maximum number of shapes (shared lists of field names) in one value, and maximum number of shapes that
+ * start with the same field name. Objects beyond these limits are written with their field names.
+ */
 const SHAPES_MAX = 1024;
 const SIMILAR_SHAPES_MAX = 16;
 
@@ -213,7 +216,7 @@ class CloneWriter {
     if (!isPlainPrototype(Object.getPrototypeOf(prototype))) throw this.#classLost(object, id);
     const kind = this.#newBuiltin(object, tag, id);
     if (tag !== "ArrayBuffer") this.#checkSymbols(object, id); // Node puts symbols on its Buffers' memory
-    // a boxed string's first keys are its indexes
+    // Skip the first keys of a boxed string, which are the indexes of its characters.
     const characters = tag === "String" ? String(object).length : 0;
     const name = Object.keys(object)[characters];
     if (name !== undefined) throw this.#refused(withoutProperties(tag), id, name);
@@ -224,7 +227,8 @@ class CloneWriter {
     const { length } = array;
     if (isBareArray(array)) { // fast path: listing the keys of a long array is slow
       if (isNumberList(array)) return this.#begin(CloneKind.Numbers, array);
-      if (!hasHole(array)) { // a hole could hide a property
+      // In an array with holes, a named property could make up for a hole in the count of keys.
+      if (!hasHole(array)) {
         this.#begin(CloneKind.Array, length);
         return { length, hasHoles: false, names: NO_NAMES };
       }
@@ -319,7 +323,8 @@ class CloneWriter {
     const kind = this.#layouts[id];
     if (typeof kind === "object") {
       this.#elements(object as readonly unknown[], kind, id);
-      this.#properties(object, kind.names, id); // not in `#elements`: V8 would deoptimize after the loop
+      // This call is not inside `#elements`, where V8 would deoptimize it after the long loop.
+      this.#properties(object, kind.names, id);
     } else if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object, id);
     else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
     else if (kind === CloneKind.Set) this.#members(object as ReadonlySet<unknown>, id);

@@ -32,8 +32,8 @@ export const CloneKind = {
   Utf16: 4,
   /**
    * A repeated long string. Details: its signature (`protocol/msgpack/long_strings.ts`), which refers to the
-   * first long string with that signature. Names, keys and slots within details never use this kind, and
-   * don't count as first.
+   * first long string in the value with that signature. Property names, keys of a `Map` or `Set`, and slots
+   * within details are never written with this kind, and are never referred to by it.
    */
   SameString: 5,
   /** A repeated object. Details: the object's number. */
@@ -75,7 +75,8 @@ export const CloneKind = {
 export type CloneKind = typeof CloneKind[keyof typeof CloneKind];
 
 /**
- * The buffers of a value, each as bytes or as the index of a frame after the body; and each view's offset.
+ * The buffer table of a clone. `buffers` has each buffer of the value, either as its bytes or as the index of
+ * a frame after the body. `offsets` has the byte offset of each view.
  */
 export type BufferTable = readonly [buffers: readonly (Uint8Array | number)[], offsets: readonly number[]];
 
@@ -101,8 +102,8 @@ export const DENO_ERRORS: Readonly<Record<string, new (message?: string) => Erro
   (globalThis as { readonly Deno?: { readonly errors: object } }).Deno?.errors as typeof DENO_ERRORS ?? {};
 
 /**
- * Maximum decimal digits of a bigint. Longer ones use hexadecimal, which parses in linear, not quadratic,
- * time.
+ * Maximum number of digits of a bigint that is written in decimal. Longer bigints are written in hexadecimal,
+ * because parsing decimal takes quadratic time.
  */
 export const DECIMALS_MAX = 1000;
 

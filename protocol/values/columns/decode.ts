@@ -136,7 +136,8 @@ function readField(input: SeriesReader, count: number, depth: number): FieldColu
   if (TypedArray === undefined || !(bytes instanceof Uint8Array) || bytes.length !== first * count) {
     throw damaged("numbers are missing");
   }
-  return new TypedArray(new Uint8Array(bytes).buffer); // a copy, to be aligned
+  // copy the bytes, because a typed array must be aligned
+  return new TypedArray(new Uint8Array(bytes).buffer);
 }
 
 function numbersOf(value: unknown, count?: number): number[] {
@@ -144,7 +145,10 @@ function numbersOf(value: unknown, count?: number): number[] {
   throw damaged("numbers are missing");
 }
 
-/** Used with `every`, because a loop would change how V8 stores floats (`internal/v8/float_arrays.ts`). */
+/**
+ * Whether a value is a number. It is a callback for `every`, because an indexed loop would change how V8
+ * stores an array of floats (`internal/v8/float_arrays.ts`).
+ */
 function isNumber(value: unknown): boolean {
   return typeof value === "number";
 }

@@ -22,11 +22,15 @@ import { splitRecords } from "./records.ts";
 import { writeStrings } from "./strings.ts";
 
 /**
- * The overhead of one column, measured in items. Each item earns one credit and each column costs this many,
- * so a value whose columns average fewer items is left to other formats.
+ * The overhead of one column, expressed as a number of items. The encoder earns one credit per item, and pays
+ * this many credits per column. If it runs out of credits, the columns are too short to pay off, and another
+ * format is used.
  */
 const COLUMN_CREDITS = 8;
-/** Initial credits: enough for the small objects around a table. */
+/**
+ * The credits that the encoder starts with (see `COLUMN_CREDITS`). They pay for the small objects that
+ * surround a table.
+ */
 const FIRST_CREDITS = 256 * COLUMN_CREDITS;
 
 /** A reusable encoder; undefined while in use, because a getter could start another encode. */
@@ -52,7 +56,10 @@ type Shapes = (readonly string[])[];
 
 class ColumnWriter {
   readonly #out: Encoder;
-  /** The objects seen so far. One that occurs twice would be decoded as two copies. */
+  /**
+   * The objects seen so far. A value in which an object occurs twice can't use this format, because decoding
+   * would produce two separate copies.
+   */
   readonly #objects = new Set<object>();
   readonly #longStrings = new LongStrings();
   #credits = FIRST_CREDITS;
@@ -136,7 +143,8 @@ class ColumnWriter {
   }
 
   #lists(lists: readonly (readonly unknown[])[], depth: number): void {
-    const lengths = lists.map(({ length }) => length); // a getter could change them
+    // Save the lengths first, because a getter could change them while the elements are read.
+    const lengths = lists.map(({ length }) => length);
     this.#out.value(lengths);
     let block: unknown[] = [];
     for (let at = 0; at < lists.length; at++) {

@@ -26,7 +26,10 @@ export const ColumnsMark = {
   Other: 2,
 } as const;
 
-/** The type tag of an item. Each comment describes the part for that kind; kinds below `Number` have none. */
+/**
+ * The type tag of an item in a column. The comment on each kind describes the data that is written for all
+ * items of that kind (its part). Kinds below `Number` need no data.
+ */
 export const ItemKind = {
   Null: 0,
   Undefined: 1,
@@ -40,9 +43,15 @@ export const ItemKind = {
   Date: 6,
   /** Arrays of only numbers. Each is written whole, so that V8 decodes it to a specialized array. */
   NumberList: 7,
-  /** Other arrays. An array of their lengths; then a column for each {@linkcode BLOCK_ITEMS} elements. */
+  /**
+   * Arrays that hold anything but numbers. The part is an array of their lengths, followed by their elements
+   * in columns of {@linkcode BLOCK_ITEMS} items.
+   */
   List: 8,
-  /** This and higher kinds: records of one shape. An array of the field names, then a column per field. */
+  /**
+   * Records of one shape; each further shape gets the next higher kind. The part is an array of the field
+   * names, followed by one column per field.
+   */
   Record: 9,
 } as const;
 

@@ -50,7 +50,10 @@ export function writeStrings(out: Encoder, texts: readonly string[], longStrings
   }
 }
 
-/** Keeps one-byte and two-byte strings in separate runs, as every slice of a two-byte run is two-byte. */
+/**
+ * Concatenates strings into runs, keeping one-byte and two-byte strings in separate runs. In V8, every slice
+ * of a two-byte string also takes two bytes per character.
+ */
 function runsByWidth(texts: readonly string[]): string[] {
   const runs: string[] = [];
   let from = 0;
@@ -66,7 +69,8 @@ function runsByWidth(texts: readonly string[]): string[] {
 
 /** Returns the dictionary index of each string; null as soon as too many are distinct. */
 function codesOf(texts: readonly string[], positions: Map<string, number>): number[] | null {
-  const surplus = Math.min(texts.length >> 3, 128); // slack: early strings are mostly new
+  // Tolerate some extra distinct strings, because at the start of a column most strings are new.
+  const surplus = Math.min(texts.length >> 3, 128);
   const codes: number[] = [];
   for (let i = 0; i < texts.length; i++) { // hot: per text
     const text = texts[i] as string;
@@ -89,7 +93,8 @@ function lengthsOf(texts: readonly string[], longStrings: LongStrings): number[]
     if (text.length >= LONG_STRING_LENGTH) longStrings.note(text);
     lengths.push(text.length);
   }
-  if (longStrings.repeated > REPEATED_MAX) throw UNSUITED; // structured clone writes each only once
+  // Leave values with many repeated long strings to structured clone, which writes each string only once.
+  if (longStrings.repeated > REPEATED_MAX) throw UNSUITED;
   return lengths;
 }
 

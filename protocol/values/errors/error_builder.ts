@@ -45,7 +45,10 @@ export class ErrorBuilder {
     return this.withRemoteFields(error, info, { ...code, ...info.fields });
   }
 
-  /** Like `build`, but with a stub for each unknown class, because the next recipient may know that class. */
+  /**
+   * Like `build`, but creates a stub class for each class name that is unknown here. This preserves the names
+   * when the error is forwarded, because the next recipient may know those classes.
+   */
   buildForForwarding(info: RemoteErrorInfo): Error {
     const error = this.build(info);
     const { classNames = [] } = info;
@@ -60,7 +63,8 @@ export class ErrorBuilder {
 
   /** Returns the class of an error, or its nearest known superclass. */
   classOf({ name, classNames = [], fields }: RemoteErrorInfo): ErrorClass | undefined {
-    // A `TaskError` substitutes for the class in its `name`, which the task that rethrew it did not have.
+    // A task that rethrows an error of a class that it does not know throws a `TaskError`, with the original
+    // class name in `name`. So look for that class first.
     const [own = name, ...above] = classNames[0] === "TaskError" ? [name, ...classNames] : classNames;
     for (const wanted of classNames.includes(name) ? classNames : [own, name, ...above]) {
       const known = this.#registered.get(wanted) ?? ownErrorClass(wanted, fields?.["code"]) ??
@@ -95,7 +99,7 @@ export class ErrorBuilder {
     return error;
   }
 
-  /** Returns a cause, or one of `errors`, which need not be an error. */
+  /** Rebuilds the `cause` of an error, or an element of its `errors`. Either can be any thrown value. */
   #innerOf(info: RemoteErrorInfo): unknown {
     return info.thrown === undefined ? this.build(info) : info.thrown[0];
   }

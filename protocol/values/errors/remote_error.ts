@@ -58,7 +58,7 @@ const NAME_MAX = 200;
 /** Maximum characters of the note that replaces truncated text. */
 const CUT_TEXT = 50;
 const CAUSES_MAX = 8;
-/** Maximum number of omitted causes that are counted. */
+/** When a chain of causes is truncated, at most this many of the omitted causes are counted. */
 const COUNTED_MAX = 1000;
 /** Maximum number of errors described or decoded for one error, including all nested ones. */
 const ERRORS_TOTAL = 200;
@@ -135,7 +135,8 @@ class Describer {
   }
 
   #cause(cause: unknown, depth: number): RemoteErrorInfo {
-    const left = depth === CAUSES_MAX ? countCauses(cause) : 1; // the last level reports how many are omitted
+    // At the maximum depth, count the remaining causes, to report how many are omitted.
+    const left = depth === CAUSES_MAX ? countCauses(cause) : 1;
     if (left === 1) return this.#inner(cause, depth);
     this.#errors--;
     const count = left === COUNTED_MAX ? `${left} or more causes` : `${left} more causes`;
@@ -144,7 +145,7 @@ class Describer {
 
   #all(errors: readonly unknown[], depth: number): RemoteErrorInfo[] {
     const infos: RemoteErrorInfo[] = [];
-    // keep one entry for the omitted count
+    // If errors are omitted, reserve the last entry for a note that says how many.
     const shown = errors.length > ERRORS_MAX ? ERRORS_MAX - 1 : errors.length;
     for (let i = 0; i < shown && this.#errors > 0; i++) infos.push(this.#inner(errors[i], depth));
     if (errors.length > ERRORS_MAX && this.#errors-- > 0) {
@@ -176,7 +177,8 @@ class Describer {
       const own = isError(error) ? Object.getOwnPropertyNames(error) : Object.keys(error);
       const names = new Set(own.filter((name) => !NO_FIELDS.has(name)).slice(0, FIELDS_MAX));
       if (read(error, "code")) names.add("code");
-      if (read(error, "name") === "RunError") names.add("errors"); // a record by worker, not an array
+      // the `errors` of a `RunError` is a record by worker, not an array
+      if (read(error, "name") === "RunError") names.add("errors");
       if (read(error, "name") === "QuotaExceededError") names.add("quota").add("requested");
       for (const name of names) {
         const given = read(error, name);
@@ -278,7 +280,10 @@ export function encodeError(error: unknown, cleaned?: (stack: string) => string)
   return bytesPayload(pickleError(error, cleaned));
 }
 
-/** A method of errors that also exist in Dask. It returns the Python exception, without `javascript`. */
+/**
+ * Key of a method on errors that have an equivalent class in Dask. The method returns that Python exception,
+ * without the attribute `javascript`.
+ */
 export const TO_PYTHON: unique symbol = Symbol("toPython");
 
 /** Pickles an error as the equivalent Python exception. */
@@ -360,7 +365,8 @@ function checkSize(bytes: number): void {
 
 function fromPickle(pickle: Uint8Array, buffers: readonly Uint8Array[], depth: number): RemoteErrorInfo {
   checkSize(pickle.byteLength);
-  // Keep only string keys of dicts and sets: no others are needed, and they could be chosen to collide.
+  // Keep only the string keys of dicts and sets. No other keys are needed here, and a peer could choose them
+  // so that their hashes collide.
   return fromPython(decodePickle(pickle, buffers, (key) => isSafeStringKey(key) ? key : undefined), depth);
 }
 
@@ -378,7 +384,10 @@ function received(text: string, max: number): string {
   return text.length <= max + CUT_TEXT ? text : cut(text, max);
 }
 
-/** The remaining budget for decoding an error, whose pickle can refer to one cause or field many times. */
+/**
+ * How many more nested errors and bytes may be decoded for one error. The limit exists because a small pickle
+ * can refer to one cause or field many times.
+ */
 interface Budget {
   errors: number;
   bytes: number;

@@ -9,7 +9,9 @@
 export let messageMax = 10_000;
 /** Maximum characters of a stack trace. */
 export let stackMax = 20_000;
-/** Maximum bytes of a pickled error that is decoded, which can take 200 times as much memory. */
+/**
+ * Maximum bytes of a pickled error that is decoded. Decoding can take 200 times the pickle's size in memory.
+ */
 export let pickleMax = 2 ** 20;
 
 /**

@@ -22,8 +22,8 @@ const DEPTH_MAX = 500;
 /**
  * Converts a decoded pickle: tuples become arrays; dicts become plain objects if all keys are strings.
  *
- * @param pickleBytes Size of the pickle and its buffers. It bounds the number of items, since each takes a
- * byte.
+ * @param pickleBytes Size of the pickle and its buffers. At most this many items are converted, because
+ * each item takes at least one byte of a pickle.
  * @param known Converts additional classes. Default: none.
  * @throws {SerializationError} If it contains anything but Python's simple builtins; the message names the
  * class.
@@ -156,9 +156,15 @@ class Converter {
   }
 }
 
-/** Maximum array holes in a value, beyond one per element. Holes are free here, but not in a pickle. */
+/**
+ * Maximum number of array holes in a value, in addition to one hole per real element. A hole takes no memory
+ * in JavaScript, but becomes a `None` in the pickle.
+ */
 const HOLES_MAX = 2 ** 20;
-/** Maximum number of repeated tuple items in keys. Python hashes this many in under a second. */
+/**
+ * Maximum number of tuple items that Python has to hash again because the same tuple occurs in several keys.
+ * Python hashes this many in under a second.
+ */
 const REPEATED_ITEMS_MAX = 2 ** 25;
 
 const SET = new PyGlobal("builtins", "set");
@@ -185,7 +191,7 @@ class ForPython {
    * Results by array that was converted to a tuple, with its total number of items; null while in progress.
    */
   #tuples: Map<object, { readonly tuple: PyTuple; readonly items: number } | null> | undefined = undefined;
-  /** Number of tuple items that Python will hash, counting repetitions; and the repetitions alone. */
+  /** Number of tuple items that Python will hash: in total, and only in tuples that occurred before. */
   #items = 0;
   #repeatedItems = 0;
   #holes = 0;
@@ -301,7 +307,7 @@ class ForPython {
     if (name === "Uint8Array") return bytes;
     const dtype = dtypeOf(name);
     if (dtype === undefined) throw this.#refusal("is a view that numpy does not know");
-    // `bytes` would make the array read-only
+    // Use a `bytearray`, because a numpy array that is created from `bytes` is read-only.
     return new PyObject(FROM_BUFFER, [new PyObject(BYTEARRAY, [bytes]), dtype]);
   }
 
@@ -323,7 +329,8 @@ function hasExtraProperties(value: object): boolean {
   const isContainer = value instanceof Map || value instanceof Set || value instanceof Date;
   if (isContainer && Object.keys(value).length > 0) return true;
   if (Array.isArray(value)) {
-    // Listing the keys of a long array is slow, so do it only if needed. A hole could hide a property.
+    // Listing the keys of a long array is slow, so skip it if the array has only its elements. That quick
+    // check is unreliable for arrays with holes, so their keys are always listed.
     const isDense = isBareArray(value) && !value.includes(undefined);
     const last = isDense ? undefined : Object.keys(value).at(-1); // names are listed after indexes
     if (last !== undefined && stepTo(last) !== `[${last}]`) return true;

@@ -50,7 +50,8 @@ export function ndarrayHeader(name: string, byteLength: number): SerializedHeade
     writeable: [true],
   };
   return {
-    // `Uint8ClampedArray` shares its dtype with `Uint8Array`, so name it. numpy ignores the extra field.
+    // `Uint8ClampedArray` has the same dtype as `Uint8Array`, so its class name is added to tell them apart.
+    // Python ignores the extra field.
     "sub-header": name === "Uint8ClampedArray" ? { ...subHeader, javascript: name } : subHeader,
     "type": "numpy.ndarray",
     "type-serialized": NDARRAY_CLASS,
@@ -111,7 +112,8 @@ function ndarrayClass(fields: Record<string, unknown>, byteLength: number): stri
     );
   }
   const isWhole = Array.isArray(strides) && (strides[0] === itemBytes || byteLength <= itemBytes);
-  // Dask marks every array with a stride of 0 as broadcast, and numpy gives that stride to empty arrays.
+  // An empty array can have `broadcast_to` without being repeated: numpy gives it a stride of 0, and Dask
+  // marks every array with that stride as broadcast. So compare the shapes.
   const { broadcast_to: full = shape } = fields;
   const isRepeated = !Array.isArray(full) || full.length !== 1 || full[0] !== shape[0];
   if (isRepeated || !isWhole || shape[0] !== byteLength / itemBytes) {
