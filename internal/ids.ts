@@ -18,7 +18,10 @@ export interface Ids {
 
 /** Number of hexadecimal digits of a token, as in Dask. */
 export const TOKEN_LENGTH = 32;
-/** Number of tokens generated per batch. Generating them singly took a sixth of the time of a submission. */
+/**
+ * Number of tokens generated at once. Generating tokens one by one would take a sixth of the time needed to
+ * submit a task.
+ */
 const TOKENS_AT_ONCE = 64;
 
 let digits = "";

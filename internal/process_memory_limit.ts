@@ -8,7 +8,10 @@ import { sum } from "./sum.ts";
 
 const limits = new Set<{ readonly bytes: number }>();
 
-/** One element: the limit in bytes, or 0 if no worker has one. Shared memory, so threads see each change. */
+/**
+ * An array whose only element is the process's memory limit in bytes, or 0 if no worker has a limit. It is in
+ * shared memory, so that other threads see each change.
+ */
 export const processMemoryLimit: Float64Array = new Float64Array(new SharedArrayBuffer(8));
 
 /** Adds a worker's limit to the sum. Returns an idempotent function that subtracts it again. */

@@ -37,15 +37,15 @@ export interface FileInfo {
   readonly isFile: boolean;
   /** Whether it is a folder. */
   readonly isDirectory: boolean;
-  /** Number of bytes. */
+  /** Size of the file in bytes. */
   readonly size: number;
-  /** Changes when the file is written or replaced. */
+  /** A string that changes whenever the file is written or replaced. */
   readonly stamp: string;
 }
 
 /** An address of this machine. */
 export interface MachineAddress {
-  /** Of the network interface, such as `eth0`. */
+  /** Name of the network interface, such as `eth0`. */
   readonly name: string;
   /** IP address. */
   readonly address: string;

@@ -57,12 +57,16 @@ export interface ClientTask {
   readonly stopped: Promise<void>;
   /** Resolves when the task has ended or, if the task creates an actor, when that actor has ended. */
   readonly ended: Promise<void>;
-  /** Notes that the task is getting its stop error. Stop checks then no longer throw, so it can clean up. */
+  /**
+   * Records that the task is being given the error that stops it. The stop checks in its code then no longer
+   * throw, so that the task can clean up.
+   */
   readonly spare: () => void;
 }
 
 /**
- * A global symbol, because a task's module may import a different copy of this package than its worker runs.
+ * Key of the services on `globalThis`. It is a registered symbol, because a task's module may import a
+ * different copy of this package than its worker runs.
  */
 const PLACE = Symbol.for("@dask/distributed/taskPlace");
 

@@ -26,8 +26,8 @@ export interface AdaptOptions {
   /** Lowest number of workers. Default: 0. */
   minimum?: number;
   /**
-   * Highest number of workers; can be `Infinity`. Default: no limit; for a {@linkcode LocalCluster} as many
-   * as the machine has cores for.
+   * Maximum number of workers; can be `Infinity`. Default: no limit; for a {@linkcode LocalCluster}, as many
+   * workers as fit on the machine's cores.
    */
   maximum?: number;
   /** Time between checks of the cluster's load: milliseconds, or a string such as `"1s"` (the default). */
@@ -167,16 +167,18 @@ export class AdaptiveLoop implements Adaptive {
     const { workers, graphs } = await control.load(signal);
     const staying = this.#cluster.staying();
     const starting = new Set(staying.flatMap((member) => member.isStarting ? [member.name] : []));
-    // A worker can be running tasks long before its start function returns, so trust the scheduler, as Dask
-    // does. The worker list is large, so request it only if the count shows a new worker, or if workers may
-    // be closed: the count stays the same when one worker is lost while another registers.
+    // A worker can be running tasks long before its start function returns. So ask the scheduler which
+    // workers have started, as Dask does. The list of workers is large, so request it only if the scheduler's
+    // worker count shows a new worker, or if workers may be closed. Before closing, the count is not enough:
+    // it stays the same when one worker is lost while another registers.
     const mayClose = graphs > 0 || staying.length > this.#state.within(asked);
     if (starting.size > 0 && (mayClose || workers > staying.length - starting.size)) {
       for (const name of (await control.statuses(signal)).keys()) starting.delete(name);
     }
     const running = staying.length - starting.size;
-    // A graph that only a Python worker can materialize keeps asking for one more worker. Ignore that: if one
-    // of this cluster's workers can't materialize it, none can.
+    // While a graph waits for a Python worker to materialize it, the scheduler keeps asking for one more
+    // worker. Ignore that request: if the running workers of this cluster can't materialize the graph, a new
+    // one can't either.
     const target = graphs > 0 && running > 0 && asked === workers + 1 ? workers : asked;
     // Workers started outside this cluster take part of the load.
     const others = Math.max(workers - running, 0);

@@ -119,9 +119,10 @@ export class ClusterRoles {
     const signal = deadline.signal ?? this.#closed.signal;
     signal.throwIfAborted();
     this.#adaptive?.stop();
-    const previous = this.#scaling.catch(() => {}); // its own caller gets the error
+    const previous = this.#scaling.catch(() => {}); // the caller of that operation gets its error
     const mine = orAborted(previous, signal).then(() => this.#scale(nWorkers, signal));
-    // The next operation waits for both, even if this one was aborted before it started.
+    // The next scaling operation waits for this one and for the previous one, even if this one was aborted
+    // before it started.
     this.#scaling = mine.catch(() => previous);
     await mine;
   }
@@ -150,7 +151,7 @@ export class ClusterRoles {
   async stopScaling(): Promise<void> {
     this.#closed.abort(this.#closedError("go on"));
     this.#adaptive?.stop();
-    await this.#scaling.catch(() => {}); // its own caller gets the error
+    await this.#scaling.catch(() => {}); // the caller of that operation gets its error
   }
 
   /** Stops workers and the scheduler. Idempotent. */
@@ -200,15 +201,16 @@ export class ClusterRoles {
   }
 
   /**
-   * Closes workers that the scheduler does not list, because a nanny restarting one would exceed the target.
-   * Workers from the `workers` option can't be recreated, so they stay unless the target is 0.
+   * Closes workers that the scheduler does not list. If a nanny restarted such a worker, the cluster would
+   * have more than `nWorkers` workers. Workers from the `workers` option can't be recreated, so they are
+   * closed only if `nWorkers` is 0.
    */
   #closeGone(nWorkers: number): void {
     const gone = [...this.#members.values()].filter(({ name, isGone, isLeaving }) =>
       isGone && !isLeaving && (nWorkers === 0 || !Object.hasOwn(this.#plan.workers, name))
     );
     if (gone.length === 0) return;
-    // Don't wait, because their machines may be gone too.
+    // Don't wait for the lost workers to close, because their machines may be unreachable.
     this.#leave(gone, this.#closed.signal).catch((error) => {
       if (this.isOpen) logger.warning(`Cannot close a worker that was lost: ${messageOf(error)}`);
     });
@@ -293,7 +295,10 @@ export class ClusterRoles {
     );
   };
 
-  /** Starts workers. If one can't be started, the others stay. */
+  /**
+   * Starts workers, and waits for all of them. If one fails to start, this throws its error, and the other
+   * workers keep running.
+   */
   async #add(workers: readonly (readonly [string, StartWorker])[], signal: AbortSignal): Promise<void> {
     const members = workers.map(([name, start]) => this.#begin(name, start, signal));
     const started = await Promise.allSettled(members.map((member) => member.started));
@@ -342,7 +347,7 @@ export class ClusterRoles {
     const ends = await Promise.allSettled(Array.from(this.#members.values(), (member) => member.close()));
     await this.#control[Symbol.asyncDispose]();
     await this.#scheduler.close();
-    await Promise.allSettled(this.#departures); // their own callers get the errors
+    await Promise.allSettled(this.#departures); // whoever started a retirement gets its error
     this.#plan.owned?.[Symbol.dispose]();
     for (const end of ends) if (end.status === "rejected") throw end.reason;
   }

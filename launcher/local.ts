@@ -69,7 +69,10 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
   }, options);
 }
 
-/** Returns the configuration, with other defaults where Dask's do not fit. */
+/**
+ * Returns the configuration for the local scheduler. It overrides those of Dask's defaults that don't suit a
+ * cluster on one machine.
+ */
 function schedulerConfig(config: Config, processes: boolean): Config {
   const defaults = [
     [VERIFY, false], // local workers are reachable at their listen address
@@ -96,7 +99,8 @@ function inThreads(plan: LocalPlan): StartWorker {
 
 /**
  * Pre-starts the processes of the first workers, so that they load while certificates are generated and the
- * scheduler starts. Returns them by their future worker names. Disposing of `unused` kills those never used.
+ * scheduler starts. Returns the processes by the names that their workers will have. Disposing of `unused`
+ * kills the processes that never got a worker.
  */
 async function startAhead(
   plan: LocalPlan,

@@ -75,7 +75,10 @@ export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
   config?: Config;
 }
 
-/** Validator for the number of local workers; limited because each has threads with their own heap. */
+/**
+ * Validator for the number of local workers. The number is limited, because each worker has threads, and each
+ * thread has its own heap.
+ */
 const WORKERS: Validator = whole(0, 1000);
 
 /** Validator for `silenceLogs`: a log level, or false. */

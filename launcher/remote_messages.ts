@@ -27,14 +27,14 @@ export const REMOTE_SCHEDULER_OPTIONS: Validators<RemoteSchedulerOptions> = FOR_
 /** Validators for {@linkcode RemoteWorkerOptions}. */
 export const REMOTE_WORKER_OPTIONS: Validators<RemoteWorkerOptions> = FOR_WORKERS;
 
-/** Which role is to run. */
+/** The role that the remote process runs, scheduler or worker, with its options. */
 export type RemoteRoleSpec =
   | { readonly role: "scheduler"; readonly options: RemoteSchedulerOptions }
   | { readonly role: "worker"; readonly scheduler: Address; readonly options: RemoteWorkerOptions };
 
 /** Start-up instructions for a role's process, as plain data. They include the role's private key. */
 export interface RemoteTask {
-  /** Which role is to run. */
+  /** The scheduler or worker to run, with its options. */
   readonly role: RemoteRoleSpec;
   /** Certificates and policy, with file contents in place of paths. */
   readonly security: Security;
@@ -54,7 +54,7 @@ export type RemoteAnswer =
 
 /** Inputs for building a {@linkcode RemoteTask}. */
 export interface RemoteTaskOptions {
-  /** Which role is to run. */
+  /** The scheduler or worker to run, with its options. */
   readonly role: RemoteRoleSpec;
   /** Certificates of the cluster. */
   readonly security: Security | undefined;

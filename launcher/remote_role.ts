@@ -20,7 +20,7 @@ const LINES_SHOWN = 5;
 /** Module that runs the role. */
 const ENTRY = "launcher/remote_entry.ts";
 
-/** Which role is started, and where. */
+/** Options for starting a scheduler or worker on another machine. */
 export interface RemoteRoleOptions extends RemoteTaskOptions {
   /** Name for messages, such as `Worker "3" on "node-1"`. */
   readonly what: string;
@@ -28,13 +28,13 @@ export interface RemoteRoleOptions extends RemoteTaskOptions {
   readonly folder: string;
   /** Deno flags on the remote machine. */
   readonly flags: readonly string[];
-  /** Returns the command that runs Deno there with these arguments. */
+  /** Returns the command that runs Deno on the remote machine with the given arguments. */
   readonly through: NonNullable<ChildOptions["through"]>;
   /** Aborts start-up. */
   readonly signal: AbortSignal;
 }
 
-/** A role on another machine. */
+/** A scheduler or worker that runs on another machine. */
 export class RemoteRole implements ClusterRole {
   /** The role's contact address. A worker's address changes when its nanny restarts it. */
   address: string;
@@ -52,9 +52,10 @@ export class RemoteRole implements ClusterRole {
   }
 
   /**
-   * Starts a role, and waits until it runs. Its certificate and key are sent over stdin.
+   * Starts a scheduler or worker, and waits until it runs. Its certificate and key are sent over stdin.
    *
-   * @throws {DistributedError} If this program may not start the command, or the role can't be started.
+   * @throws {DistributedError} If this program lacks permission to run the command, or if the scheduler or
+   * worker fails to start.
    */
   static async start(options: RemoteRoleOptions): Promise<RemoteRole> {
     const { what, signal, folder, flags, through } = options;

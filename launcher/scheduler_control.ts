@@ -38,7 +38,7 @@ export class SchedulerControl implements AsyncDisposable {
   #pool: Promise<ConnectionPool> | undefined;
   #statuses: Promise<ReadonlyMap<string, WorkerStatus>> | undefined;
 
-  /** Does not connect yet. */
+  /** Stores the options. The connection is opened by the first request. */
   constructor(options: ControlOptions) {
     this.#options = options;
   }
@@ -71,7 +71,8 @@ export class SchedulerControl implements AsyncDisposable {
   }
 
   /**
-   * Shares one request among all waiters. Otherwise each of 1,000 starting workers would fetch the full list.
+   * Like `statuses`, but concurrent callers share one request. Otherwise the full list of workers would be
+   * fetched once for each of 1,000 starting workers.
    */
   #sharedStatuses(signal: AbortSignal): Promise<ReadonlyMap<string, WorkerStatus>> {
     signal.throwIfAborted();
@@ -97,7 +98,7 @@ export class SchedulerControl implements AsyncDisposable {
     return await this.#ask(SCHEDULER_OPERATIONS.adaptive_target, request, signal);
   }
 
-  /** Returns the names of the workers that are cheapest to close if `target` are to stay. */
+  /** Returns the names of the workers that are cheapest to close, so that `target` workers remain. */
   workersToClose(target: number, signal?: AbortSignal): Promise<readonly string[]> {
     return this.#closable({ target, memory_ratio: undefined }, signal);
   }
@@ -114,7 +115,7 @@ export class SchedulerControl implements AsyncDisposable {
   ): Promise<readonly string[]> {
     const request = { ...limits, n: undefined, minimum: undefined, attribute: "name" } as const;
     const names = await this.#ask(SCHEDULER_OPERATIONS.workers_to_close, request, signal);
-    return names.map(String); // some names come as numbers, which Python's clusters expect
+    return names.map(String); // the scheduler sends some names as numbers, for Python's clusters
   }
 
   /**
@@ -150,7 +151,7 @@ export class SchedulerControl implements AsyncDisposable {
 
   /** Closes the connection. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#pool?.catch(() => {}); // the request that connected got the error
+    await this.#pool?.catch(() => {}); // the request that tried to connect has got the error
     await this.#open.disposeAsync();
   }
 }

@@ -12,8 +12,8 @@ import type { Security } from "../security/security.ts";
 
 /**
  * A scheduler or a worker that a cluster has started, wherever it runs. {@linkcode Scheduler} and
- * {@linkcode Worker} are such roles; one that runs elsewhere can be a handle on a process, a job or a
- * container.
+ * {@linkcode Worker} implement this interface. For a role that runs elsewhere, the object can be a handle on
+ * a process, a job or a container.
  */
 export interface ClusterRole {
   /** The role's contact address, such as `tls://10.0.0.5:8786`; empty while a worker is restarting. */

@@ -23,7 +23,10 @@ const PAUSE_MS = 20;
 const ON_TIME_MS = 3;
 /** Number of consecutive microtasks that it takes to reply to a small message. */
 const REPLY_MICROTASKS = 8;
-/** Captured at load time, because user code can replace the global, which must not stall all connections. */
+/**
+ * Captured at load time. User code can replace the global `setTimeout`, and a broken replacement must not
+ * stall all connections.
+ */
 const nativeSetTimeout = globalThis.setTimeout;
 
 /** Why a caller waits: to start new work (`"begin"`), or to continue long-running work (`"go on"`). */
@@ -39,7 +42,10 @@ let served: Intent = "go on";
 let servedSince = -Infinity;
 /** Whether a pause is in progress, after which the next queued caller resumes. */
 let isPausing = false;
-/** Until when the process counts as busy: while a probe timer is set, and for a while after a late one. */
+/**
+ * Time until which the process counts as busy. It counts as busy while a probe timer is pending, and for
+ * `BUSY_MS` after a probe timer has fired late.
+ */
 let busyUntil = -Infinity;
 let since = -Infinity;
 
@@ -74,8 +80,8 @@ function probe(now: number): void {
 }
 
 /**
- * Sets the probe timer after a few microtasks. Setting a timer costs as much as a small reply, which goes
- * first.
+ * Sets the probe timer after a few microtasks. Setting a timer takes as long as replying to a small message,
+ * so the delay lets such a reply be sent first.
  */
 async function setProbeTimer(): Promise<void> {
   for (let i = 0; i < REPLY_MICROTASKS; i++) await undefined;

@@ -12,7 +12,10 @@ import { afterSocketPoll } from "./event_loop_yield.ts";
 
 /** Time budget per event-loop turn, in milliseconds. Once it is spent, further requests are queued. */
 const BUDGET_MS = 5;
-/** Requests shorter than 0.5 ms are charged only while others are queued, as the accounting has overhead. */
+/**
+ * A request shorter than 0.5 ms is charged to its peer only while other requests are queued, because the
+ * accounting has overhead.
+ */
 const MIN_CHARGE_MS = 0.5;
 
 /** Credit in milliseconds that a new peer gets over the peers that are already queued. */
@@ -40,7 +43,8 @@ export class FairQueue {
    */
   enter(peer: string): Promise<void> | undefined { // hot: per request
     if (this.#waiting.length === 0 && this.#spent < BUDGET_MS) return undefined;
-    // A new peer starts just below the lowest usage. From zero, it would go first until it caught up.
+    // A new peer starts just below the lowest usage of the queued peers. If it started from zero, it would be
+    // served first until it had used as much time as the others.
     if (!this.#used.has(peer)) this.#used.set(peer, Math.max(this.#lowestUsage() - HEAD_START_MS, 0));
     return new Promise((resume) => this.#waiting.push({ peer, resume }));
   }

@@ -10,8 +10,9 @@ import { assert } from "../assert.ts";
 const COMPACT_MIN = 64;
 
 /**
- * An insertion-ordered set with constant-time removal of any task. Unlike a `Set`, it never rehashes, which
- * blocks the event loop for 50 ms at 262,144 tasks, and happens repeatedly while tasks pass through a `Set`.
+ * An insertion-ordered set with constant-time removal of any task. Unlike a `Set`, it never rehashes.
+ * Rehashing a `Set` of 262,144 tasks blocks the event loop for 50 ms, and happens repeatedly while tasks are
+ * added and removed.
  *
  * Each subclass keeps the position in its own field of the task. So a task can be in only one instance of
  * each subclass at a time.

@@ -17,8 +17,8 @@ import { codeAt } from "../char_code_at.ts";
 import { StringMap } from "./string_map.ts";
 
 /**
- * A key is hashed backwards, over its chunk indices, until a word of 7 characters (part of its token) is
- * read.
+ * Keys are hashed from their last character backwards. Hashing stops after 7 characters in a row without a
+ * separator. That covers the chunk indices at the end of a key, and part of the token before them.
  */
 const WORD = 7;
 /** Maximum number of characters that are hashed. */
@@ -36,10 +36,11 @@ const EMPTY = 0;
 
 const MIN_CAPACITY = 8;
 /**
- * Tables never shrink below this capacity once they reach it, as the next graph will probably be as large.
+ * A table that has reached this capacity never shrinks below it, because the next task graph will probably be
+ * as large as the last.
  */
 const RETAINED_CAPACITY = 2 ** 15;
-/** A larger table shrinks when less than 1/8 of its capacity is in use. */
+/** A table above `RETAINED_CAPACITY` shrinks when less than 1/8 of its capacity is in use. */
 const SHRINK_FACTOR = 8;
 
 function hashOf(key: string): number { // hot: per look-up
@@ -61,7 +62,8 @@ export class KeyTable<K extends string, V extends object | number> implements Re
   /** Hash of the key at each position. */
   #hashes: Int32Array;
   /**
-   * Insertion sequence number at each position. Iterators resume by it after compaction has moved entries.
+   * Insertion sequence number of the entry at each position. An iterator uses these numbers to find its place
+   * again after compaction has moved entries.
    */
   #ranks: Float64Array;
   /** The open-addressing index: pairs of hash and position. Two slots per position; no hash occurs twice. */
@@ -70,7 +72,10 @@ export class KeyTable<K extends string, V extends object | number> implements Re
   readonly #collided = new StringMap<K, number>();
   /** Number of positions used, including gaps. */
   #used = 0;
-  /** All earlier positions are gaps. Saves rescanning them when a caller keeps removing the oldest entry. */
+  /**
+   * All positions before this one are gaps. Iteration starts here, so that a caller that keeps removing the
+   * oldest entry does not rescan the gaps each time.
+   */
   #first = 0;
   #added = 0;
   #size = 0;

@@ -9,9 +9,9 @@
 const FEW = 8;
 
 /**
- * A set of tasks, workers or clients. A small set is an immutable array, which takes less memory and time
- * than a `Set`; there can be millions of them. Large sets use the same class, or V8 would deoptimize the code
- * that handles tasks when it meets the first large one.
+ * A set of tasks, workers or clients. There can be millions of these sets, so a small one is stored as an
+ * immutable array, which takes less memory and time than a `Set`. Large sets are instances of the same class.
+ * With a second class, V8 would deoptimize the code that handles tasks when it met the first large set.
  */
 export class Members<T> implements Iterable<T> {
   /** The members as an array. For a large set this is a cache, which each change invalidates. */
@@ -88,8 +88,8 @@ export class Members<T> implements Iterable<T> {
 export const NONE: Members<never> = new Members(noObjects());
 
 /**
- * Returns an empty array that V8 types as holding objects. `[]` is typed as integers, and would make loops
- * polymorphic.
+ * Returns an empty array that V8 treats as an array of objects. V8 treats `[]` as an array of integers, which
+ * would make the loops over members polymorphic, and slower.
  */
 function noObjects(): never[] {
   const list = [{}];

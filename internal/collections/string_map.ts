@@ -10,7 +10,8 @@
  */
 
 /**
- * Prefix for numeric strings, and for strings that already start with it (a name may; a task key never does).
+ * Prefix under which numeric strings are stored. It is also added to strings that already start with it, so
+ * that removing it is unambiguous. A name may start with it; a task key never does.
  */
 const GUARD = "\u0001#";
 const GUARD_FIRST = GUARD.charCodeAt(0);

@@ -12,14 +12,14 @@ export interface StoryEntry<StateName extends string> {
   readonly key: string;
   /** {@linkcode TRANSITION}, or the name of another logged event. */
   readonly event: string;
-  /** State before. */
+  /** State of the task before the event. */
   readonly start: StateName;
   /**
    * The requested state. With `start`, it selects a row of the transition table. For other events it is the
    * name of `NO_STATE`.
    */
   readonly recommended: StateName;
-  /** State after, which may differ from the requested state. */
+  /** State of the task after the event, which may differ from the requested state. */
   readonly finish: StateName;
   /** Id of the stimulus that caused the event. */
   readonly stimulusId: string;
@@ -43,7 +43,7 @@ interface Recommender<StateName extends string> {
   readonly found: Record<string, StateName> | undefined;
 }
 
-/** The event of entries that are transitions. */
+/** The value of `StoryEntry.event` for a state transition. */
 export const TRANSITION = "transition";
 
 /**
@@ -118,8 +118,8 @@ export class Story<StateName extends string> {
   }
 
   /**
-   * Stores a cause and returns its index. The ring has room for one per entry, so no live cause is
-   * overwritten.
+   * Stores a cause and returns its index. There is room for as many causes as entries, so a cause that an
+   * entry still refers to is never overwritten.
    */
   #storeCause(event: string, stimulusId: string, time: number): number { // hot: per transition
     let at = this.#cause;

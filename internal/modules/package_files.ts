@@ -12,8 +12,9 @@ import { DistributedError } from "../errors.ts";
 import { runtime } from "../runtime.ts";
 
 /**
- * URL of this module, or a placeholder in a CommonJS bundle, which has no `import.meta.url`. Client modules
- * find files through {@linkcode PACKAGE}, because tsx lacks `import.meta.resolve` in CommonJS.
+ * URL of this module, or a placeholder in a CommonJS bundle, which has no `import.meta.url`. The client's
+ * modules must locate files relative to {@linkcode PACKAGE}, because the tsx loader has no
+ * `import.meta.resolve` in CommonJS.
  */
 const HERE: string = import.meta.url ?? "file:///C:/bundle.cjs"; // valid on Windows and POSIX
 

@@ -9,7 +9,8 @@ const PACKAGE = /^(npm|jsr):\/?((?:@[^/@]+\/)?[^/@]+)(?:@([^/]*))?(\/.*)?$/;
 const EXACT = /^=?v?\d+\.\d+\.\d+(?:[-+].*)?$/;
 const RANGE = /^([\^~]?)(\d+)(?:\.(\d+))?(?:\.(\d+)(-[^+]*)?)?$/;
 /**
- * Never pinned: workers have their own copy of this package, and its task API is the same in all versions.
+ * Name of this package, whose version is never pinned. Workers have their own copy of it, and its task API is
+ * the same in all versions.
  */
 const OWN = "@dask/distributed";
 

@@ -1,6 +1,6 @@
 /**
- * Distinguishes file paths from package names in `require` calls. Clients version the files and workers look
- * the versions up, so both must use the same rule.
+ * Distinguishes file paths from package names in `require` calls. A client records a version for each
+ * required file, and a worker looks that version up, so both must agree on what is a file path.
  *
  * @module
  */

@@ -53,7 +53,10 @@ export function listFrom<T>(what: string, wanted: string, value: Iterable<T>): T
   throw wrongArgument(`${what} takes ${wanted}, not ${described(value)}`);
 }
 
-/** Whether `value` is iterable. Strings don't count, as no caller means their characters. */
+/**
+ * Whether `value` is iterable. Strings don't count, because a caller who passes a string does not mean a list
+ * of its characters.
+ */
 function isIterable(value: unknown): value is Iterable<unknown> {
   return typeof value === "object" && value !== null &&
     typeof (value as Partial<Iterable<unknown>>)[Symbol.iterator] === "function";

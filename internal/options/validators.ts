@@ -46,7 +46,7 @@ export const SIGNAL: Validator = {
 /** A function. */
 export const FUNCTION: Validator = { wanted: "a function", accepts: (value) => typeof value === "function" };
 
-/** `null`, for options where it differs from leaving the option out. */
+/** Accepts only `null`. For options where `null` means something other than leaving the option out. */
 export const NOTHING: Validator = { wanted: "null", accepts: (value) => value === null };
 
 /** Path of a file. */

@@ -11,7 +11,10 @@
 import { assert } from "../assert.ts";
 import type { Edges } from "./adjacency_lists.ts";
 
-/** Limit for detours: at most 8 dependents of the shared result, each reachable within 8 tasks. */
+/**
+ * Limit for detours. The walk takes a detour only for a result with at most 8 dependents, each of which can
+ * be computed by running at most 8 more tasks.
+ */
 const NEAR = 8;
 /** Sentinel for "no task". */
 const NONE = -1;
@@ -27,7 +30,8 @@ export class Walk {
   /** The tasks ordered so far. */
   readonly #walked: Uint32Array;
   /**
-   * Number of tasks ordered so far, and number of tasks in `#submitted` that were used as starting points.
+   * `#placed` is the number of tasks ordered so far. `#begun` is the number of tasks in `#submitted` that the
+   * walk has used as starting points.
    */
   #placed = 0;
   #begun = 0;
@@ -80,8 +84,9 @@ export class Walk {
   }
 
   /**
-   * Returns the order once the walk is complete. Components are sorted by their last submitted task. Sorting
-   * by the first would let one early input pull a whole graph ahead of unrelated work.
+   * Returns the order once the walk is complete. Connected components are sorted by their last submitted
+   * task. If they were sorted by their first task, one input that was submitted early would pull its whole
+   * component ahead of unrelated work.
    */
   order(): Uint32Array {
     const { length } = this.#walked;

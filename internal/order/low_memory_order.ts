@@ -13,18 +13,27 @@ import { Walk } from "./depth_first_order.ts";
 const FEW = 10;
 /** Another order replaces submission order only if it holds at most half as many results. */
 const FAR_FEWER = 2;
-/** A task with more than 10 inputs is a collector. Its inputs are held in any order, and are often small. */
+/**
+ * A task with more than 10 inputs is called a collector. All its inputs must be in memory together, whatever
+ * the execution order, and they are often small.
+ */
 const COLLECTOR_INPUTS = 10;
-/** A result with more than 4 dependents may be split by them, and so be far larger than their results. */
+/**
+ * A result with more than 4 dependents counts as widely used. Each dependent may extract just one piece of
+ * it, so it may be far larger than the dependents' results.
+ */
 const FEW_DEPENDENTS = 4;
 /** Number of tasks that are ordered between two yields to the event loop. */
 const TASKS_PER_STEP = 10_000;
 
 /** Peak numbers of results in memory, if tasks run one at a time. */
 export interface HeldResults {
-  /** The peak for a given order. */
+  /** Peak number of results in memory for a given execution order. */
   readonly all: number;
-  /** The peak without results that only collectors still need, as those can dominate the count. */
+  /**
+   * Like `all`, but not counting results that only collectors (tasks with many inputs) still need. Such
+   * results can dominate the count.
+   */
   readonly passing: number;
   /** Lower bound for any order: the largest number of inputs of one task. */
   readonly needed: number;
@@ -88,7 +97,8 @@ export function* lowMemoryOrder(
   const isBetter = held.all * FAR_FEWER <= before.all ||
     (hidesMany && held.passing * FAR_FEWER <= before.passing && held.all <= before.all + FEW);
   if (!isBetter) return submitted;
-  // A shuffle holds few pieces only by keeping all its inputs, and then rereads each for every output.
+  // Reject the new order if it holds many more widely used results. In a shuffle, such an order holds few
+  // small pieces, but keeps all the large inputs, and rereads each input for every output.
   const widelyUsed = (tasks: Uint32Array) => peakOf(inputs, tasks, before.needed, dependents);
   return widelyUsed(order) > Math.max(FEW, FAR_FEWER * widelyUsed(submitted)) ? submitted : order;
 }

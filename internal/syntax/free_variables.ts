@@ -19,8 +19,8 @@ export interface Dependencies {
   /** Names that the function does not declare, each once, at its first use. Globals are among them. */
   readonly free: readonly NameUse[];
   /**
-   * Undeclared names used as the operand of `typeof`. That never throws, so they are in `free` only if they
-   * have other uses too.
+   * Undeclared names used as the operand of `typeof`. Since `typeof` does not throw for an undeclared name,
+   * such a name is in `free` only if it is also used in another way.
    */
   readonly tested: readonly NameUse[];
   /** `this`, `super`, `import.meta` and relative imports, which can't work on a worker. */
@@ -41,7 +41,10 @@ export function outerNamesOf(statement: SyntaxNode): ReadonlyMap<string, NameUse
   return analysis.free;
 }
 
-/** Returns the offsets of the names after `typeof` that no scope of a whole module declares. */
+/**
+ * Returns the source offsets of the operands of `typeof` that are not declared anywhere in their scope, up to
+ * the top level of the module `program`.
+ */
 export function globalsTestedIn(program: SyntaxNode): ReadonlySet<number> {
   const analysis = new Analysis();
   analysis.module(program);
@@ -94,8 +97,8 @@ class Analysis {
   }
 
   /**
-   * Analyses a function. `hasThisValue` is whether its `this` is valid on a worker; arrow functions inherit
-   * that.
+   * Analyses a function. `hasThisValue` is true if the function's `this` is valid on a worker. An arrow
+   * function ignores the flag, and uses that of the enclosing scope.
    */
   function(node: SyntaxNode, outer: Scope | undefined, hasThisValue: boolean): void {
     const isArrow = node.type === "ArrowFunctionExpression";

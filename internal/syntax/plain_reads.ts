@@ -26,7 +26,10 @@ import { type Write, writesOf } from "./writes.ts";
 
 const words = (list: string): ReadonlySet<string> => new Set(list.trim().split(/\s+/));
 
-/** Not listed, among others: `this`, classes, `try`, `import()` and tagged templates. */
+/**
+ * The allowed types of syntax nodes. Among those not allowed are `this`, classes, `try`, `import()` and
+ * tagged templates.
+ */
 const SYNTAX = words(`
   ArrowFunctionExpression FunctionDeclaration FunctionExpression CallExpression NewExpression
   Identifier Literal TemplateLiteral TemplateElement ArrayExpression ObjectExpression Property SpreadElement
@@ -64,7 +67,10 @@ const CALLBACKS: ReadonlyMap<string, number> = new Map([
 /** Classes whose `new` never returns an argument, or a view of one. */
 const CONSTRUCTORS = words("Array Date Error Map RangeError Set TypeError");
 
-/** Given a buffer, `new` returns a view of it. So the function may write to it only if it gave a size. */
+/**
+ * Typed array classes. Given a buffer, their constructor returns a view of it, not a copy. So the analysed
+ * function may write to a typed array only if it created that array from a size.
+ */
 const TYPED_ARRAYS = words(`
   BigInt64Array BigUint64Array Float16Array Float32Array Float64Array Int8Array Int16Array Int32Array
   Uint8Array Uint8ClampedArray Uint16Array Uint32Array`);
@@ -94,10 +100,13 @@ function isListedSyntax(node: SyntaxNode): boolean {
     node["operator"] !== "delete";
 }
 
-/** A test of an expression. It must fail for a missing one, which stands for an unknown value. */
+/** A predicate on an expression. It must return false for `undefined`, which stands for an unknown value. */
 type Test = (node: SyntaxNode | undefined) => boolean;
 
-/** Rules 2 to 4, for one function. */
+/**
+ * Checks one function against rules 2 to 4 of this module's description: which calls, writes and property
+ * names are allowed.
+ */
 class Rules {
   /** The variable that each identifier refers to. Globals are absent. */
   readonly #variables: ReadonlyMap<SyntaxNode | undefined, string>;
@@ -110,7 +119,8 @@ class Rules {
     this.#variables = resolveVariables(fn);
     const ofVariables = writes.filter(({ target }) => this.#variables.has(target));
     this.#writes = Map.groupBy(ofVariables, ({ target }) => this.#variables.get(target));
-    // Assume that all are numeric, then drop those with another value until none is left to drop.
+    // First assume that all variables are numeric. Then repeatedly remove those that are assigned a
+    // non-numeric value, until the set no longer changes.
     for (const variable of this.#writes.keys()) this.#numeric.add(variable);
     for (let size = Infinity; this.#numeric.size < size;) {
       size = this.#numeric.size;
@@ -120,7 +130,7 @@ class Rules {
     }
   }
 
-  /** Checks calls, and the names in object literals. */
+  /** Whether a node keeps to the rules. Only calls, `new` and the names in object literals are restricted. */
   allows(node: SyntaxNode): boolean {
     switch (node.type) {
       case "CallExpression":
@@ -138,7 +148,10 @@ class Rules {
     }
   }
 
-  /** Checks an assignment. */
+  /**
+   * Whether an assignment is allowed: its target must be the function's own variable, or a property of a
+   * container that the function created.
+   */
   allowsWrite({ target, value }: Write): boolean {
     if (target.type !== "MemberExpression") return this.#variables.has(target);
     return this.#isOwnContainer(asNode(target["object"])) && this.#allowsName(target, value);
@@ -165,7 +178,8 @@ class Rules {
     if (index === undefined) return true;
     if (args.some(({ type }) => type === "SpreadElement")) return false;
     const callback = args[index];
-    // A callback with a callback of its own would get an element for that.
+    // A built-in that takes a callback itself, such as `Array.from`, is not allowed as a callback. It would
+    // call one of its arguments, and those are not checked.
     const isListed = this.#isListedFunction(callback) && !CALLBACKS.has(this.#globalName(callback));
     return callback === undefined || isListed || this.#isOwnFunction(callback);
   }
@@ -215,8 +229,9 @@ class Rules {
   }
 
   /**
-   * Whether an expression is the result of arithmetic or of a comparison. As `+` also joins strings, it may
-   * be a string that contains such a result. No name in this module's lists does, nor does `buffer`.
+   * Whether an expression is the result of arithmetic or of a comparison. Because `+` also joins strings, the
+   * value may be a string that contains such a result. That is harmless as a property key: it can't equal
+   * `buffer`, or any name in this module's lists.
    */
   #isNumeric(node: SyntaxNode | undefined): boolean {
     switch (node?.type) {

@@ -54,13 +54,19 @@ function isNoParameter(member: SyntaxNode, fn: SyntaxNode): boolean {
   return nameOf(member) === "length" || (typeof index === "number" && index >= nodesOf(fn["params"]).length);
 }
 
-/** Whether a node is `… instanceof F` within `F`. Without a receiver that is false in both modes. */
+/**
+ * Whether a node is `… instanceof F` within the function `F`. If `F` is called without a receiver, `this
+ * instanceof F` is false in both strict and sloppy mode.
+ */
 function isInstanceofSelf(node: SyntaxNode, fn: SyntaxNode): boolean {
   const name = asNode(fn["id"])?.["name"];
   return node["operator"] === "instanceof" && name !== undefined && asNode(node["right"])?.["name"] === name;
 }
 
-/** Whether a function is a method, or `root` uses it by name, and only as a constructor. */
+/**
+ * Whether `fn` always gets a `this` value. That is so if it is a method, or if `root` refers to it by name
+ * and calls it only with `new`.
+ */
 function hasReceiver(fn: SyntaxNode, parent: SyntaxNode, root: SyntaxNode): boolean {
   if (parent.type === "Property" || asNode(parent["left"])?.type === "MemberExpression") return true;
   const name = asNode(parent["id"] ?? fn["id"])?.["name"];

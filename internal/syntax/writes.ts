@@ -11,7 +11,9 @@ import { asNode, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 export interface Write {
   /** An identifier or a member expression. */
   readonly target: SyntaxNode;
-  /** The expression whose value the target gets; undefined if none has it, as for a parameter. */
+  /**
+   * The expression that is assigned; undefined if the value has no expression of its own, as for a parameter.
+   */
   readonly value: SyntaxNode | undefined;
 }
 
@@ -49,7 +51,10 @@ export function findSelfAssignment(fn: SyntaxNode): SyntaxNode | undefined {
   return targets.find((target) => variables.get(target) === variables.get(id));
 }
 
-/** Takes a pattern apart. The values of its parts are unknown. */
+/**
+ * Returns one write for each target in a pattern. Targets inside a destructuring pattern get an unknown
+ * value.
+ */
 function writesTo(pattern: unknown, value?: SyntaxNode): Write[] {
   const target = asNode(pattern);
   switch (target?.type) {

@@ -19,7 +19,8 @@ const { at } = Array.prototype; // tasks may replace it
 /** Whether an array is long, and seems to hold floats. */
 export function mayBeFloatList(list: readonly unknown[]): boolean { // hot: per array
   if (list.length < LENGTH_MIN || list.at !== at) return false;
-  // Skip index 0, which often holds 0. Frozen arrays would be a fifth element kind.
+  // Sample index 1, because index 0 often holds the integer 0. Exclude frozen arrays: V8 gives them a fifth
+  // element kind, which would make `at` slow.
   return (isFloat(list.at(1)) || isFloat(list.at(-1))) && Object.isExtensible(list);
 }
 

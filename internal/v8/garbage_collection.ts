@@ -29,7 +29,10 @@ const SMALL_HEAP_BYTES_PAUSED = 3 * SMALL_HEAP_BYTES;
  * doubled.
  */
 const TRIGGER_FRACTION = 1 / 8;
-/** The trigger buffer is at least 4 times the used heap, as V8 lets a heap grow that much between two GCs. */
+/**
+ * The trigger buffer is at least 4 times the size of the used heap, because V8 lets a heap grow by that
+ * factor between two GCs.
+ */
 const GROWTH = 4;
 /** Milliseconds within which an incremental GC is expected to finish. */
 const INCREMENTAL_TIMEOUT_MS = 2000;
@@ -95,8 +98,8 @@ export function collectGarbage(urgency = 1): void {
 }
 
 /**
- * Runs a synchronous GC if the heap is small, and returns whether it did. An incremental GC can take two
- * seconds.
+ * Runs a synchronous GC if the heap is small, and returns whether it did. That frees memory sooner than an
+ * incremental GC, which can take two seconds.
  */
 export function collectIfQuick(): boolean {
   if (getHeapStatistics().used_heap_size >= SMALL_HEAP_BYTES_PAUSED) return false;

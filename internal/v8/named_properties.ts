@@ -12,7 +12,8 @@ import { inspect } from "node:util";
 /** V8's property filter for enumerable properties. */
 const ENUMERABLE = 2;
 /**
- * Maximum length of a view whose keys are listed with `Reflect.ownKeys`. Bun has no fast way for longer ones.
+ * Maximum length of a typed array whose keys are listed with `Reflect.ownKeys`. On Bun, longer arrays are not
+ * checked, because it has no fast way to do so.
  */
 const FEW = 16;
 

@@ -7,7 +7,7 @@
 
 /** A frame of a stack, as V8 gives it. */
 export interface RawFrame {
-  /** URL of the module with its query; a path for files that are no modules. */
+  /** URL of the module, including its query; a path for files that are not modules. */
   getScriptNameOrSourceURL(): string | null | undefined;
   /** Line, from 1. */
   getLineNumber(): number | null;

@@ -11,15 +11,18 @@
 import { getHeapStatistics } from "node:v8";
 import { collectGarbage, collectGarbageSync, collectIfQuick, onCollected } from "./garbage_collection.ts";
 
-/** Dropped bytes at which an idle thread triggers a GC, which takes about 20 ms. */
+/**
+ * An idle thread triggers a GC once it has dropped this many bytes of shared memory. A GC takes about 20 ms.
+ */
 const IDLE_BYTES = 32 * 2 ** 20;
 /**
- * Dropped bytes at which a thread triggers a GC between two tasks. Higher, as each GC delays the next task.
+ * A thread triggers a GC between two tasks once it has dropped this many bytes. This is higher than
+ * `IDLE_BYTES`, because each GC delays the next task.
  */
 const BETWEEN_TASKS_BYTES = 128 * 2 ** 20;
-/** A thread that drops fewer bytes between two calls of `freeIfIdle` counts as idle. */
+/** A thread counts as idle if it drops fewer than this many bytes between two calls of `freeIfIdle`. */
 const IDLE_DROP_BYTES = 2 ** 20;
-/** Dropped bytes at which even a busy thread triggers a GC. */
+/** Even a busy thread triggers a GC once it has dropped this many bytes. */
 const BUSY_BYTES = 512 * 2 ** 20;
 
 /**
@@ -61,8 +64,8 @@ export function droppedBytes(): number {
 }
 
 /**
- * Triggers a GC if enough bytes were dropped. Returns whether enough remain to call again when the thread is
- * idle.
+ * Triggers a GC if this thread has dropped enough shared memory. Returns true if so many dropped bytes are
+ * still uncollected that the caller should call again when the thread is idle.
  *
  * @param isIdle Whether the thread has had nothing to do for a while.
  */

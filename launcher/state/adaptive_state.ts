@@ -81,8 +81,8 @@ export class AdaptiveState {
       if (surplus < 0) this.#learn();
       return { start: isPaused ? 0 : -surplus, close: [] };
     }
-    // Close starting workers first, since they hold no results; the newest first, since it would be ready
-    // last.
+    // Close starting workers first, because they hold no results. Among them, close the newest first, because
+    // it would be the last to become ready.
     const candidates = [...planned.filter((name) => starting.has(name)).reverse(), ...spare];
     const known = new Set(planned);
     const spared = new Map<string, number>();
@@ -101,7 +101,8 @@ export class AdaptiveState {
   }
 
   /**
-   * Called when workers are missing. If one was just closed, the load is bursty, so wait longer next time.
+   * Adjusts the wait before closing workers; called when the cluster has too few. If a worker was closed
+   * shortly before, the load is bursty, so the wait is doubled.
    */
   #learn(): void {
     const isRegretted = this.#polls - this.#closedAt <= this.#wait;

@@ -75,7 +75,7 @@ export class Config {
     return new Config([...this.layers, ...nested], this.unread);
   }
 
-  /** Returns a copy in which only the built-in settings remain below `key`. */
+  /** Returns a copy in which the setting or section `key` is reset to its built-in defaults. */
   without(key: string): Config {
     const path = key.split(".");
     return new Config(

@@ -21,7 +21,7 @@ export const DEFAULTS: ConfigSection = {
       "allowed-failures": 3,
       bandwidth: 100_000_000,
       "blocked-handlers": [],
-      "client-ttl": "30s", // not Dask's
+      "client-ttl": "30s", // not a Dask setting
       "default-data-size": "1kiB",
       dashboard: {
         status: { "task-stream-length": 1000 },
@@ -39,33 +39,33 @@ export const DEFAULTS: ConfigSection = {
       "idle-timeout": null,
       "no-workers-timeout": null,
       locks: { "lease-timeout": "30s" },
-      "many-inputs": 4, // not Dask's
+      "many-inputs": 4, // not a Dask setting
       preload: [],
       "preload-argv": [],
       "rootish-taskgroup": 5,
       "rootish-taskgroup-dependencies": 5,
-      "transition-counter-max": null, // an argument in Dask
+      "transition-counter-max": null, // in Dask, an argument of `Scheduler`
       "unknown-task-duration": "500ms",
       validate: false,
-      "verify-contact-address": true, // not Dask's
+      "verify-contact-address": true, // not a Dask setting
       "work-stealing": true,
       "work-stealing-interval": "100ms",
       "worker-saturation": 1.1,
       "worker-ttl": "5 minutes",
     },
     worker: {
-      "actor-threads": null, // not Dask's
+      "actor-threads": null, // not a Dask setting
       "blocked-handlers": [],
-      "cancel-grace": "1s", // not Dask's
-      "loop-checks": true, // not Dask's
-      "tasks-per-thread": 1, // not Dask's
-      executor: "threads", // not Dask's
-      "task-permissions": null, // not Dask's
-      "tasks-per-process": null, // not Dask's
-      "thread-heap": "2GiB", // not Dask's
+      "cancel-grace": "1s", // not a Dask setting
+      "loop-checks": true, // not a Dask setting
+      "tasks-per-thread": 1, // not a Dask setting
+      executor: "threads", // not a Dask setting
+      "task-permissions": null, // not a Dask setting
+      "tasks-per-process": null, // not a Dask setting
+      "thread-heap": "2GiB", // not a Dask setting
       connections: { outgoing: 50, incoming: 10 },
       lifetime: { duration: null, stagger: "0 seconds", restart: false },
-      "log-arguments": true, // not Dask's; Dask always logs them
+      "log-arguments": true, // not a Dask setting; Dask always logs task arguments
       memory: {
         target: 0.6,
         spill: 0.7,
@@ -94,13 +94,14 @@ export const DEFAULTS: ConfigSection = {
       environ: {},
       preload: [],
       "preload-argv": [],
-      "hang-timeout": "1 minute", // not Dask's
+      "hang-timeout": "1 minute", // not a Dask setting
       "pre-spawn-environ": {
-        // Not Dask's. Gives large results 2 MiB pages, which are much cheaper to allocate. Without the
-        // `hwcaps` part, glibc can ignore the `hugetlb` part.
+        // Dask does not set this variable. It gives large results 2 MiB pages, which are much cheaper to
+        // allocate. Without the `hwcaps` part, glibc can ignore the `hugetlb` part.
         GLIBC_TUNABLES: "glibc.malloc.hugetlb=1:glibc.cpu.hwcaps=-AVX512VL",
         MALLOC_TRIM_THRESHOLD_: 65_536,
-        // Not Dask's. Otherwise TLS requests memory from the OS again for each slice of a large message.
+        // Dask does not set this variable. Without it, TLS requests memory from the OS again for each slice
+        // of a large message.
         MALLOC_TOP_PAD_: 2 * 2 ** 20,
         OMP_NUM_THREADS: 1,
         MKL_NUM_THREADS: 1,
@@ -112,7 +113,7 @@ export const DEFAULTS: ConfigSection = {
       heartbeat: "5s",
       preload: [],
       "preload-argv": [],
-      reconnect: "30s", // not Dask's
+      reconnect: "30s", // not a Dask setting
     },
     comm: {
       compression: false,
@@ -121,7 +122,7 @@ export const DEFAULTS: ConfigSection = {
       retry: { count: 0, delay: { min: "1s", max: "20s" } },
       shard: "64MiB",
       timeouts: { connect: "30s", tcp: "30s" },
-      // Not Dask's; comm/core/limits/limits.ts says what each is for.
+      // These limits are not Dask settings. comm/core/limits/limits.ts explains each of them.
       limits: {
         "handshake-timeout": "10s",
         "handshake-bytes": "4KiB",
@@ -149,7 +150,7 @@ export const DEFAULTS: ConfigSection = {
         scheduler: { cert: null, key: null },
         worker: { cert: null, key: null },
         client: { cert: null, key: null },
-        // Not Dask's:
+        // The remaining TLS settings are not Dask settings.
         "crl-file": null,
         revoked: null,
         authorization: null,

@@ -78,7 +78,10 @@ function gather(options: LoadOptions, before?: Config): Config {
 }
 
 const loadedWith = new WeakMap<Config, LoadOptions>();
-/** The latest reload of each configuration. Roles keep their original one, which lacks files added later. */
+/**
+ * Maps each configuration to its latest reloaded version. A scheduler or worker keeps its original `Config`,
+ * which does not know about files that were added later.
+ */
 const reloadedAs = new WeakMap<Config, Config>();
 
 /**
@@ -123,7 +126,10 @@ export function freshConfig(config: Config): Config {
 
 const REVOKED = "distributed.comm.tls.revoked";
 
-/** Adds the revocations of `fresh` to `kept`; otherwise a deleted file's list would override a newer one. */
+/**
+ * Returns `kept` with the revoked certificates of `fresh` added. `kept` includes the settings of deleted
+ * files, whose revocation list could otherwise override a newer list.
+ */
 function withRevokedOf(fresh: Config, kept: Config): Config {
   const origin = fresh.origin(REVOKED);
   if (origin === kept.origin(REVOKED)) return kept;
@@ -145,7 +151,8 @@ export type ConfigRecipe =
 export function recipeOf(config: Config, changes: ConfigEnvironment = {}): ConfigRecipe {
   const load = loadedWith.get(config);
   if (load === undefined) return { layers: config.layers, unread: config.unread };
-  // Permission to read only some variables can't be passed on, so their values are sent instead.
+  // If this process may read only some environment variables, the other process can't inherit that
+  // permission. So the values of the variables are sent to it instead.
   const isInherited = load.env === undefined && runtime.may({ name: "env" });
   return {
     load: isInherited ? load : { ...load, env: { ...load.env ?? readEnvironment().env, ...changes } },

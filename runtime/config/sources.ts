@@ -122,8 +122,9 @@ export function readPlace(place: string, isNamed = false, before?: Found): Found
 }
 
 /**
- * Whether failing to read `path` is fatal, because skipping it could drop certificate revocations. A path
- * that access is denied to, or that is not a file, is skipped unless it was read before.
+ * Whether failing to read `path` is fatal. By default it is, because skipping a file could drop certificate
+ * revocations. The exception is a path that is not a file, or to which access is denied: it is skipped,
+ * unless an earlier load has read it.
  */
 function isRequired(path: string, cause: unknown, before: Found | undefined): boolean {
   const fault = runtime.faultOf(cause);
@@ -161,7 +162,7 @@ function readFile(path: string): ConfigLayer[] {
   return [{ source: path, settings: value }];
 }
 
-/** Settings that can be true or false, also those whose default is neither. */
+/** Paths of the settings that accept true or false, including those whose default is not a boolean. */
 const BOOLEANS: readonly string[] = [
   ...leaves(DEFAULTS).filter(([, value]) => typeof value === "boolean").map(([path]) => path),
   "distributed.comm.require-encryption",
@@ -170,7 +171,10 @@ const BOOLEANS: readonly string[] = [
   ),
 ];
 
-/** The words that PyYAML reads as booleans, after YAML 1.1; the parser here is one of YAML 1.2. */
+/**
+ * The words that Dask's PyYAML reads as booleans, following YAML 1.1. The parser used here follows YAML 1.2,
+ * and reads them as strings.
+ */
 const YES = "yes|Yes|YES|on|On|ON";
 const NO = "no|No|NO|off|Off|OFF";
 const WORDS = new RegExp(String.raw`(?<=[\s:,[{])(?:${YES}|${NO})(?=$|[\s,\]}])`, "g");

@@ -53,8 +53,8 @@ export class Tree {
   }
 
   /**
-   * Returns the source of the value at `path`; failing that, of the latest value below it, or of its nearest
-   * ancestor.
+   * Returns the source of the value at `path`. If `path` has no source of its own, returns the source of the
+   * most recently set value below it, or else that of its nearest ancestor.
    */
   origin(path: string): string | undefined {
     const plain = plainPath(path);
@@ -83,7 +83,7 @@ export class Tree {
       if (isSection(value)) {
         const section = isSection(old) ? old : emptySection();
         into[name] = section;
-        if (!isSection(old)) this.#origins.delete(plainPath(path)); // it was null, for example
+        if (!isSection(old)) this.#origins.delete(plainPath(path)); // a section replaces a plain value
         if (Object.keys(value).length === 0) this.#origins.set(plainPath(path), source);
         this.#merge(section, value, source, `${path}.`);
         continue;

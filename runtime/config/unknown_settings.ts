@@ -12,7 +12,7 @@ import { ConfigError } from "./errors.ts";
 import { type ConfigSection, isSection, leaves, plainPath } from "./tree.ts";
 
 const KNOWN: readonly string[] = leaves(DEFAULTS).map(([path]) => plainPath(path));
-/** `authorization` is a list of rules, or a section that has them. */
+/** The setting `authorization` is either a list of rules, or a section that has the list at this path. */
 const RULES = "distributed.comm.tls.authorization.rules";
 /** Sections where unknown keys are errors: a typo there could disable authentication or a limit. */
 const STRICT: readonly (readonly [section: string, known: readonly string[]])[] = [
@@ -33,7 +33,7 @@ export function checkStrictKeys({ source, settings }: ConfigLayer): void {
 const TLS_PARTS: readonly string[] = ["tls", "ca-file", "require-encryption"];
 const MISPLACED = /^(?:distributed|comm|tls|security)(?:\.|$)/;
 
-/** Refuses TLS settings in the wrong place, because ignoring them would mean plain text. */
+/** Refuses TLS settings in the wrong section. If they were ignored, connections would not be encrypted. */
 function checkMisplaced(source: string, given: string): void {
   const path = plainPath(given);
   if (!MISPLACED.test(path) || isUsed(path) || UNUSED.some((known) => isBelow(path, known))) return;

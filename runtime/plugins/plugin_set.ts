@@ -50,7 +50,7 @@ interface Member<Plugin> {
 
 /** A pending call of {@linkcode PluginSet.add}. */
 interface Adding {
-  /** Outcome of the next call for the same name. */
+  /** Outcome of the next call of `add` for the same plugin name, if there is one. */
   later?: Promise<unknown>;
 }
 
@@ -146,10 +146,12 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   /**
-   * Sets up a plugin, replacing any with the same name. Resolves to the setup's error, or `undefined` on
-   * success. Rejects if `making` does. The last call for a name wins: a plugin that is removed or replaced
-   * while pending is never set up. If it was replaced, this call has the same outcome as the later one,
-   * because several clients may register the same plugin at once.
+   * Sets up a plugin, replacing any with the same name. Resolves to the error that its setup threw, or to
+   * `undefined` on success. Rejects if the promise `making` rejects.
+   *
+   * The last call for a name wins: a plugin that is removed or replaced while pending is never set up. If it
+   * was replaced, this call has the same outcome as the call that replaced it, because several clients may
+   * register the same plugin at once.
    */
   add(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
     this.#overtaken?.add(name);

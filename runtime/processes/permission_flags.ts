@@ -64,7 +64,10 @@ export async function childFlags(
   return [...flags.map((kind) => `--allow-${kind}`), ...parts.flat(), ...named];
 }
 
-/** Returns the flag that grants those `known` needs of one kind that this process has. */
+/**
+ * Returns the `--allow-…` flag for the entries of `known` that are of this kind, and that this process is
+ * permitted itself.
+ */
 async function partOf(kind: Permission, known: readonly KnownNeed[]): Promise<string[]> {
   const found: string[] = [];
   for (const need of known) {
@@ -83,7 +86,7 @@ async function isWhole(name: Permission | "import"): Promise<boolean> {
 
 const SHORT: Readonly<Record<string, Permission>> = { R: "read", W: "write", N: "net", E: "env", S: "sys" };
 
-/** Whether a flag allows or denies a kind of permission, or is for all of them. */
+/** Whether a flag allows or denies this kind of permission. Flags such as `--allow-all` match every kind. */
 function names(flag: string, kind: Permission | "import"): boolean {
   const [name = ""] = flag.split("=", 1);
   if (/^(?:-A|--allow-all|-P|--permission-set)$/.test(name)) return true;

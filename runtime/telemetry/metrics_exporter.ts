@@ -70,8 +70,8 @@ export class MetricsExporter implements Disposable {
   }
 
   /**
-   * Reports the current values; without a `result`, only registers the metrics. Never throws, because Deno
-   * would end the process.
+   * Reports the current values to `result`. Without a `result`, it only registers the metrics. Never throws,
+   * because Deno ends the process if an export callback throws.
    */
   async #report(result?: BatchResult): Promise<void> {
     let readings: readonly Reading[];

@@ -10,7 +10,9 @@ import type { SpanContext } from "./api.ts";
 /** Annotations of a task. */
 type Annotations = Readonly<Record<PropertyKey, unknown>>;
 
-/** Later versions may append fields; version `ff` is invalid. */
+/**
+ * Matches a `traceparent` string. Later versions of the format may append fields; version `ff` is invalid.
+ */
 const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(?:-|$)/;
 
 /**

@@ -8,8 +8,8 @@ import type { InlinedInputs, PositionRun } from "../../protocol/messages/types/r
 import { deserializeFrame } from "../../protocol/values/values.ts";
 
 /**
- * Caches the keys of each `Map` argument, whose entries are addressed by index. No task has seen these maps
- * yet.
+ * Caches the keys of each `Map` argument, because paths address a map's entries by index. The cache can't be
+ * stale, since no task has had a chance to change these maps yet.
  */
 const keysByMap = new WeakMap<object, readonly unknown[]>();
 

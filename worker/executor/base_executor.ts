@@ -101,7 +101,7 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   #flushPending(): void {
     const outcomes = this.#pending;
     this.#pending = [];
-    // the entries are already deleted; a key may have a new one
+    // Not `report`: the entries are already deleted, and a key may have been submitted again since.
     if (!this.isClosing) this.#onOutcomes(outcomes);
   }
 
@@ -111,8 +111,8 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   }
 
   /**
-   * Forgets a request, and returns a failure with an error that the executor raised. `thread` is where it
-   * ran.
+   * Forgets a request, and returns its failure outcome, for an error that the executor itself raised.
+   * `thread` identifies the thread that ran the task.
    */
   protected failure({ request }: Entry, error: Error, thread: number, seconds: number): ExecutionOutcome {
     this.entries.delete(request.key);

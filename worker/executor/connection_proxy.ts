@@ -64,7 +64,7 @@ export interface ProxyServer {
 
 /**
  * Creates the worker's side of the proxy. `answer` sends messages back to the tasks. `permissions` are the
- * tasks'; default: the worker's.
+ * permissions of those tasks, and default to those of the worker.
  */
 export type StartProxy = (answer: (message: ProxyMessage) => void, permissions?: Permissions) => ProxyServer;
 

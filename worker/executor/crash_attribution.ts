@@ -16,8 +16,9 @@ import type { ExecutionRequest } from "./executor.ts";
 /** Suspicion score at which a seceded task is blamed. Each unexplained crash adds 1. */
 const SUSPICION_MAX = 3;
 /**
- * Score added by a crash with a likelier cause: another function is named, or a suspect was running. It is
- * not 0, because the seceded task may resubmit the crashing task on each run.
+ * Suspicion score that a seceded task gets for a crash with a likelier cause: either another function was
+ * named as the cause, or a suspect was running. The score is not 0, because the seceded task may be
+ * resubmitting the crashing task on each of its runs.
  */
 const SMALL_SUSPICION = 0.25;
 
@@ -37,7 +38,10 @@ export interface Suspect {
 export interface Evidence {
   /** The function that the thread or process named as the cause, if any. */
   readonly functionHash: string | undefined;
-  /** Whether the cause may predate the running tasks: an earlier task, or a process that was already dead. */
+  /**
+   * Whether the crash may have been caused before the running tasks started: by an earlier task, or because
+   * the process was already dead.
+   */
   readonly mayBeOlder: boolean;
 }
 
@@ -63,7 +67,8 @@ export function blame<T extends Suspect>(
   const blamed = seceded.filter(({ suspicion }) => suspicion >= SUSPICION_MAX);
   if (blamed.length > 0) return blamed;
   if (alone.length > 0 && seceded.length === 0) {
-    // The culprit also caused the earlier crash that made it a suspect, so undo that crash's score.
+    // The culprit is found. It became a suspect through a previous crash, which also raised the suspicion
+    // scores of seceded tasks. Take that increase back.
     for (const task of all) task.suspicion = Math.max(task.suspicion - 1, 0);
     return alone;
   }

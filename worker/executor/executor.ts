@@ -21,8 +21,8 @@ export type TaskCalls = Pick<RelayedCalls, "worker" | "actor" | "calls">;
 
 /**
  * Calls an actor on behalf of tasks. `onPart` gets the reply in parts, always including a final part, even on
- * failure. Calls that have no reply did not start. `permissions` are the calling tasks'; default: the
- * worker's.
+ * failure. A call that has no entry in the reply did not start. `permissions` are those of the calling tasks,
+ * and default to those of the worker.
  */
 export type CallActor = (
   request: TaskCalls,
@@ -211,12 +211,16 @@ export interface Threads {
   /** Number of tasks that can still run in parallel, at least 1. */
   readonly nthreads: number;
   /**
-   * Abandoned tasks whose threads could not be stopped: by key, the seconds since each should have stopped.
+   * The abandoned tasks whose threads could not be stopped. Maps each task's key to the seconds since it
+   * should have stopped.
    */
   readonly lost: ReadonlyMap<string, number>;
   /** Number of threads that could not be stopped. Each keeps a core busy. */
   readonly lostCount: number;
-  /** Set if no thread could be started, whatever `nthreads` says. The executor retries on the next task. */
+  /**
+   * The error, if no thread could be started. `nthreads` is at least 1 even then. The executor tries to start
+   * threads again when it gets the next task.
+   */
   readonly failure?: Error;
 }
 
@@ -258,20 +262,20 @@ export interface ExecutorOptions {
   /** Whether to verify that tasks leave shared inputs unchanged. Default: false. */
   readonly validate?: boolean;
   /**
-   * Whether tasks depend on state left by earlier ones, as actor calls do. Then threads and processes are
+   * Whether tasks depend on state left by earlier ones, as actor calls do. If true, threads and processes are
    * replaced only after they exit, no task runs twice, each outcome is reported before the next task starts,
-   * and threads accept series. Default: false.
+   * and threads accept series of requests. Default: false.
    */
   readonly keepsState?: boolean;
   /**
-   * Whether a thread holds several actors, and so is kept even if a task does not stop. Then loops are
-   * stopped without a grace period, and a task that is only awaiting fails when the grace period expires.
-   * Default: false.
+   * Whether a thread holds several actors, and so is kept even if a task does not stop. If true, a cancelled
+   * or timed-out task is stopped at once if it is in a loop. If it is only awaiting, it fails when the grace
+   * period expires. Default: false.
    */
   readonly isIrreplaceable?: boolean;
   /** Bytes of JavaScript heap that each task may use; typed arrays don't count. Default: 2 GiB. */
   readonly heapBytes?: number;
-  /** Bytes of memory that each process of tasks may use; 0 for no limit. Default: 0. */
+  /** Bytes of memory that each process that runs tasks may use; 0 for no limit. Default: 0. */
   readonly memoryBytes?: number;
   /** Settings of the sampling profiler, which needs `--allow-sys`. Default: off. */
   readonly sampling?: Sampling | undefined;

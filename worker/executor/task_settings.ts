@@ -9,8 +9,8 @@ import { messageMax } from "../../protocol/values/errors/size_limits.ts";
 import type { ExecutorOptions, Sampling } from "./executor.ts";
 
 /**
- * Default limit of a thread's JavaScript heap. The larger a full heap is, the longer V8 takes to give up on
- * it.
+ * Default limit of a thread's JavaScript heap, in bytes. It is not higher, because V8 takes longer to report
+ * that a larger heap is out of memory.
  */
 const HEAP_BYTES_DEFAULT = 2 * 2 ** 30;
 /** Default grace period: milliseconds that a task gets to stop by itself after a stop request. */
@@ -50,7 +50,7 @@ export interface TaskSettings {
   readonly isIrreplaceable: boolean;
   /** Number of threads or processes that run tasks. */
   readonly nthreads: number;
-  /** Bytes of garbage at which a thread collects between two tasks; 0 for never. */
+  /** Bytes of garbage at which a thread runs a garbage collection between two tasks; 0 for never. */
   readonly garbageBytes: number;
   /** Maximum length of an error message, in characters. */
   readonly errorLength: number;

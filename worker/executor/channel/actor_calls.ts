@@ -89,7 +89,10 @@ export class CallServer<Large> {
     this.#permissions = permissions;
   }
 
-  /** Handles a message. One from a process must be validated first, and may still throw if it was forged. */
+  /**
+   * Handles a message from the tasks' side. A message from a child process must be validated first. Even
+   * then, this method may throw if the message was forged.
+   */
   handle(message: PackedCalls | DroppedCalls): void {
     if (this.#isClosed) return;
     if (message.op === "calls") return this.#call(message);

@@ -119,8 +119,8 @@ export const OutcomeKind = {
   /** The task did not start, because its series had ended. */
   declined: 4,
   /**
-   * Like `success`, for a task that was offered spare buffers: its inputs' and result's memory can be
-   * recycled.
+   * Like `success`, for a task that was offered spare buffers. The memory of its inputs and of its result can
+   * be recycled.
    */
   selfContained: 5,
 } as const;
@@ -151,7 +151,7 @@ export type PackedOutcome = [
 export interface PackedBytes<Large = ArrayBufferLike> {
   /** Frames without a buffer of their own. */
   readonly arena: ArrayBuffer;
-  /** Large frames, and medium ones that found the arena full. */
+  /** Buffers of the large frames, and of the medium frames that were added after the arena was full. */
   readonly buffers: readonly Large[];
   /** Headers of the payloads that match no predefined kind (`protocol/values/payload_kinds.ts`). */
   readonly headers: readonly SerializedHeader[];
@@ -163,8 +163,8 @@ export function isShared(buffer: ArrayBufferLike): buffer is SharedArrayBuffer {
 }
 
 /**
- * Returns a shared buffer that starts with a large frame: the frame's own if possible, else a copy. A
- * recycled buffer may have bytes of an earlier result after the frame.
+ * Returns a shared buffer that starts with the given large frame. That is the frame's own buffer if possible,
+ * or else a copy. A recycled buffer may have bytes of an earlier result after the frame.
  */
 export function shared(frame: Uint8Array): SharedArrayBuffer {
   return isShared(frame.buffer) && fillsBuffer(frame) ? frame.buffer : sharedCopy(frame).buffer;

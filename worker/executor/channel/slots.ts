@@ -98,8 +98,8 @@ export class Slots {
 
   /**
    * Publishes the slot of the task that is running now, or {@linkcode NOBODY} or {@linkcode STOP}. Only the
-   * executor thread calls this. A stop request takes effect only if it finds its own slot there, so it can't
-   * hit the next task.
+   * executor thread calls this. A stop request interrupts the running loop only if the published slot is that
+   * of the task to stop, so it can't hit the next task by mistake.
    */
   setRunner(slot: number): void { // hot: per task
     Atomics.store(this.stops, 0, slot);
@@ -133,7 +133,8 @@ export class Slots {
   }
 
   /**
-   * Requests that the task in a slot stop. `processes/relay.ts` duplicates this, as it can't import modules.
+   * Requests that the task in a slot stop. `processes/relay.ts` has a copy of this logic, because it can't
+   * import modules.
    */
   order(slot: number, order: number): void {
     Atomics.or(this.stops, FIRST_REQUEST + slot, order);

@@ -40,7 +40,8 @@ export interface SlottedRequest {
   /** Whether the task must run alone, because it is suspected of a crash. */
   readonly isAlone?: boolean;
   /**
-   * Number of threads that may start, or may have started, the task. Only the first gets the spare buffers.
+   * Number of threads that may start, or may have started, the task. Only the first of those threads is
+   * offered spare buffers for the result.
    */
   readonly sendCount?: number;
 }
@@ -117,7 +118,8 @@ export class TaskPacker<Large> {
         request.dependencies.length === 0 ? NONE : request.dependencies.map((input) => pack(input[1])),
       ];
       const { attempt = 1, timeout = Infinity, traceparent, carried, after } = request;
-      // An earlier run may still write to the spare buffers, or may have retained an input.
+      // Offer spare buffers only to the task's first run. If there was an earlier run, it may still write to
+      // those buffers, or may have retained an input.
       const spares = sendCount === 1 ? request.spares : undefined;
       if (
         attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
@@ -157,7 +159,7 @@ function packReferences({ references, dependencies }: ExecutionRequest): PackedR
   return references.map((reference, i) => {
     const key = reference[0];
     const packed: (string | number)[] = reference.slice();
-    // both lists usually have the same order
+    // `references` and `dependencies` usually list the inputs in the same order.
     if (i < dependencies.length && dependencies[i]?.[0] === key) packed[0] = i;
     else {
       positions ??= new StringMap(dependencies.map(([name], position) => [name, position]));
@@ -168,8 +170,8 @@ function packReferences({ references, dependencies }: ExecutionRequest): PackedR
 }
 
 /**
- * Unpacks the outcome of a request. `timeOrigin` (ms since the epoch) and the number `thread` belong to the
- * thread or process that ran it.
+ * Unpacks the outcome of a request. `thread` is the number of the thread or process that ran the task, and
+ * `timeOrigin` is its time origin, in milliseconds since the epoch.
  */
 export function unpackOutcome(
   { key, runId }: ExecutionRequest,

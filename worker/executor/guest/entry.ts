@@ -53,8 +53,8 @@ let heapTimer: ReturnType<typeof setInterval> | undefined;
 let isAwaiting = false;
 
 /**
- * Detects a heap overflow in a microtask, which silently aborts the async function, so that its promise never
- * settles. The only trace is that Deno has raised the heap limit in order to continue.
+ * Detects a heap overflow in a microtask. Such an overflow silently aborts the async function, whose promise
+ * then never settles. The only sign of it is that Deno has raised the heap limit in order to continue.
  */
 function checkHeap(): void {
   if (!isAwaiting) { // the timer is cleared lazily, so that short tasks don't each create one
@@ -74,7 +74,7 @@ function onAwait(is: boolean): void {
 /** Moves a result's frame to shared memory. Once it is reported, only the worker refers to it. */
 function toShared(frame: Uint8Array): ArrayBufferLike {
   const buffer = shared(frame);
-  if (buffer !== frame.buffer) noteDropped(frame.byteLength); // an existing buffer was counted on arrival
+  if (buffer !== frame.buffer) noteDropped(frame.byteLength); // a reused buffer was counted when it arrived
   return buffer;
 }
 
@@ -85,8 +85,8 @@ const large = settings.keepsState ? (frame: Uint8Array) => frame.slice().buffer 
 Object.defineProperty(globalThis, "self", { value: globalThis, writable: true, configurable: true });
 
 /**
- * The working directory is process-wide, and the worker's certificate paths depend on it. Node refuses this
- * too.
+ * Tasks must not change the working directory: the whole process shares it, and the worker's certificate
+ * paths depend on it. Node also refuses `chdir` in threads.
  */
 Deno.chdir = () => {
   throw new Deno.errors.NotSupported(

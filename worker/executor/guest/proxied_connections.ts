@@ -55,7 +55,10 @@ class TaskConnection implements ProxiedStream {
   readonly #post: Post;
   readonly #forget: () => void;
   readonly #opened = Promise.withResolvers<void>();
-  /** Chunks received and not read yet. They are few, as the worker waits for acknowledgements. */
+  /**
+   * Chunks received and not read yet. There are never many, because the worker waits for acknowledgements
+   * before it sends more.
+   */
   readonly #chunks: ArrayBuffer[] = [];
   readonly #acksToSend = new Receipts();
   readonly #acksToReceive = new Receipts();

@@ -107,7 +107,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const calls = new CallSender({ large: largeArgument ?? large, post });
   const { at: actorAt } = new TaskActors({
     send: (request, onPart) => calls.send(request, onPart),
-    // actor calls are stopped like a client's waits
+    // A stopped task's actor calls are rejected through the same promise as the waits of its client.
     stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
   });
   const parts = { ...host, onAwait, pauses, inputs, actorAt, builtins };

@@ -51,14 +51,15 @@ const BATCH_MS = 1;
  */
 const INSPECTION_MS = 3;
 /**
- * Milliseconds between checks of the built-ins when tasks arrive one at a time. A check then takes 0.2 ms, as
- * the CPU cache is cold, and would delay a result. So it is deferred until the thread is idle, if possible.
+ * Milliseconds between checks of the built-ins when tasks arrive one at a time. The CPU cache is cold in that
+ * case, so a check takes 0.2 ms, and would delay the task's result. If possible, the check is deferred until
+ * the thread is idle.
  */
 const IDLE_INSPECTION_MS = 20;
 
 /**
- * Fraction of the grace period that synchronous code gets. After all of it, the worker would replace the
- * thread.
+ * Fraction of the grace period after which synchronous code that has timed out is interrupted. It is below 1,
+ * because the worker replaces the thread when the whole grace period is over.
  */
 const GRACE_SHARE = 0.9;
 
@@ -181,7 +182,8 @@ export class TaskLoop<Large> {
         if (job.slot !== slot) continue;
         this.#inContext(job, () => job.info?.pollStop());
         this.#notifyIfDue(job);
-        // Wait for the grace period: stop checks interrupt the task's continuations only while it is awaited.
+        // If the thread can't be replaced, fail the task, but only after the grace period. Stop checks can
+        // interrupt the task's remaining code only as long as the loop still awaits the task.
         if (this.#settings.isIrreplaceable) {
           setTimeout(() => this.failAwaited(job, undefined), this.#settings.grace);
         }
@@ -353,7 +355,8 @@ export class TaskLoop<Large> {
         this.#outcomes.empty(job.slot, OutcomeKind.declined);
         continue;
       }
-      // Flush first: this task may block or crash the thread, and the earlier ones can't be rerun.
+      // Report earlier outcomes first. This task may block or crash the thread, and the earlier tasks can't
+      // be rerun.
       if (this.#settings.keepsState) this.flush();
       this.#garbage.beforeTask(job.fn?.longest ?? 0);
       if (!this.#claim(job)) {
@@ -376,7 +379,7 @@ export class TaskLoop<Large> {
   #claim(job: Job): boolean { // hot: per task
     const { slot } = job;
     job.start = now();
-    // before the state change, which tells the main thread that it is valid
+    // Write the start time first: the main thread treats it as valid as soon as the state is `begun`.
     this.#slots.begins[slot] = job.start;
     const before = Atomics.compareExchange(this.#slots.states, slot, SlotState.queued, SlotState.begun);
     return before === SlotState.queued;
@@ -404,7 +407,7 @@ export class TaskLoop<Large> {
   /** Flushes outcomes soon, while asynchronous tasks are in progress. */
   #flushLater(): void {
     if (this.#outcomes.size === 0) return;
-    if (this.#settings.keepsState) return this.flush(); // a timer may block the thread, and these can't be rerun
+    if (this.#settings.keepsState) return this.flush(); // don't wait: a user's timer may block the thread
     const { builtins } = this.#parts;
     // A running task may have patched built-ins temporarily. Leave them, and hold outcomes until it ends.
     this.#flushTimer ??= setTimeout(() => builtins.isIntact() && this.flush(), BATCH_MS);
@@ -465,7 +468,8 @@ export class TaskLoop<Large> {
   #forgetAwaited(job: Job): void {
     if (this.#awaited.delete(job)) {
       this.#isAlone = false;
-      // The task may have blocked the thread after an `await`. Concurrent tasks are assumed to mostly wait.
+      // The task may have blocked the thread after an `await`. That is not assumed if several tasks may run
+      // per thread, because such tasks mostly wait.
       if (this.#seceded.size > 0 && this.#settings.tasksPerThread === 1) this.#noteHeld(job);
     } else this.#seceded.delete(job);
     const isEmpty = this.#awaited.size + this.#seceded.size === 0;
@@ -474,7 +478,8 @@ export class TaskLoop<Large> {
     if (job.wasInterrupted && isEmpty) this.#slots.setRunner(STOP);
     else this.#noteRunner();
     if (isEmpty) this.#parts.onAwait(false);
-    // Flush if no further task will, or if the task can't be rerun and a timer may block the thread first.
+    // Report the outcome now if no queued task is left to trigger a flush. Do so too if the task can't be
+    // rerun, because a user's timer may block the thread before the next flush.
     if (this.#next === this.#queue.length || this.#settings.keepsState) this.flush();
     this.#runSoon();
   }
@@ -530,8 +535,8 @@ export class TaskLoop<Large> {
     if (order === StopRequest.none) return this.#end(job);
     if (this.#inspect(job)?.isRepaired === false) return;
     const reason = job.stopError(order);
-    // Skip the cause for cancelled tasks: nobody sees it, and thousands may have to stop within the grace
-    // period.
+    // Attach the thrown error as the cause only after a time-out. Nobody sees the error of a cancelled task,
+    // and thousands of cancelled tasks may have to stop within the grace period.
     const isSeen = (order & StopRequest.timeout) !== 0;
     if (isSeen && error !== undefined && error !== reason) reason.cause ??= error;
     this.#outcomes.failure(job.slot, job.start, now(), reason);
@@ -548,8 +553,8 @@ export class TaskLoop<Large> {
   }
 
   /**
-   * Checks the built-ins, and restores any that `job` modified. In that case the thread is replaced
-   * afterwards.
+   * Checks the built-ins, and restores any that `job` modified. If it modified any, the thread is marked as
+   * unusable, and will be replaced.
    */
   #inspect(job: Pick<Job, "key" | "hash"> | undefined): Change | undefined {
     this.#inspectedAt = now();

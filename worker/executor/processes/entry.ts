@@ -28,7 +28,7 @@ stdout.writeSync = stderr.writeSync.bind(stderr);
 Object.defineProperty(stdout, "writable", { get: () => stderr.writable });
 Object.defineProperty(process, "stdout", { get: () => process.stderr });
 
-// Deno persists these on disk without requiring a permission.
+// Remove the storage APIs, because Deno lets code keep data on disk through them without any permission.
 for (const name of ["localStorage", "sessionStorage", "caches", "location"]) {
   Reflect.deleteProperty(globalThis, name);
 }

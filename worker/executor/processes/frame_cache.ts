@@ -10,8 +10,8 @@ import { noteDropped } from "../../../internal/v8/shared_memory.ts";
 import { shared } from "../channel/batch_format.ts";
 
 /**
- * A frame is cached when it is piped for the third time. Caching costs a copy, and most are used once or
- * twice.
+ * A frame is cached when it is piped for the third time. Caching costs a copy, and most frames are used only
+ * once or twice.
  */
 const PIPED_TIMES = 3;
 /**
@@ -20,12 +20,13 @@ const PIPED_TIMES = 3;
 const FRACTION_PER_PROCESS = 1 / 16;
 const FRACTION_PER_WORKER = 1 / 4;
 /**
- * Cache size per process without a memory limit. The cap for all processes never reduces a cache below this.
+ * Cache size per process in bytes if there is no memory limit. With a limit, `FRACTION_PER_WORKER` never
+ * reduces a process's cache below this size.
  */
 const DEFAULT_BYTES = 256 * 2 ** 20;
 /**
- * Number of polls after which an unused frame is dropped. No frame is evicted for another, as it may be
- * needed next.
+ * Number of polls after which an unused frame is dropped. A cached frame is never evicted to make room for
+ * another, because the next task may need it.
  */
 const UNUSED_POLLS = 10;
 

@@ -81,7 +81,7 @@ export function recordOf({ text }: Pick<IpcMessage, "text">): Readonly<Record<st
 
 /**
  * Reads into the start of `view`, and returns the bytes read; undefined at the end of the stream. The read
- * may transfer the buffer, as a BYOB reader does. `isLarge` means that much more data is expected.
+ * may transfer the buffer, as a BYOB reader does. `isLarge` is true if much more data is expected.
  */
 export type ReadInto = (
   view: Uint8Array<ArrayBuffer>,
@@ -149,7 +149,8 @@ export class IpcReader {
 }
 
 /**
- * Writes a message synchronously. Two threads share the pipe, so `lock` is a mutex, which is 1 while held.
+ * Writes a message synchronously. Two threads share the pipe, so `lock` serves as a mutex: its value is 1
+ * while a thread is writing.
  */
 export function writeIpcMessage(
   write: (bytes: Uint8Array) => number,

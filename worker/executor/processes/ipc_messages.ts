@@ -18,7 +18,9 @@ import { encodeIpcMessage, IpcKind, type IpcMessage, recordOf } from "./ipc_fram
 /** A large frame, which is written to the pipe without copying. */
 export type Frame = Uint8Array;
 
-/** The first buffer of a command lists the slots of its tasks. This one is for commands without tasks. */
+/**
+ * The first buffer of a command lists the slots of its tasks. Commands without tasks send this empty buffer.
+ */
 const NO_SLOTS = new ArrayBuffer(0);
 
 /** Process → worker. */
@@ -79,7 +81,10 @@ function linkParts(message: ProxyMessage): { record: Record<string, unknown>; bu
   return { record: { op: "link", message: rest }, buffers: bytes === undefined ? [] : [bytes] };
 }
 
-/** Encodes a withdrawal of tasks that have not started. `isLate` includes finished but unreported tasks. */
+/**
+ * Encodes a request to withdraw tasks that have not started. If `isLate` is true, tasks that have finished
+ * but whose outcomes are not yet reported are withdrawn too.
+ */
 export function encodeWithdraw(slots: readonly number[], isLate: boolean): Uint8Array[] {
   return encodeIpcMessage(IpcKind.withdraw, {}, [new Float64Array([Number(isLate), ...slots]).buffer]);
 }
@@ -218,8 +223,8 @@ function linkMessage(given: unknown, bytes: ArrayBuffer): ProxyMessage {
 }
 
 /**
- * Validates the JSON of actor calls (`actor_calls.ts`). Frames get copied, so their total must not exceed
- * `bytes`.
+ * Validates the JSON of actor calls (`actor_calls.ts`). The worker copies each frame that the JSON refers to,
+ * so the frames' total length must not exceed `bytes`, the size of the message's buffers.
  */
 function checkCalls(text: string, bytes: number): void {
   const request: unknown = JSON.parse(text);

@@ -93,8 +93,8 @@ export function launch(
       ...["run", "--quiet", "--no-prompt", "--no-lock"],
       ...mayUseNpm(permissions) ? [configFlag()] : flagsWithoutNpm(permissions),
       `--v8-flags=--max-old-space-size=${heapMib}`,
-      // A unique location keys Deno's storage. Otherwise threads started by tasks would see other tasks'
-      // data.
+      // Deno keys its web storage by location, so each process gets a unique one. Otherwise a thread that a
+      // task starts could read data that other tasks have stored.
       `--location=http://${crypto.randomUUID()}.invalid`,
       ...permissionFlags(permissions, ownHost),
       ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`],
@@ -117,8 +117,9 @@ function sandboxEntry(entry: string): string {
 }
 
 /**
- * Returns this package's directory, for a temporary read permission. Returns undefined if `readable` covers
- * it already, as revoking a directory's permission would also revoke those of its ancestors.
+ * Returns this package's directory, which the process needs to read only during start-up. Returns undefined
+ * if `readable` covers the directory already: revoking the start-up permission would then also revoke the
+ * tasks' permission for its ancestors.
  */
 function unreadableFolder(readable: readonly string[]): string | undefined {
   if (PACKAGE.protocol !== "file:") return undefined;
@@ -195,7 +196,7 @@ async function importHosts(own: string): Promise<readonly string[]> {
  * Downloads the entry modules into Deno's cache if they are remote. Processes without the `import` permission
  * can load only cached modules.
  *
- * @throws {DistributedError} With code `"NO_PROCESSES"`, if it can't be loaded.
+ * @throws {DistributedError} With code `"NO_PROCESSES"`, if the modules can't be downloaded.
  */
 export async function cacheEntry(command: string, entry: string): Promise<void> {
   const { protocol, host } = new URL(entry);
@@ -216,10 +217,10 @@ export async function cacheEntry(command: string, entry: string): Promise<void> 
 }
 
 /**
- * Returns the command that runs Deno: this process's executable or, if only that is permitted, `deno` from
+ * Returns the command that runs Deno: this process's executable if it may be run, and otherwise `deno` from
  * the PATH. The two differ when `deno` is a wrapper script, as with `npx`.
  *
- * @throws {DistributedError} With code `"NO_PROCESSES"`, if there is none; the message says what to do.
+ * @throws {DistributedError} With code `"NO_PROCESSES"`, if neither may be run; the message says what to do.
  */
 export async function denoCommand(): Promise<string> {
   if ((Deno.build as { readonly standalone?: boolean }).standalone === true) {

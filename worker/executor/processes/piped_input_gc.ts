@@ -28,8 +28,8 @@ export class PipedInputGc {
   }
 
   /**
-   * Call this after reporting outcomes. If over the threshold, collects while the next inputs are being
-   * piped.
+   * Call this after reporting outcomes. If enough input has been piped since the last collection, it
+   * schedules a garbage collection, which runs while the next inputs are being piped.
    */
   afterTasks(): void { // hot: per batch
     if (this.#bytes < this.#most) return;

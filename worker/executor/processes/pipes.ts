@@ -1,5 +1,6 @@
 /**
- * The worker's end of the pipes to a process of tasks: stdin for commands, stdout for reports, and stderr.
+ * The worker's end of the pipes to a process that runs tasks: stdin for commands, stdout for reports, and
+ * stderr.
  *
  * @module
  */
@@ -22,7 +23,7 @@ export interface PipeListener {
   read(message: IpcMessage): () => void;
   /** Called if stdout has a malformed message, or `read` threw. */
   onUnreadable(error: unknown): void;
-  /** The process wrote to its stderr. */
+  /** Called when the process writes to its stderr. */
   onText(bytes: Uint8Array): void;
 }
 

@@ -311,7 +311,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       process.sandbox === sandbox && process.canTake(tasksPerThread)
     );
     for (let left = free.length; left > 0 && waiting.length > 0; left--) {
-      const process = free[left - 1] as TaskProcess; // the newest first, as `crash_attribution.ts` needs it
+      const process = free[left - 1] as TaskProcess; // newest process first; see `crash_attribution.ts`
       if (process.load > 0 && waiting[0]?.isAlone) continue;
       const most = process.isIdle ? process.room : Math.min(tasksPerThread - process.load, process.room);
       const unused = this.#tasksPerProcess - process.taskCount;
@@ -325,8 +325,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Replaces idle processes of other sandboxes, for up to `count` requests. Returns whether any were
-   * eligible.
+   * Replaces idle processes of other sandboxes by processes for `sandbox`, to serve up to `count` requests.
+   * Returns whether any process could be replaced.
    */
   #makeRoom(sandbox: Sandbox, count: number): boolean {
     const coming = this.#processes.filter((one) => one.sandbox === sandbox && !one.isReady).length;
@@ -337,8 +337,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Replaces a pool process that runs nothing by one for `sandbox`, reusing a set-aside or spare one if
-   * possible.
+   * Replaces a pool process that is running no task by a process for `sandbox`. Reuses a set-aside or spare
+   * process if possible.
    */
   #exchange(process: TaskProcess, sandbox: Sandbox): void {
     const { number } = process;
@@ -358,7 +358,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Keeps an idle process that left the pool as a spare if it has run tasks and may run more; else stops it.
+   * Handles an idle process that has left the pool. It is kept as a spare if it has run tasks and may run
+   * more. Otherwise it is stopped.
    */
   #keepOrDismiss(process: TaskProcess): void {
     const { taskCount } = process;
@@ -367,8 +368,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Moves a process with only seceded tasks out of the pool. A limit on these could deadlock, so this only
-   * warns.
+   * Moves a process that has only seceded tasks out of the pool. If there are many such processes, this logs
+   * a warning. Limiting their number could cause a deadlock.
    */
   #setAside(process: TaskProcess): void {
     const { size } = this.#aside.add(process);
@@ -484,8 +485,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
 
   /** Returns the tasks that fail because their process exited. */
   #blame(entries: readonly Entry[], end: ProcessEnd): readonly Entry[] {
-    if (!end.wasReady) return []; // they wait for the next process, and fail if none can start
-    if (this.#keepsState) return entries; // they may have started, and a new process lacks their state
+    if (!end.wasReady) return []; // the tasks wait for the next process
+    if (this.#keepsState) return entries; // the tasks may have started, and can't be rerun
     if (end.culprit !== undefined) return [end.culprit];
     if (entries.some((entry) => entry.stopReason !== undefined)) return []; // killed to stop that task
     // A task that was sent only just now may have found its process already dead.

@@ -98,8 +98,8 @@ function relay(
     }, pollMs);
     let reads = 0;
     const reader = new Reader(async (view, isLarge) => {
-      // `read` goes through another thread for each 64 KiB, so prefer `readSync`, but let the timer run
-      // sometimes.
+      // For large messages, prefer `readSync`, because `read` goes through another thread for each 64 KiB.
+      // Every 64th read is still asynchronous, so that the usage timer can fire.
       const count = isLarge && ++reads % 64 !== 0 ? stdin.readSync(view) : await stdin.read(view);
       return count === null ? undefined : view.subarray(0, count);
     });
@@ -119,7 +119,8 @@ function relay(
         send(message.kind, wanted.filter(takeBack));
       } else if (message.kind === IpcKind.stop) {
         const [slot = -1, order = 0, count = 0] = numbers;
-        // as in `Slots`; `StopRequest.now` is not needed, as the process is killed
+        // Same logic as `Slots.order`, but without `StopRequest.now`: after the grace period, the worker
+        // kills the process instead.
         Atomics.store(stops, 1, count);
         const isDue = slot >= 0 && (Atomics.or(stops, FIRST_REQUEST + slot, order) & HAS_SIGNAL) === 0;
         if (isDue) Atomics.compareExchange(stops, 0, slot, STOP);

@@ -15,7 +15,7 @@ const thread = new Worker(threadUrl(new URL("entry.ts", import.meta.url)), { env
 thread.on("exit", Deno.exit);
 
 const [[port], { becomeRelay }] = await Promise.all([once(thread, "message"), import("./relay.ts")]);
-// Revoke before the first task arrives: Deno checks some imports of a thread against its parent's
-// permissions.
+// Revoke the start-up permissions in this main thread too, before the first task arrives. Deno checks some
+// imports of a thread against the permissions of its parent.
 revokeStartPermissions(JSON.parse(Deno.args[0] ?? "") as StartPermissions);
 becomeRelay(port);

@@ -1,6 +1,6 @@
 /**
- * A cache of idle processes that were replaced by one with other permissions. Starting a process takes tenths
- * of a second, and tasks with different permissions often alternate.
+ * A cache of idle processes that had to make room for a process with other permissions. Keeping them saves
+ * time: starting a process takes tenths of a second, and tasks with different permissions often alternate.
  *
  * @module
  */
@@ -21,7 +21,10 @@ interface Spare {
   readonly since: number;
   /** CPU seconds reported when the process became spare. May not yet include its start-up and last tasks. */
   readonly reportedSeconds: number;
-  /** CPU seconds in its next report. Any further CPU time belongs to no task. */
+  /**
+   * CPU seconds in the process's first report after it became spare. CPU time beyond this was not used by any
+   * task.
+   */
   idleFromSeconds?: number;
 }
 
@@ -49,8 +52,8 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
   }
 
   /**
-   * Removes and returns the processes that are too old, are busy, or exceed the limits. Newer ones are
-   * preferred.
+   * Removes and returns the spare processes that are too old or busy, or that exceed the limits on number and
+   * memory. Within those limits, the newest processes are kept.
    */
   takeSurplus(now: number): Process[] {
     const surplus: Process[] = [];

@@ -43,8 +43,8 @@ const UNRESPONSIVE_POLLS = 50;
  */
 const START_POLLS = 1200;
 /**
- * Milliseconds to wait for a withdrawal's reply before killing. It takes microseconds unless the process is
- * stopped.
+ * Milliseconds to wait for a process to answer a withdrawal before it is killed. The answer takes
+ * microseconds, unless the process is suspended.
  */
 const ANSWER_MS = 500;
 /** Milliseconds that a process gets to export its spans before it is killed. */
@@ -63,8 +63,8 @@ export class Entry {
   /** Slot in that process. */
   slot = -1;
   /**
-   * `performance.now()` when the process got the request. Once `hasBegun` is set, the latest possible start
-   * time.
+   * `performance.now()` when the process got the request. Once `hasBegun` is set, this is instead the latest
+   * time at which the task can have started.
    */
   since = 0;
   /** Whether the request is completely written to the process. Large inputs take seconds. */
@@ -82,8 +82,9 @@ export class Entry {
   /** Whether the task seceded in its latest run. Stays set after the process exits, for crash attribution. */
   hasSeceded = false;
   /**
-   * Back-off factor for how long the request may wait at the head of a process's queue. It doubles each time
-   * the request is taken back from there, as the process may just be slow every time.
+   * Factor by which the request may wait longer at the head of a process's queue before it is taken back. It
+   * doubles each time the request is taken back from there. Otherwise a request that every process is slow to
+   * start would never run.
    */
   backOff = 1;
   /** Suspicion score for crash attribution; see `crash_attribution.ts`. */
@@ -111,15 +112,15 @@ export interface Sandbox {
 export interface ProcessEnd {
   /** Exit code. */
   readonly code: number;
-  /** Signal that ended it, if any. */
+  /** Signal that ended the process, if any. */
   readonly signal: Deno.Signal | null;
   /** The reason given by the process or the executor, as a clause for an error message. */
   readonly reason: string | undefined;
-  /** Function that caused it, if known. */
+  /** Hash of the function that caused the process to end, if known. */
   readonly functionHash: FunctionHash | undefined;
   /** Resident bytes if the process exceeded its memory limit; else 0. */
   readonly tooManyBytes: number;
-  /** Task that ended it, if it is known. */
+  /** The task that caused the process to end, if known. */
   readonly culprit: Entry | undefined;
   /** Whether the exit came from code that a finished task left running. */
   readonly isLeftOver: boolean;
@@ -131,9 +132,9 @@ export interface ProcessEnd {
 
 /** Callbacks of a process. */
 export interface ProcessListener {
-  /** The process takes commands now. */
+  /** Called when the process is ready for commands. */
   onReady(process: TaskProcess): void;
-  /** Tasks ended. */
+  /** Called with the outcomes of tasks that have ended. */
   onOutcomes(process: TaskProcess, outcomes: ExecutionOutcome[]): void;
   /** These requests were taken back, and can be assigned again. */
   onTakenBack(process: TaskProcess, entries: readonly Entry[]): void;
@@ -200,8 +201,8 @@ export class TaskProcess {
   /** Total number of requests sent to the process. */
   taskCount = 0;
   /**
-   * `performance.now()` of the latest progress (work received or finished), and its value at the previous
-   * poll.
+   * `#progressAt` is the `performance.now()` at which the process last received or finished work. `#seenAt`
+   * is the value that `#progressAt` had at the previous poll.
    */
   #progressAt = 0;
   #seenAt = 0;
@@ -279,7 +280,8 @@ export class TaskProcess {
 
   /** Whether the process can take another request, given a concurrency limit of `tasksPerThread`. */
   canTake(tasksPerThread: number): boolean {
-    // A crash is blamed on a suspect only if it ran alone, and this side can't see which tasks have started.
+    // Send nothing while a crash suspect runs. It is blamed for a crash only if it ran alone, and the worker
+    // can't see which of a process's tasks have started.
     if (this.#isBlocked || this.#suspect !== undefined) return false;
     return this.isIdle || (this.load < tasksPerThread && !this.#isEnded && this.#endTimer === undefined);
   }
@@ -354,8 +356,8 @@ export class TaskProcess {
   }
 
   /**
-   * Asks the process to return those requests that have not started. `isLate` includes finished, unreported
-   * ones.
+   * Asks the process to give back those of `entries` that have not started. If `isLate` is true, it also
+   * gives back those that have finished but whose outcomes are not yet reported.
    */
   takeBack(entries: Iterable<Entry>, isLate = false): void {
     const asked = new Set(entries);
@@ -369,8 +371,9 @@ export class TaskProcess {
    * they can be rerun.
    */
   releaseWaiting(): void {
-    // In these cases no task is in the way. A request would wait just as long in the next process, and never
-    // run.
+    // If the process is still starting, still receiving a batch, or has only ever had one task, no other task
+    // is in the way. A request that was taken back would wait just as long in the next process, and might
+    // never run.
     if (!this.#isReady || this.#piping > 0 || this.taskCount === 1) return;
     const isSilent = this.#entries.size > 0 && this.#progressAt === this.#seenAt;
     this.#seenAt = this.#progressAt;
@@ -517,13 +520,13 @@ export class TaskProcess {
         if (entry === this.#suspect) this.#suspect = undefined;
         entry.hasSeceded = true;
         this.#progressAt = performance.now();
-        // earlier tasks' outcomes are still in flight
+        // The task has started, even if the outcomes of the tasks before it have not arrived yet.
         if (!entry.hasBegun) this.#noteBegun(entry, this.#progressAt);
         return () => listener.onSecede(this, entry.request, seconds);
       }
       case "calls":
       case "calls-dropped":
-        this.#calls.handle(report); // during validation, as a forged report may throw
+        this.#calls.handle(report); // handled here, where errors are caught: a forged report may throw
         return () => {};
       case "link":
         return () => this.#onLink(report.message);

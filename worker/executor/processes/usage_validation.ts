@@ -31,7 +31,8 @@ export function plausibleUsage(
   most: number,
   seconds: number,
 ): ProcessUsage {
-  // Generous: a container with 1.9 cores reports 1, and the process may have started before it was timed.
+  // The limit on CPU time is generous: a container with 1.9 cores reports only 1 core, and the process may
+  // have started before `seconds` began to count.
   const mostSeconds = 2 * navigator.hardwareConcurrency * (seconds + 1);
   const isMemory = given.memory >= 0 && given.memory <= most;
   const isTime = given.cpuSeconds > before.cpuSeconds && given.cpuSeconds <= mostSeconds;

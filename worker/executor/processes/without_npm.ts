@@ -14,7 +14,8 @@ import { NPM_HOST } from "../guest/guards/missing_permission.ts";
 const PARSER = "npm:acorn@8.19.0";
 
 /**
- * The dependency of the vendored stand-in for `@std/yaml` (`docs/dependencies.md`). The real one has none.
+ * The npm package that the vendored stand-in for `@std/yaml` depends on (`docs/dependencies.md`). The real
+ * `@std/yaml` has no dependencies.
  */
 const YAML_OF_STAND_IN = "npm:js-yaml@4.1.0";
 
@@ -27,7 +28,10 @@ export const DEPENDENCIES: readonly string[] = [
   "@std/yaml/parse",
 ];
 
-/** Names by which modules of tasks import a checkout of this package. */
+/**
+ * Specifiers by which task modules import this package. They are mapped to local files if the package is a
+ * checkout.
+ */
 const OWN_NAMES = ["", "/client", "/task"].flatMap((
   part,
 ) => [`jsr:@dask/distributed${part}`, `@dask/distributed${part}`]);
@@ -40,12 +44,12 @@ const HIDING_FLAGS = Deno.build.os === "windows"
   ? undefined
   : ["--config=/dev/null", "--node-modules-dir=auto"];
 
-/** Whether tasks may import packages of npm. */
+/** Whether tasks may import npm packages. */
 export function mayUseNpm(permissions: Permissions): boolean {
   return excessOf({ import: [`${NPM_HOST}:443`] }, permissions) === undefined;
 }
 
-/** Whether tasks can read more than these permissions say (`docs/guides/executors.md`). */
+/** Whether tasks can read more files than these permissions allow (`docs/guides/executors.md`). */
 export function leaksFiles(permissions: Permissions): boolean {
   return permissions.read !== true && (mayUseNpm(permissions) || HIDING_FLAGS === undefined);
 }
@@ -53,7 +57,7 @@ export function leaksFiles(permissions: Permissions): boolean {
 /** Prefetches the parser for tasks that may create a client, but may not download npm packages. */
 export async function fetchParser(permissions: Permissions): Promise<void> {
   if (mayUseNpm(permissions) || permissions.import === undefined || permissions.net === undefined) return;
-  // on failure, the task reports the error
+  // If the import fails here, it fails again in the task that needs the parser, which reports the error.
   if (fileOf(PARSER) === undefined) await importModule(PARSER).catch(() => {});
 }
 

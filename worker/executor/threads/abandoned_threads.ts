@@ -12,7 +12,8 @@ import type { ExecutorThread } from "./thread.ts";
 const logger = getLogger("distributed.worker.executor");
 
 /**
- * Milliseconds after which a thread that has not exited counts as lost. If it was only slow, it exits later.
+ * Milliseconds after which a thread that was asked to exit, and has not, counts as lost. A thread that was
+ * merely slow can still exit later.
  */
 const END_MS = 500;
 
@@ -51,7 +52,7 @@ export class AbandonedThreads {
     return count;
   }
 
-  /** The tasks of lost threads: by key, the seconds since each should have stopped. */
+  /** The tasks of lost threads. Maps each task's key to the seconds since it should have stopped. */
   get lost(): Map<string, number> {
     const lost = new Map<string, number>();
     const now = performance.now();
@@ -61,7 +62,7 @@ export class AbandonedThreads {
     return lost;
   }
 
-  /** Asks a thread to end whose task should have ended `seconds` ago. */
+  /** Asks a thread to exit, because its task should have stopped `seconds` ago. */
   addTask(thread: ExecutorThread, { request: { key }, stopReason }: Entry, seconds: number): void {
     const what = `${stopReason === "timeout" ? "timed out" : "was cancelled"} ${seconds.toFixed(1)} s ago`;
     logger.warning(`Task "${key}" ${what} and still runs: replacing thread ${thread.number}`);
@@ -87,7 +88,7 @@ export class AbandonedThreads {
     thread.close();
   }
 
-  /** A thread has ended: returns whether it was abandoned. */
+  /** Forgets a thread that has ended. Returns whether it was an abandoned thread. */
   remove(thread: ExecutorThread): boolean {
     const abandoned = this.#threads.get(thread);
     if (abandoned === undefined) return false;

@@ -33,11 +33,11 @@ type OutcomeReport = Extract<ThreadReport, { readonly op: "outcomes" }>;
 export interface ThreadEnd {
   /** Exit code, if it exited by itself. */
   readonly code: number | undefined;
-  /** Its error, if any. */
+  /** The thread's uncaught error, if any. */
   readonly error: unknown;
   /** The reason that the thread gave, as a clause for an error message. */
   readonly reason: string | undefined;
-  /** Function that caused it, if known. */
+  /** Hash of the function that caused the thread to end, if known. */
   readonly functionHash: FunctionHash | undefined;
   /** The request that made the thread exit, if known. */
   readonly culprit: Entry | undefined;
@@ -51,9 +51,9 @@ export interface ThreadEnd {
 
 /** Callbacks of a thread. */
 export interface ThreadListener {
-  /** The thread takes commands now. */
+  /** Called when the thread is ready for commands. */
   onReady(thread: ExecutorThread): void;
-  /** Tasks ended. */
+  /** Called with the outcomes of tasks that have ended. */
   onOutcomes(thread: ExecutorThread, outcomes: ExecutionOutcome[]): void;
   /** A thread reported profiler samples. */
   onStacks(stacks: Profile): void;
@@ -71,7 +71,7 @@ export interface ThreadListener {
 export interface ThreadOptions {
   /** URL of `guest/entry.ts`. */
   readonly entry: string;
-  /** Limit of its JavaScript heap in MiB. */
+  /** Limit of the thread's JavaScript heap, in MiB. */
   readonly heapMib: number;
   /** Settings for running tasks. */
   readonly settings: TaskSettings;
@@ -111,7 +111,7 @@ export class ExecutorThread {
   #links: ProxyServer | undefined = undefined;
   readonly #calls: CallServer<ArrayBufferLike>;
   readonly #ended = Promise.withResolvers<void>();
-  /** Exit code, once it has exited; its last reports may still be on their way. */
+  /** Exit code, once the thread has exited. Its last reports may still be on their way then. */
   #code: number | undefined = undefined;
   #isPortClosed = false;
   #isEnded = false;
@@ -295,9 +295,11 @@ export class ExecutorThread {
   }
 
   /**
-   * Removes the entries of an exited thread. `begun` were running; `others` had not started, or had finished
-   * without a report. A task may crash its thread just after finishing, every time, so it counts as begun the
-   * second time that its outcome is lost. Stateful tasks can't be rerun, and count as begun the first time.
+   * Removes and returns the entries of an exited thread. `begun` are the tasks that were running. `others`
+   * had not started, or had finished without their outcome being reported.
+   *
+   * A task may crash its thread just after finishing, on every run. So a task whose outcome is lost for the
+   * second time counts as `begun`. A stateful task can't be rerun, and counts as `begun` the first time.
    */
   takeEntries(): { readonly begun: Entry[]; readonly others: Entry[] } {
     const begun: Entry[] = [];
@@ -372,7 +374,7 @@ export class ExecutorThread {
         break;
       }
       if (state === SlotState.begun) {
-        if (this.#keepsState) return []; // their outcomes were sent before this task started
+        if (this.#keepsState) return []; // earlier outcomes were sent before this task started
         for (const one of finished) this.#release(one);
         return finished;
       }
@@ -431,8 +433,8 @@ export class ExecutorThread {
   }
 
   /**
-   * Handles actor calls. They may be malformed: unlike outcomes, they are packed before built-ins are
-   * restored.
+   * Handles actor calls from the thread's tasks. The message may be malformed if a task has modified
+   * built-ins: unlike outcomes, calls are packed before the built-ins are restored.
    */
   #onCalls(message: PackedCalls | DroppedCalls): void {
     try {

@@ -213,7 +213,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Retries after all threads failed to start, in case the cause is gone. If it is not, the new tasks fail.
+   * Starts threads again after all of them failed to start, in case the cause has been fixed. If they fail
+   * again, so do the newly submitted tasks.
    */
   #startAgain(): void {
     this.#startFailures = 0;
@@ -244,7 +245,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     if (this.isClosing) return;
     this.report(outcomes);
     if (this.#backlog.length > 0) this.#assignBacklog();
-    // the thread may have been abandoned
+    // An idle thread steals work, unless it has been abandoned.
     if (thread.load === 0 && this.#threads.includes(thread)) this.#stealFor(thread);
   }
 
@@ -274,8 +275,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Handles an abandoned thread that does not exit: its other tasks move, and the executor's capacity
-   * shrinks.
+   * Handles an abandoned thread that does not exit. Its other tasks move to other threads, and the executor
+   * continues with one thread fewer.
    */
   #onLost(thread: ExecutorThread, task: string): void {
     thread.closeConnections();
@@ -382,7 +383,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     const { keepsState, tasksPerThread } = this.#threadOptions.settings;
     if (keepsState) return begun;
     if (end.culprit !== undefined && begun.includes(end.culprit)) return [end.culprit];
-    // With concurrent tasks, one that has just finished may have made the thread unusable for the others.
+    // If tasks run concurrently, a task that has just finished may have made the thread unusable, rather than
+    // any that were still running.
     const mayBeOlder = end.isLeftOver || (end.reason !== undefined && tasksPerThread > 1);
     return blame(begun, { functionHash: end.functionHash, mayBeOlder }, this.entries.values());
   }
@@ -446,8 +448,8 @@ function describeEnd(end: ThreadEnd, heapMib: number): string {
 }
 
 /**
- * Returns the message of a thread's error. Deno can't start threads without a working directory, but doesn't
- * say so.
+ * Returns the message of a thread's error. If the working directory was deleted, returns a message that says
+ * so instead: Deno then can't start threads, but its error does not name the cause.
  */
 function failureOf({ error, wasReady }: ThreadEnd): string | undefined {
   if (!(error instanceof Error)) return undefined;

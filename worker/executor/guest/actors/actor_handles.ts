@@ -37,7 +37,8 @@ export interface TaskActorsParts {
    */
   readonly send: (request: TaskCalls, onPart: (part: ActorReplies) => boolean) => void;
   /**
-   * Returns a promise, one per task, that resolves when the calling task must stop; undefined outside a task.
+   * Returns a promise that resolves when the calling task must stop. A task gets the same promise on each
+   * call. Returns undefined outside a task.
    */
   readonly stopOfCaller: () => Promise<void> | undefined;
 }
@@ -57,7 +58,10 @@ interface Call {
 /** Calls actors for the tasks of one thread. */
 export class TaskActors {
   readonly #parts: TaskActorsParts;
-  /** For each actor with calls in flight, the calls that wait for that reply. This preserves their order. */
+  /**
+   * For each actor with calls in flight, the further calls that are held back until the reply arrives. This
+   * keeps the calls in order.
+   */
   readonly #queues = new Map<string, Fifo<Call>>();
   /** The pending calls of each task, keyed by the task's stop promise. */
   readonly #awaited = new WeakMap<Promise<void>, Set<Call>>();

@@ -51,8 +51,9 @@ export class ActorHost {
   }
 
   /**
-   * Returns a task function that calls a method of an actor once its earlier calls have finished. With a null
-   * method name, that function returns whether the actor exists, which it doesn't in a replacement thread.
+   * Returns a task function that calls a method of an actor once the actor's earlier calls have finished. If
+   * the method name is null, that function only returns whether the actor exists. It does not exist if its
+   * thread has been replaced.
    */
   callerOf(id: string): TaskFunction {
     return (name, ...args) => { // hot: per call

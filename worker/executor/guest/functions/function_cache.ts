@@ -21,8 +21,9 @@ const RELEASED_BYTES_MAX = 16 * 1024;
 /** Factor by which a function's longest run time decays with each further run. */
 const LONGEST_DECAY = 0.9;
 /**
- * A function that took N ms counts as slow for its next N runs, as it may be a cache with rare misses.
- * Flushing outcomes before each of those runs costs a few percent of N ms.
+ * After a run that took N ms, a function counts as slow for its next N runs. It may use a cache, and be slow
+ * only on rare misses. Buffered outcomes are flushed before each run of a slow function, which in total costs
+ * only a few percent of those N ms.
  */
 const WARY_RUNS_PER_MS = 1;
 
@@ -51,7 +52,10 @@ export class LoadedFunction {
     this.#checks = checks;
   }
 
-  /** Compiles at the first call. A body that can't be compiled fails each time. */
+  /**
+   * Returns the function, and compiles it on the first call. If the body can't be compiled, every call
+   * throws.
+   */
   get(): TaskFunction {
     if (this.#fn === undefined) {
       if (this.#body === undefined) throw new FunctionLoadError("Cannot load a function: its body is gone");
@@ -108,7 +112,7 @@ export class LoadedFunctions {
     const fn = this.#given.get(hash);
     this.#given.delete(hash);
     if (fn?.outlivesRelease !== true) return;
-    fn.longest = Infinity; // reset, as a small trial run may be followed by the real workload
+    fn.longest = Infinity; // reset the estimate: the earlier tasks may have been a small trial run
     this.#released.set(hash, fn);
     if (this.#released.size <= RELEASED_MAX) return;
     this.#released.delete(this.#released.keys().next().value as FunctionHash);

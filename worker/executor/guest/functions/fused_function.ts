@@ -64,8 +64,8 @@ export function hostFusedRuns(slots: Slots, caller: () => RunningTask | undefine
 }
 
 /**
- * Returns the function of a fused task. `functions` lists each distinct function once, the first step's
- * first.
+ * Returns the function of a fused task. `functions` lists each distinct function of the steps once, starting
+ * with the function of the first step.
  */
 export function fusedFunction(functions: readonly StepFunction[]): StepFunction["call"] {
   return (args, steps) => new Run(functions, decodeSteps(steps)).begin(args as unknown[]);
@@ -87,8 +87,10 @@ class Run {
   }
 
   /**
-   * @param args Arguments of the first step. The array is emptied afterwards, as the caller's frame retains
-   * it.
+   * Runs all steps, and returns the result of the last one, or a promise of it.
+   *
+   * @param args Arguments of the first step. The array is emptied after that step, because the caller's stack
+   * frame would otherwise keep the arguments in memory.
    */
   begin(args: unknown[]): unknown {
     this.#call(this.#functionAt(0), args);
@@ -107,8 +109,8 @@ class Run {
   }
 
   /**
-   * Continues after an asynchronous step. Uses two callbacks, as a callback retains its argument until it
-   * returns.
+   * Continues after an asynchronous step. One callback stores the step's result, and a second one runs the
+   * next steps. A single callback would keep the result, its argument, in memory while those steps run.
    */
   #proceedLater(): Promise<unknown> {
     const keep = (result: unknown) => void (this.#result = result);
@@ -129,7 +131,10 @@ class Run {
     this.#mayBeKept = isObject && (this.#mayBeKept || !onlyReads);
   }
 
-  /** A result that can't be serialized, such as an instance of a class, is passed on as in a local call. */
+  /**
+   * Replaces the latest result by a copy. A result that can't be serialized, such as an instance of a class,
+   * is passed on without a copy, as in a local call.
+   */
   #copyResult(): void {
     try {
       this.#result = deserializeValue(isolated(serializeValue(this.#result)));
@@ -147,8 +152,8 @@ class Run {
 }
 
 /**
- * Whether a typed array is visibly only part of its buffer. For views of stored results only the offset
- * counts, as steps that get those can't read `buffer`.
+ * Whether the next step could see that a typed array covers only part of its buffer. For a view of a stored
+ * result, only the offset is checked, because steps that get such views are not allowed to read `buffer`.
  */
 function isPartOfBuffer(value: unknown): boolean {
   if (!ArrayBuffer.isView(value)) return false;

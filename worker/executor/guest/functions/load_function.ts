@@ -204,8 +204,8 @@ async function importFunction(
   try {
     if (versions === undefined) checkPresent(url);
     const web = versions?.web;
-    // This comes first: a remote module's packages are resolved when it is fetched, which `versionedUrl` may
-    // do.
+    // Prepare remote modules before calling `versionedUrl`, which may fetch them. The versions of a remote
+    // module's packages are fixed when it is fetched.
     if (web !== undefined) {
       setHooks();
       await prepareWebModules(web);
@@ -257,8 +257,9 @@ const NEEDED = CLIENT.startsWith("file:")
   : `import=${new URL(CLIENT).host},net`;
 
 /**
- * `workerClient` for functions sent as source, which can't import this package. It has another name here,
- * because a bundler would otherwise rename the `workerClient` that those functions refer to.
+ * The `workerClient` that functions sent as source can call, since they can't import this package. This
+ * function must not be named `workerClient` itself: a bundler would see a name clash, and rename the
+ * `workerClient` that those functions refer to.
  */
 async function loadWorkerClient(...args: readonly unknown[]): Promise<unknown> {
   let module: Readonly<Record<string, unknown>>;

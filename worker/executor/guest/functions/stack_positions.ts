@@ -14,9 +14,9 @@ export const PREFIX = `"use strict";(`;
 /** Maximum number of functions whose insertions are remembered. Columns of others may be wrong. */
 const FUNCTIONS_MAX = 1000;
 /**
- * Matches a position in a task function; V8 calls the outermost function "eval" and adds `<anonymous>`.
- * Colons in names are escaped, so a failed match ends at the next `task:`, which keeps matching linear in
- * messages that have many.
+ * Matches a position in a task function; V8 calls the outermost function "eval" and adds `<anonymous>`. The
+ * name part excludes colons, which are escaped in names. A failed match therefore stops at the next `task:`,
+ * and matching takes linear time even if a message contains `task:` many times.
  */
 const POSITION = /(task:[^\s/():]*\/[0-9a-f]{16})((?:, <anonymous>)?):(\d+):(\d+)/g;
 

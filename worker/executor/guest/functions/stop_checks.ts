@@ -49,7 +49,7 @@ export interface StopChecks {
   readonly flag: Int32Array;
   /** Returns the error that stops the running task. */
   readonly error: () => Error;
-  /** Throws that error if the running task must stop. */
+  /** Throws the error from `error()` if the running task must stop. */
   readonly look: () => void;
 }
 

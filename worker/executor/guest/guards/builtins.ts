@@ -20,8 +20,9 @@ const GLOBALS =
   "decodeURIComponent encodeURI decodeURI eval";
 
 /**
- * Properties that are restored without replacing the thread. Many libraries set them on import, and work
- * without them. A new thread would import the library again, so every task would cost a thread.
+ * Properties that are restored without replacing the thread. Many libraries set them on import, and still
+ * work after they are restored. If the thread were replaced, the new thread would import the library again,
+ * and would have to be replaced too, once for every task.
  */
 const COSMETIC: readonly string[] = [
   "Error.stackTraceLimit",
@@ -121,7 +122,7 @@ export class Builtins {
     // Prototypes first: with a replaced prototype, any array access could run the task's code.
     const inherited = restorePrototypes(this.#owners);
     if (!inherited.isRepaired) return inherited;
-    // `Object.prototype` next: property descriptors inherit anything that was added to it.
+    // Restore `Object.prototype` second, because property descriptors inherit anything that was added to it.
     let { name, isRepaired } = strip(this.#watched[0] as Watched);
     if (!isRepaired) return { name, isRepaired };
     name ||= inherited.name;

@@ -20,7 +20,8 @@ export const NPM_HOST = "registry.npmjs.org";
 const CAUSES_MAX = 10;
 
 /**
- * This package's directory, if it is local. A task that needs one of its modules needs to read all of them.
+ * This package's directory, if it is local. Errors suggest read permission for this whole directory, because
+ * a task that loads one of the package's modules needs the others too.
  */
 const OWN = PACKAGE.protocol === "file:" ? fileURLToPath(PACKAGE).replace(/(.)[/\\]$/, "$1") : undefined;
 

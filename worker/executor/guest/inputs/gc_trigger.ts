@@ -13,7 +13,8 @@ import type { TaskSettings } from "../../task_settings.ts";
 /** A task shorter than 10 ms is assumed to need little memory. */
 const SHORT_MS = 10;
 /**
- * V8 frees buffers by itself from about 64 MiB. Collecting sooner slows tasks that use arrays of a few MB.
+ * Minimum growth of off-heap buffers, in bytes, that triggers a collection. V8 frees buffers by itself from
+ * about 64 MiB. Collecting sooner would slow down tasks that use arrays of a few MB.
  */
 const BUFFER_BYTES_MIN = 96 * 2 ** 20;
 /** Minimum growth in bytes that justifies a collection, even under memory pressure. */
@@ -67,7 +68,8 @@ export class GcTrigger {
   }
 
   /**
-   * Frees a task's arguments if its serialized result may not fit beside them. `ms` is their decoding time.
+   * Collects garbage to free a task's arguments, if its serialized result may not fit in memory beside them.
+   * `ms` is the time that it took to decode the arguments.
    */
   beforeResult(ms: number): void { // hot: per task
     if (ms < SHORT_MS || this.#settings.garbageBytes === 0) return;

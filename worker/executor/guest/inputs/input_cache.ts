@@ -14,9 +14,12 @@ const PERIOD_MS = 2000;
 
 /** Limits of an {@linkcode InputCache}, in bytes. */
 export interface CacheLimits {
-  /** Heap that all entries may take. It is never exceeded. */
+  /** Maximum JavaScript heap that all entries may take together. This limit is never exceeded. */
   readonly heapBytes: number;
-  /** Memory that all entries may take. The inputs of the latest task may exceed it: it needs them anyway. */
+  /**
+   * Maximum memory that all entries may take together. The inputs of the latest task may exceed this limit,
+   * because that task needs them in memory anyway.
+   */
   readonly totalBytes: number;
 }
 

@@ -12,20 +12,26 @@ import { isStoredView } from "../../../../protocol/values/clone/stored_views.ts"
 const OBJECT_BYTES = 56;
 const VIEW_BYTES = 200;
 const VALUE_BYTES = 24;
-/** The same for an element of an array that has only numbers. */
+/** Bytes that V8 takes for an element of an array that has only numbers. */
 const NUMBER_BYTES = 8;
-/** An object with more properties is a dictionary, which shares its names with no other object. */
+/**
+ * V8 stores an object with more than 128 properties as a dictionary, so its property names take memory of
+ * their own, and are counted too.
+ */
 const FIELDS_MAX = 128;
 
 /** The memory of a decoded input. */
 export interface InputSize {
   /** Bytes in the JavaScript heap. */
   readonly heapBytes: number;
-  /** Bytes of its own buffers, outside of the heap. */
+  /** Bytes of the input's own buffers, outside the heap. */
   readonly bufferBytes: number;
-  /** Bytes of its views of a stored result. While the input is cached, the worker can't free them. */
+  /**
+   * Bytes of the input's views of a stored result. While the input is cached, the worker can't free that
+   * memory.
+   */
   readonly storedBytes: number;
-  /** Whether an object in it has an `ArrayBuffer` as its `length`. */
+  /** Whether any object in the input has a `length` property that is an `ArrayBuffer`. */
   readonly hasBufferAsLength: boolean;
 }
 

@@ -28,8 +28,8 @@ export class RepeatedDecoding {
   };
 
   /**
-   * Records that decoding an input took `ms` in a task of about `taskMs`. Returns true once, when it is time
-   * to warn.
+   * Records that decoding the input with id `number` took `ms`, in a task that takes about `taskMs`. Returns
+   * true exactly once: when the wasted time has become large enough for a warning.
    */
   note(task: object, number: number, ms: number, taskMs: number): boolean {
     if (this.#lostMs >= LOST_MS_MAX) return false;

@@ -1,11 +1,12 @@
 /**
- * Decides whether a task gets its own copy of a large input, or shares one. There are three ways:
+ * Decides whether a task gets its own copy of a large input, or shares one. A task gets one of three things:
  *
  * - A copy of its own. This is the default.
- * - A value that earlier tasks of this thread had, if its function is on the allow-list
- *   (`internal/syntax/plain_reads.ts`), or is marked with `readOnly`. The two kinds never get the same value,
- *   so a wrong mark can harm only marked functions. A function that is both counts as the first kind.
- * - Views of the stored typed arrays, with no copy at all. Only the allow-list can grant that.
+ * - A cached value that earlier tasks of this thread have used. For that, its function must be on the
+ *   allow-list (`internal/syntax/plain_reads.ts`), or be marked with `readOnly`. Allow-listed and marked
+ *   functions never get the same value, so a wrong mark can harm only other marked functions. A function
+ *   that is both counts as allow-listed.
+ * - Views of the stored typed arrays, with no copy at all. Only allow-listed functions get those.
  *
  * @module
  */
@@ -29,10 +30,13 @@ import type { TaskSettings } from "../../task_settings.ts";
 const HEAP_PART = 1 / 4;
 /** Bytes that cached inputs may take on a worker without a memory limit. */
 const UNLIMITED_BYTES = 2 ** 30;
-/** What the cache is charged for remembering that an input is not worth keeping, or does not fit. */
+/**
+ * Size that the cache counts for an `"uncached"` marker, which records that an input is not worth keeping, or
+ * does not fit.
+ */
 const NOTE_SIZE = { heapBytes: 100, bufferBytes: 0, storedBytes: 0 };
 
-/** A copy, because tasks can replace the global one. */
+/** Captured at load time, because tasks can replace the global. */
 const now = performance.now.bind(performance);
 
 /** A large input that earlier tasks of the thread have taken, too. */
@@ -50,7 +54,10 @@ export interface RepeatedInput {
 /** An input in the cache. */
 interface Cached {
   readonly value: unknown;
-  /** The task that got it last. No task gets it twice: two Futures are two values. */
+  /**
+   * The latest task that got this value. No task gets a cached value twice, because two different Futures in
+   * its arguments must become two separate values.
+   */
   task: object;
 }
 
@@ -66,7 +73,9 @@ export class SharedInputs {
   readonly #cache: InputCache<number, Cached | "uncached">;
   readonly #repeated = new WeakMap<LoadedFunction, RepeatedDecoding>();
   readonly #warn: (message: string, slot: number) => void;
-  /** Undefined if that has to be checked again, which takes about 0.1 ms. */
+  /**
+   * Whether the built-ins are unmodified; undefined if they must be checked again, which takes about 0.1 ms.
+   */
   #areBuiltinsOriginal: boolean | undefined = undefined;
   /** The latest task that missed the cache, and a test for the keys of its inputs. */
   #latest: { readonly task: object; readonly isNeeded: (key: number) => boolean } | undefined = undefined;
@@ -92,8 +101,9 @@ export class SharedInputs {
   }
 
   /**
-   * Returns how a task may use its inputs now. The allow-list holds only while the listed methods are the
-   * built-in ones. So it does not hold for a task with an actor, whose methods can have any name.
+   * Returns how a task may use its inputs now. The allow-list assumes that the methods it names are the
+   * unmodified built-in ones. So it does not apply if built-ins were changed. Nor does it apply to a task
+   * that takes an actor, because an actor's methods can have any name.
    */
   useFor(declared: InputUse, hasActor: boolean): InputUse {
     if (declared.sharing === "none") return declared;
@@ -131,7 +141,8 @@ export class SharedInputs {
     const { isNeeded } = this.#latest;
     const value = this.#decode(job, use, input);
     const size = measureInput(value);
-    // The allow-list takes `length` for a size. If it were a buffer, `new Uint8Array` would be a view of it.
+    // The allow-list assumes that a `length` property is a size. If it were a buffer, `new
+    // Uint8Array(x.length)` would be a writable view of the cached value.
     const isSafe = use.isReadOnly || !size.hasBufferAsLength;
     const isCached = isSafe && size.heapBytes + size.bufferBytes >= REUSED_BYTES_MIN &&
       this.#cache.add(key, { value, task: job.task }, size, isNeeded);
@@ -139,9 +150,11 @@ export class SharedInputs {
     return value;
   }
 
-  /** Decodes an input, and warns once if a function loses much time by that. */
+  /**
+   * Decodes an input. Warns once if a function's tasks waste much time decoding the same inputs repeatedly.
+   */
   #decode(job: Job, use: InputUse, { number, hasViews, decode }: RepeatedInput): unknown {
-    if (hasViews) return decode(); // that copies little
+    if (hasViews) return decode(); // creating views is cheap, so it is not timed
     const fn = job.fn as LoadedFunction;
     const start = now();
     const value = decode();

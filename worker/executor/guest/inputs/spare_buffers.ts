@@ -13,8 +13,8 @@ import { bufferAt, isShared, type PackedBytes } from "../../channel/batch_format
 
 /**
  * Returns the spare buffers offered for a task's result; undefined if the worker recycles none for this task.
- * Each call returns all of them, so only one caller may write to them: `shareString` for a large string, else
- * `intoSpares`.
+ * Each call returns the same buffers, so only one caller may write to them: `shareString` if the result is a
+ * large string, and otherwise `intoSpares`.
  */
 export function sparesOf({ task, batch }: Job): Uint8Array[] | undefined { // hot: per task
   const places = task.length > 7 ? task[7]?.spares : undefined;

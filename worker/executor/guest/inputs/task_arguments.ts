@@ -46,7 +46,7 @@ export interface ArgumentParts {
 /**
  * Returns the function of a task.
  *
- * @throws {FunctionLoadError} If it did not come, or can't be loaded.
+ * @throws {FunctionLoadError} If this thread never received the function's body, or can't load it.
  */
 export function functionOf(job: Job): TaskFunction {
   if (job.fn !== undefined) return job.fn.get();
@@ -102,12 +102,18 @@ function unpack(batch: Batch, row: PackedValue, copied: typeof Copied[keyof type
   return unpackPayload(batch.bytes, row[0], row, 2, copied);
 }
 
-/** Returns a payload that nobody else has. Only its last user in a batch can take frames without a copy. */
+/**
+ * Returns a payload whose frames no other task has. The last task in a batch that uses the payload can take
+ * its frames; earlier ones get copies.
+ */
 function unpackOwn(batch: Batch, row: PackedValue): Serialized {
   return unpack(batch, row, --row[1] === 0 ? Copied.shared : Copied.all);
 }
 
-/** Returns a value that nobody else has. A task is one user of a payload, so a repeat does not count. */
+/**
+ * Decodes a private copy of an input. `isRepeat` is true if this task has already decoded the same input, in
+ * which case it is not counted again as a user of the payload.
+ */
 function decodeOwn(batch: Batch, row: PackedValue, isRepeat: boolean): unknown { // hot: per input
   if (!isPlainOrColumns(batch, row)) {
     return deserializeValue(isRepeat ? unpack(batch, row, Copied.all) : unpackOwn(batch, row));
@@ -116,7 +122,10 @@ function decodeOwn(batch: Batch, row: PackedValue, isRepeat: boolean): unknown {
   return row[0] === PLAIN ? largeAsciiIn(frame) ?? deserializeFrame(frame) : decodeColumns(frame);
 }
 
-/** Decoding copies all of such a value, so its frame is read where it is. */
+/**
+ * Whether a payload is plain data or columns. Decoding such a value copies all of its data, so its frame can
+ * be read in place, without a copy.
+ */
 function isPlainOrColumns(batch: Batch, row: PackedValue): boolean { // hot: per input
   return row[0] === PLAIN || (row[0] === JAVASCRIPT && isColumns(firstFrame(batch, row)));
 }
@@ -125,7 +134,10 @@ function firstFrame({ bytes }: Batch, row: PackedValue): Uint8Array { // hot: pe
   return frameView(bytes, row[2] as number, row[3] as number);
 }
 
-/** Returns whether the large typed arrays of an input can be views of the stored result, and notes that. */
+/**
+ * Returns whether the task can get an input's large typed arrays as views of the stored result. If so,
+ * records their buffers in `job.viewed`.
+ */
 function claimViews(job: Job, position: number, row: PackedValue, validate: boolean): boolean {
   if (isPlainOrColumns(job.batch, row)) return false;
   const buffers = largeFramesOf(job.batch.bytes, row);

@@ -36,7 +36,7 @@ export class UsedInputs {
     this.#bytes = bytes;
   }
 
-  /** Call this when the thread runs out of tasks. */
+  /** Schedules the release of used inputs. Call this when the thread runs out of tasks. */
   rest(): void {
     this.add(0);
     this.#restsSince = now();

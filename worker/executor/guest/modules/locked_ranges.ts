@@ -1,8 +1,9 @@
 /**
- * Imports packages without modifying the worker's lock file. Clients name packages by exact version. Deno
- * would add each such specifier to the worker's lock file, which in a local cluster is the user's, and with
- * `--frozen` it would then start no more threads. So a package is imported through the range that the lock
- * file already pins to this version.
+ * Imports packages without modifying the worker's lock file, which in a local cluster is the user's.
+ *
+ * Clients name packages by exact version, and Deno would add each such specifier to the lock file. With
+ * `--frozen`, Deno would then refuse to start more threads. So a package is imported through the version
+ * range that the lock file already pins to this version.
  *
  * @module
  */

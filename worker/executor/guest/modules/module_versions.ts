@@ -1,6 +1,7 @@
 /**
- * Imports local modules in the version that a client saw. A module keeps its URL, with the version as a query
- * parameter: so other versions stay apart, and a module that did not change is loaded once.
+ * Imports local modules in the version that a client saw. The version is added to the module's URL as a query
+ * parameter. That keeps different versions of a module apart, and a module that did not change is loaded only
+ * once.
  *
  * @module
  */

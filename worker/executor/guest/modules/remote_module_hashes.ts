@@ -57,7 +57,8 @@ const texts = new Map<string, { readonly reading: Promise<Text>; text?: Text }>(
 /** Makes the URL of each read unique, as Deno caches text imports. */
 let readings = 0;
 /**
- * For each module URL, the pins of the latest function that can reach it. Hooks don't know the calling task.
+ * For each module URL, the lock file entries of the latest function that may import the module. Import hooks
+ * use these, because they don't know which task is importing.
  */
 const lastPins = new Map<string, WebPins>();
 
@@ -185,9 +186,10 @@ async function checkImports(url: string, { remote, redirects, specifiers }: WebP
 }
 
 /**
- * Whether a module matches the lock file. WebAssembly is exempt, as Deno provides it only as text, from which
- * its hash can't be computed. Both the URL and the content must indicate WebAssembly: Deno goes by the
- * content type, so a server could swap one kind for the other.
+ * Whether a module matches its hash in the lock file. WebAssembly is exempt: Deno provides it only as text,
+ * from which its hash can't be computed. To be exempt, a module needs both a `.wasm` URL and WebAssembly
+ * content. Deno decides by the content type, so otherwise a server could swap JavaScript and WebAssembly
+ * unnoticed.
  */
 function isAsLocked(url: string, { content, isBinary }: Text, remote: WebPins["remote"]): boolean {
   return content === remote[url] || (isBinary && new URL(url).pathname.endsWith(".wasm"));

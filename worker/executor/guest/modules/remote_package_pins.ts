@@ -24,8 +24,8 @@ export function pinnedName(importer: string, name: string): string {
 }
 
 /**
- * Throws unless `found` is the URL of `exact`. A remote module keeps the package versions of its first
- * import.
+ * Throws unless `found`, the URL that `range` resolved to, is the URL of the package version `exact`. They
+ * can differ, because a remote module keeps the package versions with which it was first imported.
  */
 export async function checkPackage(
   importer: string,

@@ -39,7 +39,7 @@ const NO_BATCH: Batch = {
 export interface ViewedInput {
   /** Index of the result among the task's dependencies. */
   readonly position: number;
-  /** Checksum of the memory before the task; 0 unless the worker validates. */
+  /** Checksum of the result's memory before the task ran; 0 unless the worker's `validate` setting is on. */
   readonly checksum: number;
 }
 
@@ -88,8 +88,8 @@ export class Job {
   }
 
   /**
-   * Marks the task as ended, and releases its inputs: a timer that the task set may retain this object for
-   * long.
+   * Marks the task as ended, and releases its inputs. A timer that the task has set may keep this object
+   * alive for a long time.
    */
   end(): void { // hot: per task
     this.isEnded = true;

@@ -35,8 +35,8 @@ export class RunSpans {
       const attributes = { "dask.task.key": job.key };
       const options = { kind: SpanKind.consumer, attributes };
       const span = this.#tracing.continue(traceparent, `run ${keySplit(keyText(job.key))}`, options);
-      // Keep the unsampled parent, or each span that the task creates would start a new, possibly sampled,
-      // trace.
+      // If the trace is not sampled, still make its parent span the active one. Otherwise each span that the
+      // task creates would start a new trace, which might be sampled.
       if (span === undefined) return withinSpan(traceparent, () => fn(...args));
       this.#open.set(job, span);
       return this.#tracing.within(span, () => fn(...args));
