@@ -246,7 +246,10 @@ export class SchedulerState {
     return ws !== undefined && !isDrained(this.#machine, ws);
   }
 
-  /** Whether a `free-keys` may delete a value that was scattered to a worker after `frees` free orders. */
+  /**
+   * Whether a `free-keys` message may delete a value that was scattered to a worker. `frees` is the number of
+   * orders to free keys that the worker had processed when the value arrived.
+   */
   willFree(worker: Address, key: Key, frees: number): boolean {
     const ws = this.#machine.workers.get(worker);
     return ws !== undefined && (willFree(ws, key, frees) || mayHaveFreed(ws, frees));
@@ -263,17 +266,18 @@ export class SchedulerState {
   }
 
   /**
-   * Returns the workers of a runtime without creating its pool. Queries aren't replayed, so must not mutate.
+   * Returns the workers of a runtime, without creating a pool for that runtime. Queries must not change the
+   * state, because they are not part of a recording and so are not replayed.
    */
   #workersOf(runtime: Runtime): readonly WorkerState[] {
     return this.#machine.pools.find((pool) => pool.runtime === runtime)?.workers ?? [];
   }
 
   /**
-   * Returns the address of the least busy worker of a runtime that is not among `others`. Prefers running
-   * workers with a recent heartbeat at `now`, then late ones (a task may be holding Python's GIL), then
-   * paused or retiring ones. Only the first four candidates are compared, because each worker that is chosen
-   * to read a graph starts a process for that.
+   * Returns the address of the least busy worker of a runtime that is not among `others`. Running workers
+   * with a recent heartbeat are preferred. Next come running workers whose heartbeat is late (a task may be
+   * holding Python's GIL), and last paused or retiring workers. Only the first four candidates are compared,
+   * because each worker that is chosen to turn a graph into tasks starts an extra process for that.
    */
   leastBusy(runtime: Runtime, others: ReadonlySet<Address>, now: number): Address | undefined {
     const left = this.#workersOf(runtime).filter(({ address }) => !others.has(address));
@@ -316,8 +320,8 @@ export class SchedulerState {
   }
 
   /**
-   * Returns, by worker, the keys of the processing tasks that are among `keys` or that those tasks wait for.
-   * If `keys` is null, maps every worker to null.
+   * Finds the processing tasks that are among `keys`, or that the tasks with these keys are waiting for.
+   * Returns their keys by worker. If `keys` is null, maps every worker to null.
    */
   runningFor(keys: readonly Key[] | null): Map<Address, Key[] | null> {
     const { workers, tasks } = this.#machine;

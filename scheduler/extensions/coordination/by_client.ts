@@ -10,7 +10,10 @@ import type { ClientId } from "../../../protocol/messages/types/fields.ts";
 
 /** Items by client. Items without a known client share one entry. */
 export class ByClient<Item> {
-  /** Not a `Map`, where each deletion and re-insertion of a key lengthens its hash chain. */
+  /**
+   * A `KeyTable` is used because a `Map` slows down when the same key is deleted and inserted again and
+   * again.
+   */
   readonly #items = new KeyTable<string, Set<Item>>();
 
   /** Adds an item. Idempotent. */

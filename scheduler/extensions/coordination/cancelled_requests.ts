@@ -10,7 +10,10 @@ import { StringSet } from "../../../internal/collections/string_map.ts";
 /** A token is kept until both `TOKENS_MIN` newer tokens were added and `SECONDS_MIN` have passed. */
 const TOKENS_MIN = 1000;
 const SECONDS_MIN = 60;
-/** Number of newer tokens that evicts a token of any age: most of these requests never arrive. */
+/**
+ * Number of newer tokens after which a token is dropped, however young it is. A limit is needed because most
+ * cancelled requests never arrive, so nothing else removes their tokens.
+ */
 const TOKENS_MAX = 50_000;
 
 /**

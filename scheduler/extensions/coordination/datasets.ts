@@ -22,7 +22,10 @@ const USED_MAX = 1000;
 class FlushIds {
   /** Ids whose request has not arrived yet. Never evicted, or that request would wait forever. */
   readonly #unused = new StringSet<string>();
-  /** Ids whose request has arrived. Kept because clients of older releases reuse an id for each dataset. */
+  /**
+   * Ids whose request has arrived. They are kept because clients of older Dask releases send several requests
+   * with the same id, one for each dataset.
+   */
   readonly #used = new StringSet<string>();
 
   add(uid: string): void {

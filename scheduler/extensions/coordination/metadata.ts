@@ -13,12 +13,17 @@ import { RequestError } from "../../state/model/extension_requests.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { kept, shown } from "./request_helpers.ts";
 
-/** Whether the caller gave no default. Python clients send the enum member `no_default` for that. */
+/**
+ * Whether the caller gave no default value. In that case, Python clients send the enum member `no_default`.
+ */
 function isNone(fallback: unknown): boolean {
   return fallback === undefined || (fallback instanceof EnumMember && fallback.name === "no_default");
 }
 
-/** Maximum length of a metadata key path. A reply contains a whole subtree, and its depth is limited. */
+/**
+ * Maximum number of keys in a metadata key path. A reply can contain a whole subtree of the metadata, and
+ * messages can only be nested to a limited depth.
+ */
 const NAMES_MAX = 100;
 
 class Branch {

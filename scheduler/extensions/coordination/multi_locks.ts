@@ -22,7 +22,7 @@ interface Request {
   readonly locks: Set<Key>;
   /** Number of locks that the request still needs. */
   left: number;
-  /** Request id of the pending reply; null once the locks are acquired. */
+  /** Id of the acquire request that is waiting for its reply; null once the locks are acquired. */
   ask: number | null;
 }
 

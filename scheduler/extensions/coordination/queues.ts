@@ -29,7 +29,10 @@ interface PendingGet {
   readonly ask: number;
   /** How much to return: a single item, or a list with this number of items. */
   readonly taken: "one" | number;
-  /** Token with which the client acknowledges the reply; undefined for Python clients, which don't. */
+  /**
+   * Token with which the client acknowledges the reply; undefined for Python clients, which send no
+   * acknowledgement.
+   */
   readonly token: string | undefined;
 }
 
@@ -65,7 +68,10 @@ class Queue {
   readonly sent: Map<string, InFlight> = new Map();
   /** `put` requests that wait for free space, by request id. */
   readonly putting: Map<number, Stored> = new Map();
-  /** Reference count per task: its entries in the queue, plus those that a reader has not claimed yet. */
+  /**
+   * Reference count of each task: the number of its entries in the queue, plus the number of its entries that
+   * a client has taken out but has not yet registered a Future for.
+   */
   readonly held: Map<Key, number> = new StringMap();
 
   constructor(capacity: number) {

@@ -54,7 +54,10 @@ export function shown(name: Key): string {
   return keyText(name);
 }
 
-/** Copies the byte arrays in a decoded value. As views, they would keep the whole message in memory. */
+/**
+ * Returns a decoded value with its byte arrays copied. The original arrays are views of the received message,
+ * so storing them would keep the whole message in memory.
+ */
 export function kept(value: unknown): unknown {
   if (value instanceof Uint8Array) return value.byteLength < value.buffer.byteLength ? value.slice() : value;
   if (Array.isArray(value)) return value.map(kept);

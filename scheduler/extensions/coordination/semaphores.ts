@@ -19,9 +19,9 @@ import { CancelledRequests } from "./cancelled_requests.ts";
 import { checkOwner, ownerOf, shown, wait } from "./request_helpers.ts";
 
 /**
- * Number of lease periods in which a client was active but did not renew, after which the lease expires. Two
- * are not enough: the client may have blocked during the first, and its renewal may be in flight during the
- * second.
+ * A lease expires after this number of lease periods in which its client sent messages but did not renew it.
+ * Two periods are not enough: the client's event loop may have been blocked during the first, and its renewal
+ * may be in flight during the second.
  */
 const MISSED_RENEWALS_MAX = 3;
 
@@ -31,7 +31,10 @@ const METRICS_MAX = 1000;
 interface Lease extends HeapItem {
   readonly semaphore: Semaphore;
   readonly id: string;
-  /** The client named in the lease id, if any. Not stored by name, which a later client may reuse. */
+  /**
+   * The client named in the lease id, if any. This is the client's record rather than its name, because a
+   * later client may reuse the name.
+   */
   owner: ClientState | undefined;
   /** Start of the current lease period, in seconds since the epoch. */
   since: number;
@@ -108,8 +111,8 @@ export class Semaphores implements Extension {
       } else if (known.most !== most) {
         throw new RequestError("ValueError", `Inconsistent max leases: ${most}, expected: ${known.most}`);
       }
-      // The first registered timeout wins, as in Dask. Return it if it is shorter, so that the client renews
-      // often enough.
+      // As in Dask, a semaphore keeps the lease timeout that it was first registered with. If that timeout is
+      // shorter than the one that this client asked for, return it, so that the client renews often enough.
       const kept = known?.leaseSeconds ?? Infinity;
       return kept < (leaseSeconds ?? Infinity) ? kept : null;
     },
@@ -120,7 +123,7 @@ export class Semaphores implements Extension {
       }
       if (this.#cancelled.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);
-      // A repeated request gets the lease that the first one got.
+      // If the lease already exists, this request is a repeat, and gets the same lease.
       if (semaphore.leases.has(id) || semaphore.leases.size < semaphore.most) {
         if (!semaphore.leases.has(id)) noteWait(semaphore, 0);
         this.#renew(m, semaphore, id);
@@ -153,8 +156,9 @@ export class Semaphores implements Extension {
         null;
       if (semaphore === undefined) return hadEnded;
       for (const id of ids) {
-        // An expired lease is restored, as in Dask, because its holder is still using it. A released lease is
-        // not: the release uses another connection, and can overtake a renewal.
+        // As in Dask, an expired lease is restored, because its holder is still using it. A released lease is
+        // not restored. Releases and renewals use different connections, so a renewal can arrive after the
+        // release.
         if (!semaphore.leases.has(id)) {
           if (ownerOf(id) !== undefined && !this.#takeExpired(m, id)) continue;
           if (semaphore.leases.size >= semaphore.most) {
@@ -193,9 +197,9 @@ export class Semaphores implements Extension {
   }
 
   /**
-   * Releases the leases of a client that closed gracefully; their ids start with its name. A client that lost
-   * its connection keeps its leases until they expire, because it may still be using them. So does a Python
-   * client, whose lease ids contain no name.
+   * Releases the leases of a client that closed gracefully. They are found by their ids, which start with the
+   * client's name. A client that lost its connection keeps its leases until they expire, because it may still
+   * be using them. Python clients also keep theirs, because their lease ids contain no client name.
    */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     if (!cs.saidGoodbye) return;
@@ -301,7 +305,7 @@ export class Semaphores implements Extension {
   }
 }
 
-/** Returns the expiry time of a lease; `Infinity` if it has no timeout, or is undefined. */
+/** Returns the expiry time of a lease; `Infinity` if the lease has no timeout, or if no lease is given. */
 function expiryOf(lease: Lease | undefined): number {
   return lease === undefined ? Infinity : lease.since + (lease.semaphore.leaseSeconds ?? Infinity);
 }

@@ -1,6 +1,6 @@
 /**
- * The values in variables and queues: plain data, or tasks. A task is kept alive until the client that read
- * it has claimed it.
+ * The values in variables and queues: plain data, or tasks. After a client reads a task, the task is kept
+ * alive until that client has registered its own Future for it.
  *
  * @module
  */
@@ -37,7 +37,7 @@ export class Arrivals {
   readonly #waiting = new StringMap<Key, Map<number, () => unknown>>();
 
   /**
-   * Answers with what `go` returns, as soon as the key is known.
+   * Answers a request with the result of `go`, as soon as the scheduler knows the key
    *
    * @param seconds Time after which the request fails; null for no limit.
    */

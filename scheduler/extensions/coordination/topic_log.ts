@@ -41,7 +41,10 @@ export class TopicLog {
     return Object.fromEntries(Array.from(this.#topics, ([name, { events }]) => [name, events]));
   }
 
-  /** Adds an event to some topics. An event that exceeds a topic's size limit is replaced by a note. */
+  /**
+   * Adds an event to the named topics. An event that exceeds a topic's size limit is replaced by a short
+   * message that says so.
+   */
   add(names: readonly string[], event: TopicEvent): void {
     const size = sizeOf(event);
     if (size > TOPIC_BYTES_MAX) return this.add(names, [event[0], `Not kept, as it has ${size} bytes`]);

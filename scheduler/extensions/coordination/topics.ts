@@ -131,7 +131,7 @@ export class Topics implements Extension {
     }
   }
 
-  /** Forgets what a client has subscribed to. */
+  /** Removes the subscriptions of a client that left, and schedules the cleanup of its own topic. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     for (const topic of this.#subscriptions.get(cs) ?? []) this.#unsubscribe(m, topic, cs);
     if (cs.mayOnlyLook) return; // a read-only client has no topic of its own

@@ -24,7 +24,7 @@ interface Reader {
   readonly token: string | undefined;
 }
 
-/** A task that a client has read from a variable, but has not claimed yet. */
+/** A task that a client has read from a variable, but has not yet registered a Future for ("claimed"). */
 interface UnclaimedRead {
   readonly name: Key;
   readonly token: string;
@@ -94,7 +94,7 @@ export class Variables implements Extension {
     for (const { name, token } of this.#readings.of(cs.id)) this.#endRead(m, name, token);
   }
 
-  /** Ends an unclaimed read. Returns whether the token had one. */
+  /** Removes the unclaimed read that has this token. Returns whether there was such a read. */
   #endRead(m: SchedulerMachine, name: Key, token: string): boolean {
     const variable = this.#byName.get(name);
     const reading = variable?.readings.get(token);

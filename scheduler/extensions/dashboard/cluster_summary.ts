@@ -23,7 +23,7 @@ import type { WorkerState } from "../../state/model/worker_state.ts";
 const WORKERS_MAX = 1000;
 /** Maximum number of task prefixes that are listed. */
 const PREFIXES_MAX = 50;
-/** Maximum number of distinct reasons listed for unrunnable tasks; each task can have its own. */
+/** Maximum number of distinct reasons listed for unrunnable tasks. Each task can have a different reason. */
 const REASONS_MAX = 5;
 
 /** Returns the current state of workers and tasks. */

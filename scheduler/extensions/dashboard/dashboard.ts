@@ -17,7 +17,10 @@ import { taskGraph } from "./task_graph.ts";
 import { taskList } from "./task_search.ts";
 import { resolveKey, taskPage } from "./task_page.ts";
 
-/** Seconds for which task runs are recorded after a poll. Without another poll, no page is open any more. */
+/**
+ * Seconds for which task runs are recorded after a dashboard page polls. If no other poll arrives within this
+ * time, all pages are assumed to be closed.
+ */
 const WATCHED_SECONDS = 10;
 
 /** One update of the dashboard. */

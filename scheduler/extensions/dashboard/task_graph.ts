@@ -10,9 +10,9 @@ import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";
 import { State, stateName } from "../../state/model/task_state.ts";
 
-/** Maximum number of edges. More would be unreadable. */
+/** Maximum number of edges in the graph. A drawing with more edges would be unreadable. */
 const EDGES_MAX = 20_000;
-/** Maximum number of task groups. */
+/** Maximum number of task groups in the graph. */
 const GROUPS_MAX = 500;
 
 /** A group is shown in the first of these states that any of its tasks is in. */

@@ -1,6 +1,6 @@
 /**
- * Collects the details of one task for the dashboard. The task's error is left out, because it can contain
- * arguments.
+ * Collects the details of one task for the dashboard. The task's error is left out, because it can reveal the
+ * task's arguments.
  *
  * @module
  */

@@ -1,6 +1,7 @@
 /**
- * Turns task runs into the blocks of the dashboard's task stream chart, one lane per thread. Short runs are
- * merged to bound the number of blocks: the chart has the same pixels for 10 tasks a second as for 10,000.
+ * Turns task runs into the blocks of the dashboard's task stream chart, which has one lane per thread. Short
+ * runs are merged to limit the number of blocks, because the chart has no room to draw thousands of tasks per
+ * second separately.
  *
  * @module
  */
@@ -10,21 +11,30 @@ import type { ShownRun, ShownRuns } from "../../../protocol/messages/types/dashb
 import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
-/** Maximum number of lanes (threads). With more, a lane would be thinner than a line. */
+/** Maximum number of lanes in the chart, one per thread. With more lanes, each would be too thin to see. */
 const LANES_MAX = 128;
 /** Target number of blocks per second, across all lanes. */
 const BLOCKS_PER_SECOND = 500;
-/** Maximum number of blocks between two polls. Tasks that overlap in a thread could exceed the target. */
+/**
+ * Maximum number of blocks between two polls. This hard limit is needed because tasks that overlap in one
+ * thread can produce more than `BLOCKS_PER_SECOND`.
+ */
 const BLOCKS_MAX = 4000;
 /** Maximum number of task names between two polls; further names become `OTHERS`. */
 const NAMES_MAX = 200;
 const OTHERS = "(others)";
 /** Maximum number of `startstops` entries that are drawn per run. */
 const STEPS_MAX = 10;
-/** Maximum plausible duration of a step in seconds. Workers' reports are not trusted. */
+/**
+ * Maximum plausible duration, in seconds, of one step of a task run (a transfer or the computation). The
+ * durations that workers report are not trusted.
+ */
 const SECONDS_MAX = 1e6;
 
-/** A report that is this many seconds later than the worker's usual lag indicates a clock jump. */
+/**
+ * If a task run is reported this number of seconds later than is usual for its worker, a clock is assumed to
+ * have jumped.
+ */
 const LATE_SECONDS = 10;
 
 /** Chart state of one worker. */
@@ -162,7 +172,7 @@ export class TaskStreamBlocks {
     return taken;
   }
 
-  /** Forgets everything. */
+  /** Discards all lanes and blocks. */
   clear(): void {
     this.#workers.clear();
     this.#labels.length = 0;

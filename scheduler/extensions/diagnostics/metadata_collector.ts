@@ -15,7 +15,10 @@ import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { kept } from "../coordination/request_helpers.ts";
 
-/** Maximum number of open collections. Beyond it the oldest is dropped, as its client may be gone. */
+/**
+ * Maximum number of metadata collections in progress. When there are more, the oldest is dropped, because its
+ * client may have left without stopping it.
+ */
 const COLLECTIONS_MAX = 100;
 
 interface Collection {
@@ -63,7 +66,10 @@ export class MetadataCollector implements Extension {
   }
 }
 
-/** Adds a task to a collection, if it is new and a client wants it. Intermediate tasks are skipped. */
+/**
+ * Adds a task to a collection, if the task was submitted after the collection started and a client wants its
+ * result. Intermediate tasks are skipped.
+ */
 function note({ since, metadata, state }: Collection, ts: TaskState, reported: unknown): void {
   if (ts.sequence < since || ts.whoWants.size === 0 || ts.key in state) return;
   metadata[ts.key] = reported;

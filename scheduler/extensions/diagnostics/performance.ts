@@ -16,7 +16,10 @@ import type { Extension, RequestHandlers } from "../../state/model/extension.ts"
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
-/** Maximum number of sums; the oldest is dropped. */
+/**
+ * Maximum number of distinct worker metrics for which a total is kept. Beyond it, the oldest total is
+ * dropped.
+ */
 const SUMS_MAX = 10_000;
 
 /** A worker's latest heartbeat. */

@@ -24,9 +24,9 @@ export interface ProgressReport {
   readonly remaining: number | Readonly<Record<string, number>>;
   /** The outcome; null while tasks remain. */
   readonly status: "finished" | "error" | null;
-  /** The task that caused the status `"error"`. */
+  /** Key of the task that failed or was cancelled, if `status` is `"error"`. */
   readonly key?: Key;
-  /** The error of that task; null if it was cancelled. */
+  /** The error of the task `key`; null if that task was cancelled. */
   readonly exception?: ErrorPayload | null;
 }
 
@@ -114,7 +114,8 @@ function begin(
   const open = complete ? needed(tasks, false) : { found: new Set(found), failed };
   const left = open.found;
   for (const ts of tasks) found.add(ts);
-  // An input may have failed when it was computed again, after the tasks here had used it.
+  // Ignore failed tasks that the tracked tasks no longer need. Such a task was used as an input, and failed
+  // only later, when it was recomputed.
   const first = [...open.failed].find((ts) => found.has(ts));
   if (first !== undefined) { for (const ts of failed) if (found.has(ts)) left.add(ts); }
   const groups = new Map(Array.from(found, (ts) => [ts, groupOf(ts, by)]));
@@ -132,8 +133,8 @@ function begin(
 }
 
 /**
- * Returns the tasks that must run before `tasks` are done, and those that failed. With `complete`, finished
- * tasks are included.
+ * Returns the tasks that must run before `tasks` are done, and the failed tasks among their dependencies and
+ * themselves. If `complete` is true, finished tasks are included.
  */
 function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" | "failed", Set<TaskState>> {
   const found = new Set<TaskState>();
@@ -153,8 +154,8 @@ function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" 
 
 function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
   if (ts.state === State.ERRED) {
-    // The task finished earlier. If a tracked task needs it again, that task fails next and names it as the
-    // cause.
+    // Ignore the failure of a dependency that had already finished once. If a tracked task needs that
+    // dependency again, the tracked task fails next, and names the dependency as the cause.
     if (!watch.left.has(ts) && !watch.wanted.has(ts)) return;
     const culprit = m.tasks.get(ts.failure?.culprit ?? ts.key) ?? ts;
     const { key } = watch.groups.has(culprit) && !watch.left.has(culprit) ? culprit : ts;

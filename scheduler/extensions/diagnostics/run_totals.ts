@@ -1,6 +1,6 @@
 /**
- * Total run time and run counts by task prefix, for metrics. Counting starts with the first request, because
- * many clusters never make one.
+ * Total run time and run counts by task prefix, for metrics. Counting starts when the totals are first
+ * requested, because on many clusters nobody ever requests them.
  *
  * @module
  */
@@ -14,9 +14,12 @@ import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Maximum number of prefixes that are counted separately. */
 const NAMES_MAX = 4096;
-/** The name under which further prefixes are counted. */
+/** The common name under which prefixes beyond `NAMES_MAX` are counted. */
 const OTHERS = "(others)";
-/** Maximum plausible duration of a step in seconds. Workers' reports are not trusted. */
+/**
+ * Maximum plausible duration, in seconds, of one step of a task run (a transfer or the computation). The
+ * durations that workers report are not trusted.
+ */
 const SECONDS_MAX = 1e9;
 
 /** Totals of the tasks with one prefix. */
@@ -44,7 +47,7 @@ export class RunTotals implements Extension {
     },
   };
 
-  /** Adds a run. */
+  /** Adds a task run to the totals of the task's prefix. */
   taskRan(
     _m: SchedulerMachine,
     ts: TaskState,

@@ -70,7 +70,7 @@ export class TaskStream implements Extension {
     },
   };
 
-  /** Remembers a run. */
+  /** Adds a record of a task run to the ring buffer, if recording is on. */
   taskRan(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskFinished | TaskErred): void {
     if (!this.#isOn) return;
     const run = {
@@ -128,7 +128,8 @@ function timeOf(m: SchedulerMachine, moment: Moment): number {
 }
 
 /**
- * Copies only the known fields of a step: workers' reports are not trusted, and records are kept for long.
+ * Copies only the known fields of a `startstops` entry. A worker could send additional fields of any size,
+ * and they would stay in memory as long as the record.
  */
 function stepOf({ action, start, stop, source }: StartStop): StartStop {
   const name = isName(action) ? action : "compute";

@@ -16,7 +16,7 @@ import type { TaskGroup } from "../../state/model/task_group.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
-/** One function, as clients send it. */
+/** The serialized body of one function, as a client sent it. */
 export class FunctionBody {
   /** SHA-256 of the body. */
   readonly hash: FunctionHash;
@@ -34,7 +34,7 @@ export class FunctionBody {
   }
 }
 
-/** All bodies that a scheduler keeps. */
+/** All function bodies that a scheduler stores. */
 export class FunctionBodies implements Extension {
   readonly #bodies: Map<FunctionHash, FunctionBody> = new Map();
   /** Bodies that each client sent and did not release. */
@@ -80,7 +80,7 @@ export class FunctionBodies implements Extension {
     return this.#bodies.has(hash) ? undefined : "unknown function";
   }
 
-  /** Sends the body to the worker, if it does not have it yet, before the task. */
+  /** Sends a task's function body to the worker ahead of the task, unless the worker already has the body. */
   taskPlaced(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
     const hash = ts.group.function;
     if (hash === null) return;

@@ -24,7 +24,7 @@ const SCANNED_MAX = 10_000;
 /** Maximum number of workers in an explanation. */
 const WORKERS_MAX = 100;
 
-/** Maximum number of keys per request, because an explanation is expensive compared to its request. */
+/** Maximum number of keys per request. Without a limit, a small request could cause a lot of work. */
 const KEYS_MAX = 10;
 
 /**

@@ -127,8 +127,8 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   const wanted = Math.max(
     m.stranded.graphs.size > 0 ? workers.length + 1 : 0, // graphs wait for a Python worker
     isFull ? 2 * workers.length : 0,
-    // A pending scatter needs a worker. Ask for only one, because read-only clients can also wait for
-    // workers.
+    // A pending scatter needs a worker. Ask for only one worker, however many the request waits for.
+    // Otherwise a read-only client could scale up the cluster by waiting for workers.
     m.waits.values().some(({ among }) => among === null) ? 1 : 0,
     workers.length === 0 && waiting > 0 ? Math.max(byWork, 1) : byWork,
   );
@@ -146,7 +146,7 @@ function laterWork(m: SchedulerMachine, seconds: number): number {
   );
   return sum([...Map.groupBy(running, ({ prefix }) => prefix)], ([{ duration, processing }, groups]) => {
     const waiting = sum(groups, ({ counts }) => counts[State.WAITING] ?? 0);
-    // Assume no more parallelism for a prefix than it has now: it may be a serial step.
+    // Assume that no more tasks of a prefix will run in parallel than do now, because they may form a chain.
     return Math.min(waiting * duration, processing * seconds);
   });
 }

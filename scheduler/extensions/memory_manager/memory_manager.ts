@@ -111,8 +111,8 @@ function dropCopies(m: SchedulerMachine): void {
     }
   }
   for (const [ws, tasks] of drops) {
-    // Other replicas remain and no task on this worker needs these, so nothing has to be fetched or
-    // recomputed.
+    // Other replicas of these results remain, and no task on this worker needs them. So dropping them causes
+    // no fetch and no recomputation.
     for (const ts of tasks) removeReplica(ts, ws);
     m.replicasChanged = true;
     dropReplicas(m, ws, tasks.map(({ key }) => key));

@@ -17,7 +17,7 @@ import { poolOf } from "../../state/model/task_traits.ts";
 /** Number of checks per timeout period. */
 const CHECKS_PER_TIMEOUT = 10;
 
-/** Fails tasks that are ready, and that no worker could take for too long. */
+/** Fails tasks that are ready to run, but have waited too long for a suitable worker. */
 export class NoWorkers implements Extension {
   readonly #timeout: number;
   /** When each task was first found to be unrunnable. */

@@ -19,7 +19,7 @@ export interface RebalanceLimits {
   readonly senderMin: number;
   /** A worker above this fraction receives nothing. */
   readonly recipientMax: number;
-  /** Difference between two workers that is too small to be worth a move. */
+  /** A difference in memory use between two workers that is smaller than this fraction causes no move. */
   readonly gap: number;
   /** Which memory measure is compared. */
   readonly measure: MemoryMeasure;
@@ -37,9 +37,9 @@ export interface Move {
 
 interface Balance {
   readonly ws: WorkerState;
-  /** Bytes to send or receive until the worker is at the mean. */
+  /** Bytes that the worker must send or receive for its memory use to equal the mean of all workers. */
   maxBytes: number;
-  /** Bytes to send or receive until the worker is within half the gap of the mean. */
+  /** Bytes that the worker must send or receive for its memory use to be within half of `gap` of the mean. */
   minBytes: number;
 }
 
@@ -98,7 +98,10 @@ function give(task: TaskState, sender: Balance, recipients: Balance[]): WorkerSt
   return recipient.ws;
 }
 
-/** Returns a recipient's insertion index by binary search. Sorting after each move would take seconds. */
+/**
+ * Returns the index at which to insert a recipient into the sorted list, by binary search. Sorting the list
+ * again after each move would take seconds in total.
+ */
 function insertionIndex({ maxBytes }: Balance, sorted: readonly Balance[]): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {

@@ -23,9 +23,15 @@ import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 
 /** Base timeout: seconds without a new replica after which a request fails. */
 const TIMEOUT_SECONDS = 30;
-/** Additional seconds per MB of the largest result. A holder shares its bandwidth among many receivers. */
+/**
+ * Seconds added to the timeout per MB of the largest result. This is generous, because a worker that holds a
+ * result shares its bandwidth among many receivers.
+ */
 const TIMEOUT_SECONDS_PER_MB = 1;
-/** A job with more missing replicas than this is scanned in full only on retries, not on every change. */
+/**
+ * Maximum number of missing replicas at which all of a job's results are checked whenever replicas change. A
+ * larger job is checked in full only when its fetch commands are due to be repeated.
+ */
 const FULL_SCAN_MAX = 1000;
 
 /** The transfers of one `replicate` or `rebalance` request. */
@@ -259,7 +265,8 @@ function addBytes(byWorker: Map<WorkerState, number>, ws: WorkerState, amount: n
 }
 
 /**
- * Returns the failure reason for a result that is no longer in memory. For `rebalance` that is no failure.
+ * Returns the failure reason for a result that is no longer in memory. Returns undefined for a `rebalance`
+ * job, which does not fail because of such a result.
  */
 function whyGone({ senders }: CopyJob): string | undefined {
   return senders.size > 0
@@ -269,7 +276,8 @@ function whyGone({ senders }: CopyJob): string | undefined {
 
 /**
  * Returns why none of the remaining receivers can fetch a result; undefined if one still might. Each receiver
- * must have tried: an earlier failure between two workers may have been caused by another result.
+ * must have tried to fetch this particular result. A recorded failure between two workers is not enough,
+ * because it may have been caused by a different result.
  */
 function whyStuck(
   m: SchedulerMachine,

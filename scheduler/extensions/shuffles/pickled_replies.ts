@@ -26,7 +26,8 @@ export interface Distribution {
 const RUN_OF = definedBy("run_of", RUN_SPEC_PY);
 
 /**
- * Pickles the `ShuffleRunSpec` of the last of `runs`. The others are the runs that its assignment depends on.
+ * Pickles the `ShuffleRunSpec` of the last run in `runs`. The earlier entries are the runs on which its
+ * assignment of partitions to workers depends.
  */
 export function pickleRun(runs: readonly Distribution[]): Uint8Array {
   const tuples = runs.map(({ runId, barrier, workers, others }) =>

@@ -32,7 +32,10 @@ export function barrierOf(id: string): Key {
   return `${BARRIER_PREFIX}${id}` as Key;
 }
 
-/** Maximum number of shuffles with common output tasks. Each run's pickle includes the spec of them all. */
+/**
+ * Maximum number of shuffles that can share output tasks. The pickle of each run includes the specs of all
+ * these shuffles.
+ */
 const SHARING_MAX = 100;
 
 /** One attempt at a shuffle. */
@@ -41,11 +44,11 @@ interface Run {
   readonly id: string;
   /** Id of the run; increases across all shuffles. */
   readonly runId: number;
-  /** The task that runs when all inputs are there. */
+  /** The barrier task, which runs when all input tasks of the shuffle have finished. */
   readonly barrier: TaskState;
   /** Workers that send or receive data. */
   readonly participants: Set<WorkerState>;
-  /** This run, and those on which its distribution depends. */
+  /** The partition assignment of this run, preceded by the assignments of the runs that it depends on. */
   readonly distributions: readonly Distribution[];
   /** Pickle of the run, for the workers. */
   readonly pickle: Uint8Array;
@@ -97,7 +100,8 @@ export class Shuffles implements Extension {
     if (run?.barrier !== ts) return;
     this.#end(m, run, `Shuffle ${run.id} is over`);
     if (ts.state !== State.RELEASED || !ts.needed) return;
-    // The barrier will run again, and workers drop what its inputs have sent.
+    // The barrier will run again, and workers drop the data that its input tasks have sent. So the input
+    // tasks must run again, too.
     for (const input of ts.dependencies) {
       const hasSent = input.state === State.MEMORY || input.state === State.PROCESSING;
       if (hasSent && input.recommended === NO_STATE) m.recommendations.add(input, State.RELEASED);
@@ -105,7 +109,8 @@ export class Shuffles implements Extension {
   }
 
   /**
-   * Whether a worker holds shuffle data, which can't be moved, even if idle (`valid_workers_downscaling`).
+   * Whether a worker holds shuffle data. That data can't be moved, so the worker must not be closed even if
+   * it is idle (`valid_workers_downscaling`).
    */
   needsWorker(ws: WorkerState): boolean {
     return this.#runs.values().some(({ participants }) => participants.has(ws));
@@ -166,7 +171,8 @@ export class Shuffles implements Extension {
       others: others.map((one) => one.runId),
     }];
     const run = { id, runId, barrier, participants, distributions, pickle: pickleRun(distributions) };
-    // Don't queue output tasks: the first run of most only finds the right worker, so it is short.
+    // Don't queue output tasks. Most of them end quickly the first time that they run, because they only find
+    // out which worker has their data, and are rescheduled there.
     for (const ts of barrier.dependents) ts.isQueueable = false;
     this.#runs.set(id, run);
     m.watch(barrier);
@@ -213,7 +219,8 @@ function rotated(workers: readonly WorkerState[], by: number): WorkerState[] {
  * of small shuffles, and each worker of a run has to set it up, even if it gets no data.
  */
 function enoughFor({ dependencies, dependents }: TaskState, workers: readonly WorkerState[]): WorkerState[] {
-  // Inputs count, too: culled output partitions have no task, but are still assigned to workers.
+  // The number of input tasks is considered, too. Output partitions that were culled from the graph have no
+  // task, but are still assigned to workers.
   const length = Math.min(Math.max(dependencies.size, dependents.size), workers.length);
   return Array.from({ length }, (_, i) => workers[Math.floor(i * workers.length / length)] as WorkerState);
 }

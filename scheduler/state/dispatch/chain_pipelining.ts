@@ -18,7 +18,10 @@ import { inputBytes, mustNotBeBatched, State, type TaskState, tickOf } from "../
 import type { WorkerState } from "../model/worker_state.ts";
 import { isUnconstrained } from "../model/task_traits.ts";
 
-/** Maximum bytes that a follower may have to fetch. With more, it may run better where those inputs are. */
+/**
+ * Maximum bytes of inputs that a task may have to fetch if it is sent ahead. A task that needs more may be
+ * better placed on the worker that holds those inputs.
+ */
 const FETCH_BYTES_MAX = 64 * 1024;
 /** Maximum number of inputs of a follower, because they are scanned at each step of the chain. */
 const INPUTS_MAX = 8;

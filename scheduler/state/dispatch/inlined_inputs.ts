@@ -23,9 +23,12 @@ import { addReplica } from "./worker_accounting.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Maximum bytes of a result that the scheduler keeps: less than the task's own record takes. */
+/**
+ * Maximum size, in bytes, of a result that the scheduler keeps for inlining. This is less than the memory
+ * that the scheduler's record of the task takes.
+ */
 const RESULT_BYTES_MAX = 256;
-/** Maximum bytes inlined into one task, because they are concatenated in one blocking step. */
+/** Maximum total bytes of inputs that are inlined into one task. Concatenating them blocks the event loop. */
 const INLINED_BYTES_MAX = 16 * 2 ** 20;
 
 /** Keeps a result that arrived inside `task-finished`, if it is a single small value. */
@@ -51,7 +54,7 @@ export function mayBeInlined(m: SchedulerMachine, ts: TaskState): boolean { // h
 export interface TaskWithInlinedInputs {
   /** The run spec, including the inlined inputs. */
   readonly spec: NativeSpec;
-  /** The other inputs, which its worker has or fetches. */
+  /** The inputs that are not inlined. The task's worker already has them, or fetches them. */
   readonly others: readonly TaskState[];
 }
 
@@ -112,7 +115,10 @@ class PathRuns {
   }
 }
 
-/** Whether `place` is `distance` elements after `other` in the same array. Paths start at index 1. */
+/**
+ * Whether the path `place` refers to the array element that is `distance` positions after the one that
+ * `other` refers to. In both arguments, the path starts at index 1.
+ */
 function follows(place: readonly unknown[], other: readonly unknown[], distance: number): boolean {
   const end = place.length - 1;
   if (other.length !== place.length) return false;

@@ -23,10 +23,16 @@ import type { WorkerState } from "../model/worker_state.ts";
 
 const NO_INPUTS: readonly Input[] = [];
 
-/** Maximum number of holders listed for an input that the worker already has, in case it has just lost it. */
+/**
+ * Maximum number of holders that are listed for an input that the worker already has. They are listed only in
+ * case the worker has just lost its replica.
+ */
 const SPARE_HOLDERS = 8;
 
-/** Tells a worker to run a task. If the function is new to it, the body is sent first (`_task_to_msg`). */
+/**
+ * Tells a worker to run a task (`_task_to_msg`). If the worker does not have the task's function yet, the
+ * function body is sent first.
+ */
 export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   const { runSpec } = ts;
   assertTask(runSpec !== null, ts, "is scattered data, and cannot run");
@@ -92,7 +98,7 @@ function spare(m: SchedulerMachine, { whoHas }: TaskState, ws: WorkerState): Add
 
 /** Returns the message with only Dask's fields, because an unknown field crashes a Python worker. */
 function forPython({ inputs = NO_INPUTS, inline_result: _, ...task }: ComputeTask, now: number): ComputeTask {
-  // Without a prototype, because a key can have any name.
+  // These objects have no prototype, because a task key can be any string, even `__proto__`.
   const whoHas: Record<string, readonly Address[]> = Object.create(null);
   const sizes: Record<string, number> = Object.create(null);
   for (const [key, nbytes, holders] of inputs) {
@@ -136,7 +142,7 @@ export function erredReport(ts: TaskState): ClientReport {
 /** Maximum number of keys in an error's dependency path. The middle of a longer path is left out. */
 const PATH_MAX = 10;
 
-/** Returns the keys from the task that raised an error to `ts`, which needs it. */
+/** Returns the keys on the dependency path from the task that raised an error to `ts`. */
 function pathFromCulprit(ts: TaskState, failure: TaskFailure): readonly Key[] {
   const path = [ts.key];
   for (let at: TaskState | undefined = ts; at !== undefined && at.key !== failure.culprit;) {
@@ -164,8 +170,9 @@ export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState):
 }
 
 /**
- * Returns the holders, starting with one chosen per client, so that clients don't all fetch from the same
- * worker. It has the same runtime as the first holder, because a replica in the other runtime is converted.
+ * Returns the addresses of a result's holders. Which holder is listed first depends on the client, so that
+ * clients don't all fetch from the same worker. It is chosen among the workers with the same runtime as the
+ * original holder, because a replica in the other runtime is a converted value.
  */
 function holdersFor(ts: TaskState, cs: ClientState): Address[] {
   const { list } = ts.whoHas;

@@ -14,8 +14,8 @@ import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
 /**
- * Seconds for which an order to free a scattered value is remembered. A peer whose reports are staler than
- * this is assumed to be dead.
+ * Seconds for which the scheduler remembers that it told a worker to free a scattered value (a "free order").
+ * A peer whose messages take longer than this to arrive is assumed to be dead.
  */
 export const FREED_SECONDS = 30;
 
@@ -86,8 +86,9 @@ export function freeValue(m: SchedulerMachine, key: Key, ws: WorkerState, isUnan
 }
 
 /**
- * Tells a worker to drop replicas. This is tracked as a free order; otherwise a value that is being scattered
- * to the worker would be counted as a replica, and the last real one could be dropped in its favour.
+ * Tells a worker to drop replicas. For scattered values, the command is recorded as an order to free them.
+ * The same value may be on its way from a client to this worker, and be deleted by the command. Without the
+ * record, the scheduler would count it as a replica, and could drop the last real one.
  */
 export function dropReplicas(m: SchedulerMachine, ws: WorkerState, keys: Key[]): void {
   m.outbox.sendToWorker(ws, { op: "remove-replicas", keys, stimulus_id: m.stimulusId });
@@ -121,16 +122,20 @@ export function forgetOldOrders(m: SchedulerMachine, ws: WorkerState): void {
 }
 
 /**
- * Whether a `free-keys` in flight will delete a value that the worker received after `frees` free orders.
- * Values and orders use different connections, so the order to free an earlier value can arrive after the new
- * one.
+ * Whether a `free-keys` message that is in flight will delete a value that the worker has just received.
+ * `frees` is the number of free orders that the worker had processed when the value arrived. Values and
+ * orders use different connections, so an order to free an earlier value can arrive after a new value with
+ * that key.
  */
 export function willFree(ws: WorkerState, key: Key, frees: number): boolean {
   const order = ws.freeing.get(key);
   return order !== undefined && order.number > frees;
 }
 
-/** Whether an expired order may have deleted a value that the worker received after `frees` free orders. */
+/**
+ * Whether a free order that is no longer remembered may have deleted a value. `frees` is the number of free
+ * orders that the worker had processed when the value arrived.
+ */
 export function mayHaveFreed(ws: WorkerState, frees: number): boolean {
   return frees < ws.doubtfulBefore;
 }
@@ -242,9 +247,9 @@ function discountTask(ts: TaskState, ws: WorkerState): void {
 }
 
 /**
- * Subtracts from the bytes that a worker must fetch. Sizes may have changed since they were added, so the sum
- * is clamped at zero, and reset when nothing is left to fetch. Peers report the sizes, so the pool's sum can
- * exceed the range of exact integers.
+ * Subtracts from the bytes that a worker must fetch. Sizes may have changed since they were added, so the
+ * worker's total is clamped at zero, and reset when nothing is left to fetch. The pool's total is clamped,
+ * too: peers can report huge sizes, which cause rounding errors.
  */
 function subtractNetwork(ws: WorkerState, nbytes: number): void {
   const amount = ws.needsWhat.size === 0 ? ws.networkBytes : Math.min(nbytes, ws.networkBytes);

@@ -25,7 +25,7 @@ export class AcquireReplicasBatch {
   /** Sends one `acquire-replicas` message to each receiver. */
   send(m: SchedulerMachine, stimulusId: string): void {
     for (const [ws, tasks] of this.#byReceiver) {
-      // Without a prototype, because a key can have any name.
+      // These objects have no prototype, because a task key can be any string, even `__proto__`.
       const whoHas: Record<string, readonly Address[]> = Object.create(null);
       const nbytes: Record<string, number> = Object.create(null);
       for (const ts of tasks) {

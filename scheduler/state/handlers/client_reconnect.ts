@@ -64,7 +64,10 @@ export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void 
   sendWantedKeys(m, cs);
 }
 
-/** Sends a client all keys that it wants, by status, because reports on the old connection may be lost. */
+/**
+ * Sends a client all keys that it wants, grouped by status. Reports sent on its old connection may have been
+ * lost.
+ */
 function sendWantedKeys(m: SchedulerMachine, cs: ClientState): void {
   assert(cs.reconnectDeadline === null, "Cannot resynchronize a disconnected client");
   const byStatus = Map.groupBy(cs.wantsWhat, statusOf);
@@ -93,7 +96,8 @@ export function expiredClients(m: SchedulerMachine, now: number): readonly Clien
  */
 export function expireClient(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
   assert(cs.reconnectDeadline !== null, "The grace period of a connected client expired");
-  // It shared its name with an internal holder client, which was removed with an earlier expired client.
+  // The client may already be removed. That happens if it has the same name as the internal client of a
+  // variable, queue or dataset, which was removed when another client expired just now.
   if (cs.hasLeft) return;
   m.begin(`client-gone-${now}`, now);
   m.away.giveUp(cs, now);

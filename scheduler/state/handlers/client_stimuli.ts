@@ -186,7 +186,8 @@ export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: Cancel
 }
 
 /**
- * Returns `tasks` and their transitive dependents. Each dependent maps to the one of `tasks` that it needs.
+ * Returns `tasks` and their transitive dependents, as the keys of a map. The value for each dependent is the
+ * member of `tasks` that it depends on.
  */
 function withInputs(tasks: ReadonlySet<TaskState>): Map<TaskState, TaskState | undefined> {
   const inputs = new Map<TaskState, TaskState | undefined>();

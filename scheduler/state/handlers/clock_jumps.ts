@@ -19,7 +19,8 @@ export function noteTime(m: SchedulerMachine, now: number): void {
 }
 
 /**
- * Shifts all stored times after a forward jump. The shell reports such a jump, as it looks like elapsed time.
+ * Shifts all stored times after the clock jumped forward. The state machine can't tell such a jump from
+ * elapsed time, so the scheduler's I/O layer detects and reports it.
  */
 export function setAhead(m: SchedulerMachine, seconds: number): undefined {
   assert(seconds > 0, "A forward clock jump must be positive");

@@ -11,7 +11,10 @@ import type { WorkerState } from "../model/worker_state.ts";
 import { poolOf } from "../model/task_traits.ts";
 import { isPossibleWorker, possibleWorkers } from "../placement/constraints.ts";
 
-/** Maximum number of transitive inputs searched for a scattered value. Beyond it, one is assumed to exist. */
+/**
+ * Maximum number of a task's transitive inputs that are searched for a scattered value. A task with more
+ * inputs is assumed to depend on a scattered value.
+ */
 const SEARCHED_MAX = 1000;
 
 /** Whether a worker is about to leave, and its draining has finished. */
@@ -20,8 +23,9 @@ export function isDrained(m: SchedulerMachine, ws: WorkerState): boolean { // ho
 }
 
 /**
- * Whether a task that finished on a drained worker must run again elsewhere. Its result would be lost with
- * the worker, after the scattered values needed to recompute it were released. An actor would lose its state.
+ * Whether a task that finished on a drained worker must run again elsewhere. Its result will be lost when the
+ * worker leaves. If the task depends on a scattered value, that value may be released by then, so the result
+ * could not be recomputed. If the task is an actor, its state would be lost.
  */
 export function mustRunElsewhere(m: SchedulerMachine, ts: TaskState): boolean {
   return (ts.isActor || dependsOnScatteredValue(ts)) && hasOtherWorker(m, ts);
@@ -38,8 +42,8 @@ function dependsOnScatteredValue(ts: TaskState): boolean {
 }
 
 /**
- * Whether a worker that is not retiring may run a task. A paused worker counts, because the replicas that it
- * took over may have caused the pause.
+ * Whether some worker that is not retiring may run a task. Paused workers count, too, because a worker may
+ * pause briefly after it takes over the results of a retiring worker.
  */
 function hasOtherWorker(m: SchedulerMachine, ts: TaskState): boolean {
   const { running, workers } = poolOf(ts);

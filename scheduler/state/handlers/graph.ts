@@ -249,7 +249,8 @@ function relinkInputs(m: SchedulerMachine, ts: TaskState): void {
   for (const [key] of ts.references) {
     const dts = m.tasks.get(key);
     if (dts === undefined || dts === ts) return;
-    // Only a new input that has inputs itself can close a cycle. The search for one is slow in a long chain.
+    // Make sure that relinking creates no cycle. The search is slow in a long chain, so it is done only for
+    // an input that is not linked yet and has inputs of its own.
     const mayFollow = dts.dependencies.size > 0 && !ts.dependencies.has(dts);
     if (mayFollow && (dependents ??= withDependents([ts])).has(dts)) return;
     inputs.push(dts);

@@ -28,7 +28,10 @@ export class GraphRow {
   dependencies: readonly GraphRow[] = NO_ROWS;
   /** Position in the order, -1 until it is known. */
   order: number = -1;
-  /** Index of the last root row that this row depends on; its own index if it is a root. */
+  /**
+   * Index, in the message, of the last root (a row without dependencies) that this row depends on. For a
+   * root, this is its own index.
+   */
   last = 0;
   /** Whether the depth-first search has reached this row. */
   isVisited = false;

@@ -228,7 +228,8 @@ function createTask(
   const spec = isPickle ? pickledTask(row.task, row.buffers) : row.task;
   const group = isPickle ? m.groups.ofName(row.key) : m.groups.ofFunction(row.task[0], row.key);
   const ts = m.addTask(row.key, spec, group, rank, details);
-  // Without queuing, this flag would only separate the task from its inputs.
+  // If queuing is disabled, `producesData` is not set. Its only effect would be to place the task away from
+  // its inputs.
   ts.producesData = row.isDataProducer === true && m.workerSaturation !== Infinity;
   return ts;
 }

@@ -17,7 +17,8 @@ import type { SchedulerMachine } from "../model/machine.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 
 /**
- * Maximum number of functions per client that get a warning, counted separately for definitions and options.
+ * Maximum number of functions about which one client is warned. Warnings about ignored definitions and about
+ * ignored options are counted separately.
  */
 const WARNINGS_MAX = 100;
 

@@ -28,15 +28,21 @@ import type { TaskState } from "../model/task_state.ts";
 import { changeStatus } from "./worker_stimuli.ts";
 import { factsOf, type WorkerState } from "../model/worker_state.ts";
 
-/** Interval between checks of a draining worker, in seconds: per remaining result, minimum and maximum. */
+/**
+ * Seconds between two checks of a draining worker: `perResult` for each result that still has to be copied,
+ * but no less than `least` and no more than `most`.
+ */
 const CHECK_INTERVAL = { perResult: 0.0025, least: 0.01, most: 0.5 };
 
-/** Polling for a receiver that paused while it spills to disk: interval, and maximum number of checks. */
+/**
+ * How long draining waits for a receiving worker that has paused to spill to disk: the seconds between two
+ * checks, and the maximum number of checks.
+ */
 const PAUSED = { seconds: 0.1, checks: 100 };
 
 /** The outcome of draining a worker: it is drained, or it can't be. */
 export interface Outcome {
-  /** The retirement. */
+  /** The record of the worker's retirement. */
   readonly retirement: Retirement;
   /** Number of results that no other worker can take; 0 if the worker is drained or has left. */
   readonly stuck: number;
@@ -126,7 +132,8 @@ function checkDraining(
   );
   assert(!worker.pool.running.has(worker), "A draining worker is back in the running set");
   const isRenewal = now >= renewal.at;
-  // Results that were released meanwhile would count as missing, and delay the next request.
+  // Forget the requests for results that were released meanwhile. Otherwise they would count as missing
+  // replicas, and lengthen the delay before requests are repeated.
   if (isRenewal) { for (const [ts] of asked) if (!ts.whoHas.has(worker)) asked.delete(ts); }
   const asksAgain = isRenewal && renewal.renew(now, asked.size);
   m.reach.isFullyConnected(now); // expires old reachability failures
@@ -158,7 +165,8 @@ function checkDraining(
     if (!isAsked || asksAgain) requests.add(receiver, ts);
   }
   assert(stuck <= unsafe, "More results are stuck than need replication");
-  // Receiving the replicas can itself make a worker pause briefly.
+  // If no worker can take a result, it may be worth waiting for a paused worker. Receiving replicas can
+  // itself make a worker pause briefly.
   const mayWait = retirement.isThorough || asked.size > 0;
   const waits = mayWait && lacksReceiver && retirement.pausedChecks < PAUSED.checks &&
     m.workers.values().some(({ pool, status }) => pool === worker.pool && status === "paused");
@@ -255,9 +263,9 @@ function canTake(m: SchedulerMachine, ws: WorkerState, ts: TaskState): boolean {
 }
 
 /**
- * Chooses and records the receiver of a result: a worker that is already fetching it, or else the one that
- * uses the least memory (`_find_recipient`). Bytes in flight count, or all draining workers would choose the
- * same one.
+ * Chooses and records the worker that receives a result: a worker that is already fetching it, or else the
+ * one that uses the least memory (`_find_recipient`). Bytes that are still on their way to a worker count as
+ * used memory. Otherwise all draining workers would choose the same receiver.
  */
 function chooseReceiver(
   m: SchedulerMachine,

@@ -29,7 +29,10 @@ import { NO_DETAILS } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Maximum number of free orders tracked per worker. Beyond it, `check-data` leaves stray values in place. */
+/**
+ * Maximum number of orders to free scattered values that are tracked per worker. At this limit, `checkData`
+ * stops freeing values that no client has registered.
+ */
 const FREEING_MAX = 100_000;
 
 /** Registers scattered values as wanted by the client. A value that no worker holds is cancelled. */
@@ -78,7 +81,7 @@ export function dropData(m: SchedulerMachine, { who_has, nbytes, frees = {} }: U
 
 /**
  * Tells a worker to free those of its scattered values that no client has registered. If a client registers
- * such a value later, it is refused and scatters the value again.
+ * such a value later, the registration is refused, and the client scatters the value again.
  */
 export function checkData(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[]): void {
   forgetOldOrders(m, ws);

@@ -24,7 +24,8 @@ import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
 import { haveSameConstraints, isPossibleWorker } from "../placement/constraints.ts";
 
 /**
- * Range of accepted bandwidth reports, in bytes per second. Near zero, estimated transfers would never end.
+ * Range of bandwidths that are accepted from workers' reports, in bytes per second. A bandwidth near zero
+ * would make the estimated transfer times practically infinite.
  */
 const BANDWIDTH_MIN = 1;
 const BANDWIDTH_MAX = 1e15;
@@ -61,8 +62,8 @@ function noteMemory(m: SchedulerMachine, { metrics, nbytes, unmanaged }: WorkerS
 function refusalOf(m: SchedulerMachine, worker: WorkerInfo): string | undefined {
   const { address, name } = worker;
   if (m.workers.has(address)) return `Worker already exists ${address}`;
-  // `MARK` prefixes numeric names. The worker would be found by the rest of its name, which could be an
-  // address.
+  // The character `MARK` is reserved as the prefix of numeric names. A worker whose name starts with it would
+  // be looked up by the rest of its name, which could be another worker's address.
   if (name.startsWith(MARK)) return "its name begins with the character U+0001";
   if (looksLikeAddress(name) && !isAddressOf(name, address)) {
     return `its name "${name}" is an address, and not its own, which is "${address}": tasks that are meant for a ` +
@@ -225,8 +226,8 @@ export function heartbeatWorker(
 }
 
 /**
- * Seconds between the heartbeats of each of `count` peers, so that all of them together send at most 200 per
- * second.
+ * Returns the seconds between two heartbeats of a peer, if there are `count` peers. All peers together send
+ * at most 200 heartbeats per second.
  */
 export function heartbeatInterval(count: number): number {
   if (count <= 10) return 0.5;

@@ -116,11 +116,12 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     m.outbox.freeKey(ws, message.key, m.stimulusId);
     return;
   }
-  // A report of an earlier run, which has displaced the pipelined task on that worker.
+  // The task was sent ahead to this worker and can't have run yet, so the report is about an earlier run. On
+  // the worker, that run has replaced the task that was sent ahead.
   if (ts.sentAheadTo === ws) return takeBack(m, ts);
   if (ts.runId !== message.run_id) {
-    // From the assigned worker, but about an earlier run. The worker's state is unknown, so the task starts
-    // again.
+    // The report is about an earlier run. If it comes from the worker that the task is assigned to now, the
+    // task's state on that worker is unknown, so the task starts again.
     if (ts.processingOn === ws) m.recommendations.add(ts, State.RELEASED);
     else m.outbox.freeKey(ws, message.key, m.stimulusId);
   } else if (ts.processingOn === ws && isDrained(m, ws) && mustRunElsewhere(m, ts)) {
@@ -207,13 +208,15 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     const ts = m.tasks.get(key);
     const isHeld = ts !== undefined && ts.state === State.MEMORY;
     if (isHeld && ts.whoHas.has(ws)) continue;
-    // The report may predate a pending free order, and the confirmation of that order removes no replica.
+    // The worker may have sent this report before it received an order to free the value. The replica must
+    // not be recorded then, because the worker's confirmation of the order would not remove it from the
+    // records.
     const mayBeGone = ts?.isData !== false && isFreeing(m, ws, key);
-    // A Python worker has not answered the query that follows each order, so the order will still drop this
-    // replica.
+    // Each free order to a Python worker is followed by a query. This worker has not answered that query yet,
+    // so it has not processed the order, which will drop this replica.
     if (mayBeGone && ws.pool.runtime !== "deno") continue;
-    // The next order may find nothing to free and stay unconfirmed, which would discredit the next replica,
-    // too.
+    // The next free order may find nothing to free, and then the worker never confirms it. The worker's next
+    // report of a replica would be distrusted, too. So ask the worker how many orders it has processed.
     if (mayBeGone) ws.needsFreeCount = true;
     if (isHeld && !mayBeGone && isToFetch(m, ts, ws)) {
       addReplica(m, ts, ws);
@@ -241,8 +244,8 @@ function releaseWorkerData(
   ws: WorkerState,
   { key, stimulus_id }: ReleaseWorkerData,
 ): void {
-  // Only a scattered value can have arrived again on another connection. For a computed result, this report
-  // is current.
+  // Only a scattered value can have reached the worker again, on another connection, since it sent this
+  // report. For a computed result, the report is always up to date.
   const mayBeBack = isConfirmed(ws, key, stimulus_id) && m.tasks.get(key)?.isData !== false;
   if (!mayBeBack && !isBeforeHandOver(ws, key, stimulus_id)) loseCopy(m, ws, key);
 }
@@ -349,7 +352,8 @@ function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reaso
     }
   }
   if (missing.length === 0) return;
-  // A busy or dead holder is not a network fault. The fetching worker will report again, when more is known.
+  // If the holder's heartbeat is overdue, the holder is probably busy or dead, so don't record a network
+  // fault. The fetching worker will report the failure again later.
   if (holder !== undefined && isLate(m, holder, m.now)) return;
   const isHolder = holder !== undefined && missing.some((key) => m.tasks.get(key)?.whoHas.has(holder));
   if (isHolder && holder !== ws && m.reach.add(ws, holder, reason, m.now)) {
@@ -367,9 +371,9 @@ function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reaso
  * Sends a worker the current holders of results. If it can reach no holder of a result, its tasks that need
  * the result are taken back.
  *
- * @param hasGivenUp Whether the worker has failed to fetch these specific results. If not, it may keep trying
- * for a replica that it was asked to take, because the earlier failure may have been caused by another
- * result.
+ * @param hasGivenUp Whether the worker has failed to fetch these specific results. If false, the worker may
+ * keep trying to fetch a replica that it was asked to take, even from a holder that is recorded as
+ * unreachable. That record may have been caused by a different result.
  */
 function refreshWhoHas(
   m: SchedulerMachine,
@@ -412,7 +416,8 @@ function moveDependents(m: SchedulerMachine, ts: TaskState, ws: WorkerState): vo
 
 /**
  * Handles a worker's status report. A draining worker reports "running" or "paused" only if it has not yet
- * received the retirement notice; it must neither get tasks nor count as a holder that stays.
+ * received the retirement notice. Such a status is only remembered, because the worker must not get tasks,
+ * and its replicas must not count as safe.
  */
 function handleStatusReport(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus): void {
   const retirement = m.retirements.get(ws);

@@ -10,7 +10,10 @@ import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
 import { heartbeatInterval, removeWorker } from "./worker_membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Number of checks per time-to-live. Dask checks once, so it finds a silent worker later. */
+/**
+ * Number of checks for silent workers per `worker-ttl` period. Dask checks once per period, so it finds a
+ * silent worker later.
+ */
 const CHECKS_PER_TTL = 10;
 
 const NONE: readonly never[] = [];
@@ -30,7 +33,8 @@ export function silentWorkers(m: SchedulerMachine, now: number): readonly Worker
   const since = now - m.lastTtlCheck;
   assert(since >= 0, "The time of the last check for silent workers is in the future");
   m.lastTtlCheck = now;
-  // The check is late, so the scheduler's process was suspended and could not receive messages.
+  // If this check is long overdue, the scheduler's own process was suspended and could not receive messages.
+  // The workers are not to blame for the silence.
   if (since >= 2 * m.workerTtl / CHECKS_PER_TTL) return [];
   const limit = Math.max(m.workerTtl, 10 * heartbeatInterval(m.workers.size));
   return [...m.workers.values()].filter((ws) => now - ws.lastSeen > limit);

@@ -26,7 +26,9 @@ export interface ClientSession {
 export class ClientState {
   /** Name under which the client registered. */
   readonly id: ClientId;
-  /** Singleton set of this client, shared as `whoWants` by all tasks that no other client wants. */
+  /**
+   * A set that contains only this client. All tasks that no other client wants share it as their `whoWants`.
+   */
   readonly alone: Members<ClientState> = new Members([this]);
   /** Shared details of the tasks that this client submits without annotations. */
   readonly plainDetails: TaskDetails;

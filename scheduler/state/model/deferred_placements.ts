@@ -1,8 +1,10 @@
 /**
- * Defers the placement of tasks that would move away from a large input until their siblings are placed.
+ * Defers the placement of a task that would run on another worker than the one that holds its large input,
+ * until the other ready tasks of its group (its siblings) are placed.
  *
  * Tasks that become ready together are placed one by one. A worker looks idle until the tasks whose inputs it
- * holds are placed. If it took other tasks first, its own would have to move away in turn.
+ * holds are placed. If it were given other tasks first, the tasks whose inputs it holds would have to run
+ * elsewhere, too.
  *
  * @module
  */
@@ -13,7 +15,8 @@ import type { WorkerState } from "./worker_state.ts";
 import { isMovable } from "./task_traits.ts";
 
 /**
- * Minimum input bytes per waiting task at which a needless transfer costs far more than placing a task twice.
+ * An input counts as large if it has at least this number of bytes for each task that waits for it. From this
+ * size on, a needless transfer costs far more than placing a task twice.
  */
 const LARGE_SHARE_BYTES = 2 ** 16;
 
@@ -29,8 +32,10 @@ export class DeferredPlacements {
   }
 
   /**
-   * Defers a task that may have to move away from `holder`, and returns whether it did. Only the first task
-   * needs a large input; its siblings follow, because the holders of deferred tasks would look idle to them.
+   * Defers a task that may have to run on another worker than `holder`, which has its input. Returns whether
+   * the task was deferred. Only the first deferred task needs to have a large input. Later siblings are
+   * deferred regardless, because they would mistake the workers that the deferred tasks belong on for idle
+   * ones.
    */
   offer(ts: TaskState, holder: WorkerState): boolean {
     if (this.#isPlacing || !isMovable(ts) || (this.isEmpty && !hasLargeInput(ts))) return false;
@@ -42,7 +47,8 @@ export class DeferredPlacements {
   }
 
   /**
-   * Whether the deferred tasks must be placed before the transition of `next`. Only siblings may go first.
+   * Whether the deferred tasks must be placed before the transition of `next`. The only tasks that may be
+   * placed before them are their siblings, which have the same group and priority.
    */
   areDueBefore(next: TaskState | undefined): boolean { // hot: per transition
     const last = this.#last;
@@ -53,8 +59,8 @@ export class DeferredPlacements {
   }
 
   /**
-   * Places all deferred tasks, filling their holders evenly. A worker that falls behind has none of its own
-   * left.
+   * Places all deferred tasks, in an order that fills the workers holding their inputs evenly. So a worker
+   * gets other workers' tasks only when none is left whose input it holds itself.
    */
   placeAll(place: (ts: TaskState) => void): void {
     const turns = Array.from(this.#byHolder).flatMap(([{ busy, nthreads }, tasks]) =>

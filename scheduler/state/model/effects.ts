@@ -49,7 +49,7 @@ export interface HeartbeatAnswer {
 export interface Retried {
   /** Operation of the stimulus that is answered. */
   readonly op: "retry";
-  /** Keys of these tasks. */
+  /** Keys of the tasks that run again. */
   readonly keys: readonly Key[];
 }
 
@@ -178,7 +178,10 @@ export type SchedulerEvent =
   /** No task was waiting or running for `seconds`, so the scheduler shuts down. */
   | { readonly event: "idle"; readonly seconds: number };
 
-/** The result of a call of `handle`. The shell performs the effects in the order of the fields. */
+/**
+ * The result of a call of `handle`. The scheduler's I/O layer performs the effects in the order of the
+ * fields.
+ */
 export interface Effects {
   /** Answers, each with the `ask` id of its stimulus. */
   readonly answers: readonly (readonly [ask: number, answer: Answer])[];

@@ -67,7 +67,7 @@ export class KilledWorker extends Error {
 
 /** No worker could run a task in time. */
 export class NoWorkerError extends Error {
-  /** Class name; Dask's name for it. */
+  /** Class name, the same as in Dask. */
   override readonly name = "NoWorkerError";
   /** Key of the task. */
   readonly key: Key;
@@ -113,7 +113,7 @@ export class NoWorkerError extends Error {
 
 /** The worker that hosted an actor is gone. An actor has mutable state, so it can't be recomputed. */
 export class ActorLost extends Error {
-  /** Class name; Python's name for it. */
+  /** Name of the error: that of the corresponding Python exception. */
   override readonly name = "RuntimeError";
   /** Stable error code. */
   readonly code = "ACTOR_LOST";
@@ -130,7 +130,7 @@ export class ActorLost extends Error {
 
 /** The inputs of a task don't fit into the worker's memory. */
 export class InputsTooLarge extends Error {
-  /** Class name; Python's name for it. */
+  /** Name of the error: that of the corresponding Python exception. */
   override readonly name = "MemoryError";
   /** Stable error code. */
   readonly code = "INPUTS_TOO_LARGE";
@@ -194,7 +194,8 @@ export class TaskTooLarge extends Error {
 }
 
 /**
- * Returns a stack without frames: the scheduler's frames say nothing about the task, and differ in a replay.
+ * Returns a stack trace without frames. The scheduler's frames say nothing about the task, and would differ
+ * when a recording is replayed.
  */
 function stackOf({ name, message }: Error): string {
   return `${name}: ${message}`;

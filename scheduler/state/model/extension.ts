@@ -73,7 +73,7 @@ export interface Extension {
   notFetched?(ts: TaskState, ws: WorkerState): void;
   /** Tasks were created for keys in {@linkcode SchedulerMachine.awaitedKeys}. */
   keysAppeared?(m: SchedulerMachine, keys: readonly Key[]): void;
-  /** Time at which `tick` is due, in seconds since the epoch; `Infinity` if it is not. */
+  /** Time at which `tick` is due, in seconds since the epoch; `Infinity` if no tick is needed. */
   readonly deadline?: number;
   /** Called when `deadline` has passed. */
   tick?(m: SchedulerMachine): void;
@@ -84,7 +84,7 @@ export interface Extension {
    * alive, and not the client.
    */
   graphArrived?(m: SchedulerMachine, cs: ClientState | null, message: Pick<UpdateGraph, "functions">): void;
-  /** Returns why no task of this function can run; undefined if they can. */
+  /** Returns the reason for refusing all tasks that call this function; undefined if they are accepted. */
   refusal?(hash: FunctionHash): string | undefined;
   /** A worker is about to be told to run a task. */
   taskPlaced?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;

@@ -11,7 +11,10 @@ import type { CoordinationRequest } from "../../../protocol/messages/requests/co
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import type { TaskFilter } from "../../../protocol/messages/types/dashboard_data.ts";
 
-/** Starts tracking the progress of some tasks and their dependencies. Sent by the shell, never by a peer. */
+/**
+ * Starts tracking the progress of some tasks and their dependencies. Only the scheduler's own I/O layer sends
+ * this request, never a peer.
+ */
 export interface BeginProgress {
   /** Operation name. */
   readonly op: "progress_begin";
@@ -37,7 +40,7 @@ export interface AwaitProgress {
   readonly op: "progress_wait";
   /** The id that {@linkcode BeginProgress} returned. */
   readonly id: number;
-  /** Maximum time to wait. */
+  /** Maximum number of seconds to wait. */
   readonly seconds: number;
 }
 
@@ -158,7 +161,10 @@ export class OpenRequests {
     return this.#next;
   }
 
-  /** Removes and yields expired requests one by one, because expiring one may answer the next. */
+  /**
+   * Removes and yields the expired requests. They are taken one by one, because handling the timeout of one
+   * request may answer the next.
+   */
   *takeDue(now: number): Generator<readonly [ask: number, giveUp: GiveUp], void, undefined> {
     if (now < this.#next) return;
     for (let due = this.#timed.peek(); due !== undefined && now >= due.deadline; due = this.#timed.peek()) {

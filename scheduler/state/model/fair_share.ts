@@ -21,11 +21,15 @@ import type { ClientState } from "./client_state.ts";
 import type { Rank, TaskState } from "./task_state.ts";
 import { isRootish } from "./task_traits.ts";
 
-/** Maximum number of lines, and of generations per line. Older generations count as the start of the line. */
+/**
+ * Maximum number of priority lines (`PriorityLine`) that are remembered, and of generations per line. Tasks
+ * of older generations are treated as if they were at the start of their line.
+ */
 const HISTORY_MAX = 1000;
 
 /**
- * Number of recently ended tasks used to estimate the running position. Workers can be far apart on a line.
+ * Number of recently ended tasks from which the scheduler estimates how far execution has advanced in the
+ * task order. One task is not enough, because different workers can be at very different positions.
  */
 const RECENT = 128;
 
@@ -34,7 +38,7 @@ export const LEAD = 64;
 
 /** The range of queue-jumping positions that a task has left for its subtasks. */
 interface Lead {
-  /** Each run of the task gets a new range. */
+  /** The run of the task that this range belongs to. Each run gets a new range. */
   readonly runId: TaskState["runId"];
   readonly urgency: number;
   readonly generation: number;
@@ -114,7 +118,9 @@ export class FairShare {
     };
   }
 
-  /** Records that a task ended, which advances the estimate of the running position. */
+  /**
+   * Records that a task ended. This updates the estimate of how far execution has advanced in the task order.
+   */
   ended(ts: TaskState): void { // hot: per task
     const { urgency, generation, order } = ts;
     if (order < 0 || !Number.isInteger(generation)) return; // a subtask that jumped the queue is on no line
@@ -146,7 +152,7 @@ class PriorityLine {
   readonly #starts: number[] = [];
   /** Position after the last task. */
   #end = 0;
-  /** Position before which no task is left to run. */
+  /** All tasks before this position have ended. */
   #done = 0;
   /** Position after the last task of each client. */
   readonly ends = new WeakMap<ClientState, number>();
@@ -198,13 +204,17 @@ class PriorityLine {
     return this.ends.get(cs) === this.#end;
   }
 
-  /** Records that no task is left to run. The last one to end may have been a straggler from far back. */
+  /**
+   * Records that no task is left to run. The position of the last task that ended does not show this, because
+   * that task may have been a straggler from early in the order.
+   */
   noteAllEnded(): void {
     this.#done = this.#end;
   }
 
   /**
-   * Records an ended task. A queueable task started in priority order, so it supersedes the earlier entries.
+   * Records an ended task. Queueable tasks start in priority order, so such a task shows by itself how far
+   * execution has advanced, and the tasks recorded before it are discarded.
    */
   noteEnd(generation: number, order: number, isQueueable: boolean): void { // hot: per task
     this.#recent = isQueueable ? 1 : Math.min(this.#recent + 1, RECENT);
@@ -214,8 +224,9 @@ class PriorityLine {
   }
 
   /**
-   * Estimates the position of the running tasks, at least `least`. Each recently ended task gives one
-   * estimate: its own position, plus the number of tasks that ended since. The smallest estimate wins.
+   * Estimates the position of the tasks that are running now; the result is never below `least`. Each
+   * recently ended task gives one estimate: its own position, plus the number of tasks that ended since. The
+   * smallest estimate is used.
    */
   #currentFrom(least: number): number { // hot: per graph
     let current = this.#recent === 0 ? 0 : this.#end;
@@ -234,7 +245,7 @@ class PriorityLine {
   }
 }
 
-/** Returns the index of the last of some sorted numbers that is not above `value`; 0 if all are. */
+/** Returns the index of the last number in `sorted` that is at most `value`; 0 if there is none. */
 function lastUpTo(sorted: readonly number[], value: number): number {
   let low = 0;
   let high = sorted.length - 1;

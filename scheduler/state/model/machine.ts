@@ -47,8 +47,9 @@ export interface SchedulerStateOptions {
    */
   readonly workerSaturation?: number;
   /**
-   * Seconds of work that a worker may hold beyond `workerSaturation`, if its tasks are known to be short. 0
-   * turns it off. Default: 0.1. See `placement.ts`, `isWorkerFull`.
+   * A worker may get more tasks than `workerSaturation` allows, as long as all its tasks are expected to
+   * finish within this number of seconds. 0 turns this off. Default: 0.1. See `isWorkerFull` in
+   * `placement.ts`.
    */
   readonly workerQueueTime?: number;
   /** Assumed seconds per task until the first one has run, by key prefix. */
@@ -66,7 +67,8 @@ export interface SchedulerStateOptions {
    */
   readonly stealingInterval?: number;
   /**
-   * Number of transitions after which the machine fails, to find endless loops in tests. Default: 0, never.
+   * Number of transitions after which the state machine throws an error, so that tests can detect endless
+   * loops. Default: 0, for no limit.
    */
   readonly transitionCounterMax?: number;
   /** Maximum number of task errors to keep (`erred-tasks.max-history`). Default: 100. */
@@ -129,7 +131,9 @@ export interface FreeWait {
 /** An optional callback to run after the transitions that a stimulus recommended. */
 export type Afterwards = (() => void) | void;
 
-/** Maximum size of a pickled result type, in bytes, and maximum number of cached types. */
+/**
+ * Maximum size of a result's pickled Python type, in bytes, and maximum number of such types in the cache.
+ */
 const TYPE_BYTES = 4096;
 const TYPES_MAX = 1000;
 
@@ -238,7 +242,7 @@ export class SchedulerMachine {
   followerCount = 0;
   /** Workers on which a thread ran out of work in this batch, once per thread; see `spreading.ts`. */
   readonly freedThreads: WorkerState[] = [];
-  /** Ready tasks that are placed after their siblings. */
+  /** Ready tasks whose placement is deferred until the other ready tasks of their group are placed. */
   readonly postponed: DeferredPlacements = new DeferredPlacements();
   /** Seconds that high-priority tasks waited on workers before they were recalled; see `urgent_tasks.ts`. */
   readonly urgentWaits: WeakMap<TaskState, number> = new WeakMap();
@@ -255,8 +259,9 @@ export class SchedulerMachine {
   /** Time of the last work-stealing scan. */
   lastStealAt: number = -Infinity;
   /**
-   * Minimum seconds from the last work-stealing scan to the next. The initial value is fractional, because V8
-   * recompiles all code that uses the machine if an integer field later gets a fraction.
+   * Minimum seconds from the last work-stealing scan to the next. The initial value is deliberately not an
+   * integer: if a field starts as an integer and later gets a fraction, V8 recompiles all code that uses this
+   * class.
    */
   stealingPause = 0.1;
   /** Time of the last check for silent workers; -1 if there was none. */
@@ -341,7 +346,7 @@ export class SchedulerMachine {
     this.answer(ask, { op: "request", reply });
   }
 
-  /** Answers a request that an extension handles with an error. */
+  /** Sends an error as the answer to a request that an extension handles. */
   refuse(ask: number, { name, message }: RequestError): void {
     this.requests.end(ask);
     this.answer(ask, { op: "request", error: { name, message } });
@@ -443,8 +448,8 @@ export class SchedulerMachine {
   }
 
   /**
-   * Returns the task of a key, trying `likely` first. With a million tasks, a table lookup causes several
-   * cache misses.
+   * Returns the task with this key. The caller's guess, `likely`, is checked first, because a lookup in a
+   * table of a million tasks causes several CPU cache misses.
    */
   find(key: Key, likely: TaskState | undefined): TaskState | undefined { // hot: per task
     return likely?.key === key ? likely : this.tasks.get(key);

@@ -1,5 +1,6 @@
 /**
- * Collects the messages that the shell sends for the state machine, in order for each recipient.
+ * Collects the state machine's outgoing messages, in order for each recipient. The scheduler's I/O layer
+ * sends them.
  *
  * @module
  */
@@ -16,9 +17,10 @@ import type { WorkerState } from "./worker_state.ts";
 const NOTHING: never[] = [];
 
 /**
- * Dummy key of a `steal-request` that serves as a barrier. A worker never confirms a free order that finds
- * nothing to free. But it answers this request in order, and echoes its id: the number of free orders before
- * it.
+ * Dummy task key for a `steal-request` that finds out how many orders to free keys a worker has processed.
+ * The worker never confirms an order that finds nothing to free, but it always answers a `steal-request`, in
+ * order. Its answer echoes the request's stimulus id, which is the number of orders that were sent before the
+ * request.
  */
 export const COUNT_OF_FREES = "(count of orders to free)" as Key;
 
@@ -29,7 +31,7 @@ function added<Item>(list: Item[], item: Item): Item[] { // hot: per task
   return list;
 }
 
-/** Collects messages until the shell takes them. */
+/** Collects outgoing messages until the scheduler's I/O layer takes them. */
 export class OutboxBuilder {
   #workers: WorkerState[] = NOTHING;
   #clients: ClientState[] = NOTHING;
@@ -42,8 +44,8 @@ export class OutboxBuilder {
   }
 
   /**
-   * Adds a message to a client. Dropped if it is disconnected: it is resynchronized on reconnect
-   * (`client_reconnect.ts`).
+   * Adds a message to a client. If the client is disconnected, the message is dropped, because the client is
+   * sent the status of its keys when it reconnects (`client_reconnect.ts`).
    */
   sendToClient(cs: ClientState, report: ClientReport): void { // hot: per task
     assert(!cs.hasLeft, "Cannot send a message to a removed client");

@@ -11,7 +11,10 @@ import type { Address } from "../../../protocol/messages/types/fields.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Seconds for which a failure is remembered. Then the fetch is tried again, as the network may be fixed. */
+/**
+ * Seconds for which a failed fetch between two peers is remembered. After that, fetching is tried again,
+ * because the network may have been fixed.
+ */
 const FAILURE_TTL_SECONDS = 300;
 /** Number of peers that must fail to reach a worker before no worker is told to fetch from it. */
 const REPORTERS_MIN = 2;
@@ -96,7 +99,7 @@ export class Reachability {
     return this.#failures.get(holder)?.values().next().value?.reason;
   }
 
-  /** Number of peers with which a worker fails, as a reader or as a holder. */
+  /** Returns the number of peers that a worker can't fetch from, or that can't fetch from it. */
   #count(ws: WorkerState): number {
     const peers = new Set<Reader>(this.#failures.get(ws)?.keys());
     for (const [holder, failures] of this.#failures) if (failures.has(ws)) peers.add(holder);
@@ -129,9 +132,10 @@ export class Reachability {
 }
 
 /**
- * Returns the identity under which a reader's complaint about `holder` is counted. Workers that share a
- * certificate count once, because its owner could start any number of them. If the holder has that
- * certificate too, it distinguishes nobody, and each reader counts.
+ * Returns the identity under which a reader's report that it can't reach `holder` is counted. Workers that
+ * share a certificate count as one reporter, because the certificate's owner could start any number of
+ * workers. If the holder has the same certificate, it is probably shared by the whole cluster, so each reader
+ * counts separately.
  */
 function reporterOf(reader: Reader, holder: WorkerState): Reader | string {
   assert(reader !== holder, "A worker reported a fetch failure against itself");

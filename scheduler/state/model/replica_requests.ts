@@ -20,7 +20,7 @@ interface Copy {
 export class ReplicaRequests implements Iterable<readonly [TaskState, Copy]> {
   readonly #copies = new Map<TaskState, Copy>();
 
-  /** Number of results. */
+  /** Number of results for which a replica was requested. */
   get size(): number {
     return this.#copies.size;
   }

@@ -4,16 +4,25 @@
  * @module
  */
 
-/** Seconds between two renewals, as in Dask's `retire_workers`. */
+/**
+ * Seconds between two renewals, as in Dask's `retire_workers`. A renewal is a check of whether the requests
+ * for missing replicas should be repeated.
+ */
 const SECONDS = 2;
-/** Number of missing replicas that delay the next request by one renewal interval. */
+/**
+ * For each batch of this number of missing replicas, the requests are repeated one renewal interval later.
+ */
 export const COPIES_PER_RENEWAL = 5000;
-/** Maximum number of intervals between requests. `replicate` may give up after 15 without a new replica. */
+/**
+ * Maximum number of renewal intervals before requests are repeated. It must be below 15, because `replicate`
+ * may time out after 15 intervals without a new replica.
+ */
 const RENEWALS_MAX = 10;
 
 /**
- * The schedule for repeating replica requests. Long lists are repeated less often, or the scheduler would
- * spend all its time encoding them, and the receivers decoding them.
+ * The schedule for repeating replica requests. The more replicas are missing, the less often the requests are
+ * repeated. Otherwise the scheduler would spend all its time encoding long lists of keys, and the receivers
+ * decoding them.
  */
 export class Renewal {
   /** Time of the next renewal, in seconds since the epoch. The first is due immediately. */

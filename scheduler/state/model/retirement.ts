@@ -49,11 +49,13 @@ export interface Retirement {
   /** The worker that was asked to fetch each result. */
   readonly asked: ReplicaRequests;
   /**
-   * Whether the worker closes in any case. Then all movable results move, and paused receivers are awaited.
+   * Whether the worker will close even if it can't be drained completely. If true, every result that can be
+   * moved is moved, and draining waits for paused workers to resume so that they can receive results.
    */
   isThorough: boolean;
   /**
-   * Number of renewals since the last new replica at which a result had no receiver; consecutive if thorough.
+   * Number of periodic checks that found a result for which no receiver was available. It is reset when a
+   * requested replica arrives. If `isThorough` is true, it is also reset when all results have a receiver.
    */
   pausedChecks: number;
   /** Whether the `worker-retiring` event was emitted. */

@@ -26,7 +26,7 @@ export class RetryDelays {
   readonly #byTime: Heap<RetryDelay> = new Heap((left, right) => left.at < right.at);
   readonly #byTask = new Map<TaskState, RetryDelay>();
 
-  /** Number of tasks. */
+  /** Number of tasks that are waiting out their retry delay. */
   get size(): number { // hot: per task
     return this.#byTask.size;
   }

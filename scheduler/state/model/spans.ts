@@ -16,7 +16,10 @@ const SPANS_MAX = 1000;
 /** Maximum number of collection descriptions kept per span. */
 const COLLECTIONS_MAX = 100;
 
-/** Maximum number of distinct actions that are timed per span. Workers choose the action names. */
+/**
+ * Maximum number of distinct actions, such as "compute" and "transfer", whose durations are summed per span.
+ * A limit is needed because workers choose the action names.
+ */
 const ACTIONS_MAX = 100;
 
 /** The `span` annotation of a task: the names and ids of the span and its ancestors, outermost first. */
@@ -35,9 +38,9 @@ export class Span implements SpanAnnotation {
   readonly enqueued: number;
   /** The client's descriptions of the Dask collections that the span computes. */
   readonly collections: unknown[] = [];
-  /** Number of results so far. */
+  /** Number of the span's tasks that have produced a result so far. */
   results = 0;
-  /** Bytes of the results. */
+  /** Total bytes of the results of the span's tasks. */
   nbytes = 0;
   /** Seconds that workers spent, by action. */
   readonly durations: Record<string, number> = Object.create(null);

@@ -10,8 +10,8 @@ import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /**
- * Minimum seconds of a task that is recalled. A recall takes three messages; a shorter task runs sooner in
- * place.
+ * Minimum duration, in seconds, of a task that is worth taking back from its worker. A recall takes three
+ * messages, so a shorter task finishes sooner if it stays where it is.
  */
 export const RECALL_SECONDS_MIN = 0.005;
 

@@ -249,18 +249,18 @@ export interface Request {
   readonly op: "request";
   /** Id under which the answer is returned. */
   readonly ask: number;
-  /** A peer's request, parsed by `protocol/messages/`, or one that the shell made. */
+  /** A peer's request, parsed by `protocol/messages/`, or a request from the scheduler's own I/O layer. */
   readonly request: ExtensionRequest;
 }
 
 /**
- * The caller no longer waits for an answer. Draining workers still retire, because nothing else would let
- * them take tasks again.
+ * The caller no longer waits for the answer to its request. If that was a request to retire workers, the
+ * retirement continues, because otherwise the workers would stay in the draining state forever.
  */
 export interface Forget {
   /** Operation name. */
   readonly op: "forget";
-  /** Id under which the answer is returned. */
+  /** The `ask` id of the request whose answer is no longer needed. */
   readonly ask: number;
 }
 
@@ -270,7 +270,7 @@ export interface GraphsWait {
   readonly op: "graphs-wait";
   /** Name of the client. */
   readonly client: ClientId;
-  /** Number of graphs; 0 if they wait no longer. */
+  /** Number of waiting graphs; 0 if none is waiting any more. */
   readonly count: number;
 }
 
@@ -280,7 +280,7 @@ export interface MakingGraphs {
   readonly op: "making-graphs";
   /** Address of the worker. */
   readonly worker: Address;
-  /** Whether the worker is doing so now. */
+  /** Whether the worker is turning graphs into tasks now. */
   readonly isMaking: boolean;
 }
 

@@ -13,9 +13,9 @@ import type { LostValue } from "./lost_values.ts";
 export type ErrorPayload = ClientTaskErred["exception"];
 
 /**
- * Why a task failed. Dask stores the error in the task that raised it, and other failed tasks refer to that
- * task; a retry clears it while others still refer to it. Here all tasks that failed because of an error
- * share one record.
+ * Why a task failed. All tasks that failed because of one error share this record. In Dask, only the task
+ * that raised the error stores it, and the other failed tasks refer to that task. Retrying that task then
+ * clears the error while the others still need it.
  */
 export interface TaskFailure {
   /** Key of the task that raised the error. */
@@ -30,7 +30,7 @@ export interface TaskFailure {
   readonly attempt?: number;
 }
 
-/** The fields of {@linkcode DetailedTask}, which explains them. */
+/** Storage for the fields of {@linkcode DetailedTask}. Each field is documented there. */
 export class TaskDetails {
   readonly submitter: ClientId | null;
   annotations: Readonly<Record<string, unknown>>;

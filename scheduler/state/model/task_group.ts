@@ -40,7 +40,8 @@ export class TaskGroup {
   /** Number of tasks created since the group was last empty, including forgotten ones, as in Dask. */
   size = 0;
   /**
-   * Whether the group filled one chunk of a large graph. It then counts as large before all chunks arrive.
+   * Whether the group's tasks filled a whole message of a graph that is sent in several messages. If so, the
+   * group counts as large even before the rest of the graph arrives.
    */
   isLarge = false;
   /** Bytes of the results in memory, each counted once. Peers report the sizes, so the sum can be inexact. */
@@ -56,8 +57,8 @@ export class TaskGroup {
   /** Groups that the tasks depend on, at most {@linkcode GroupRules.rootishGroups} of them. */
   dependencies: readonly TaskGroup[] = NO_GROUPS;
   /**
-   * Worker of the last placed task, if its siblings should follow it there. Written by `placement.ts` when
-   * queuing is off, else by `sibling_batching.ts`.
+   * The worker that got the group's most recently placed task, if the next tasks of the group should go
+   * there, too. Written by `placement.ts` if queuing is off, and by `sibling_batching.ts` otherwise.
    */
   lastWorker: WorkerState | null = null;
   /** Number of siblings that may still go to `lastWorker`. */

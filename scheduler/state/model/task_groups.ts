@@ -18,7 +18,9 @@ import { State, STATE_NAMES } from "./task_state.ts";
 
 /** Maximum number of groups without tasks that are kept for their learned durations. */
 const HISTORY_MAX = 4096;
-/** Bucket for the deaths of task names beyond the limit of tracked names. */
+/**
+ * The name under which worker deaths are counted once `HISTORY_MAX` different task names are being tracked.
+ */
 const OTHERS = "(others)";
 
 /** All groups that have tasks, and recently emptied groups that are kept for their durations. */

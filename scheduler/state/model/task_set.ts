@@ -11,8 +11,9 @@ import type { TaskState } from "./task_state.ts";
 const NOTHING: Set<TaskState> = new Set();
 
 /**
- * A set of tasks. Most tasks are in only one set of a kind, and store their index in its array. Only tasks
- * that are in several sets need a hash table.
+ * A set of tasks, stored in an array. Each task records its own index in that array, so no hash table is
+ * needed. A task has only one such index for each kind of set, which is usually enough. If it is in further
+ * sets of the same kind, those keep it in a hash table.
  */
 abstract class TaskSet extends IntrusiveOrderedSet<TaskState> {
   /** Members whose stored index belongs to another set. */

@@ -69,7 +69,7 @@ export type StateName = typeof STATE_NAMES[number];
 /** Shared by all tasks without inputs, so that they keep no part of their message in memory. */
 const NO_REFERENCES: readonly Reference[] = [];
 
-/** Number of ticks per second. */
+/** Number of ticks per second. A tick is the unit of the compact timestamps that `tickOf` returns. */
 const TICKS = 16_384;
 
 /**
@@ -146,8 +146,8 @@ export class TaskState extends DetailedTask {
   /** Worker to which the task is assigned. */
   processingOn: WorkerState | null = null;
   /**
-   * Worker to which this still-waiting task was sent ahead, as its input is computed there
-   * (`chain_pipelining.ts`).
+   * The worker to which this task was sent ahead while still in the state `waiting`, because its missing
+   * input is being computed there (`chain_pipelining.ts`).
    */
   sentAheadTo: WorkerState | null = null;
   /** Time at which the task became ready, in ticks ({@linkcode tickOf}). */
@@ -206,7 +206,10 @@ export class TaskState extends DetailedTask {
     this.state = state;
   }
 
-  /** Singleton set of this task, shared by all tasks that link only to it. */
+  /**
+   * A set that contains only this task. Other tasks share it wherever they need a set with just this task,
+   * such as their `dependencies`.
+   */
   get alone(): Members<TaskState> {
     return this.#alone ??= new Members([this]);
   }
@@ -410,9 +413,12 @@ export function inputBytes(ts: TaskState): number { // hot: per task
 const LARGE_ARGUMENT_BYTES = 64 * 1024;
 
 /**
- * Whether a task must not be batched onto a worker with related tasks. An actor stays where it is created. A
- * task whose worker died may have caused the crash, and could take the others down. With large arguments, a
- * shared batch saves almost nothing, and its first task would wait for the whole transfer.
+ * Whether a task must not be sent to one worker together with related tasks. That applies in three cases:
+ *
+ * - The task creates an actor, which can never move to a less busy worker.
+ * - A worker died while it ran the task. The task may crash the next worker too, along with the other tasks.
+ * - The task has large arguments. Batching then saves almost nothing, and the first task of the batch would
+ *   have to wait until the whole batch is transferred.
  */
 export function mustNotBeBatched(ts: TaskState): boolean { // hot: per task
   return ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_ARGUMENT_BYTES;

@@ -9,9 +9,15 @@ import { assert } from "../../../internal/assert.ts";
 import type { Pool } from "./worker_pool.ts";
 import { inputBytes, type TaskState } from "./task_state.ts";
 
-/** Maximum input bytes of a data producer that counts as root-ish. Dask has no such limit. */
+/**
+ * A task that Dask marks as a data producer counts as root-ish only if its inputs have at most this number of
+ * bytes. Dask has no such limit.
+ */
 const PRODUCER_INPUT_BYTES_MAX = 2 ** 16;
-/** Maximum number of inputs of a movable task, because they are scanned for each candidate worker. */
+/**
+ * Maximum number of inputs of a task that may be moved to another worker. The inputs are scanned once for
+ * each candidate worker.
+ */
 const MOVABLE_INPUTS_MAX = 32;
 
 /** Returns the pool of workers that can run a task. */

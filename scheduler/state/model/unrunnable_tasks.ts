@@ -21,7 +21,10 @@ import { State, type TaskState } from "./task_state.ts";
 const WARN_AFTER_SECONDS = 3;
 /** Maximum number of unrunnable tasks that one check examines. */
 const EXAMINED_MAX = 10_000;
-/** Approximate limit on the dependents searched for a client that waits for a task. */
+/**
+ * Approximate maximum number of an unrunnable task's dependents that are searched to find a client that waits
+ * for the task.
+ */
 const DEPENDENTS_MAX = 10;
 
 /** State of the warnings about unrunnable tasks and graphs. */

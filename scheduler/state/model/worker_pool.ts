@@ -38,8 +38,9 @@ export class Pool {
    */
   readonly overtaken: WorkerSet = new WorkerSet(this, 64);
   /**
-   * Workers that owe the queue a slot, once per missed turn; cleared after each fill. See
-   * `queue_starvation.ts`.
+   * Workers that must take a queued task although they are full, to prevent starvation. A worker is listed
+   * once for each queued task that it passed over. The list is cleared after each round of sending queued
+   * tasks to workers. See `queue_starvation.ts`.
    */
   readonly owingTurns: WorkerState[] = [];
   /** Ready tasks for which all workers are full. */
@@ -66,7 +67,10 @@ export class Pool {
   networkBytes = 0;
   /** Number of assignments of tasks to workers so far. */
   placements = 0;
-  /** Number of placements that joined a sibling batch, and so don't advance the round robin. */
+  /**
+   * Number of tasks that were placed on the same worker as the previous task of their group
+   * (`sibling_batching.ts`). These placements don't advance the round-robin order of workers.
+   */
   joined = 0;
   /** The worker that reported the last result, unless a task was placed or has failed since. */
   warm: WorkerState | null = null;

@@ -44,7 +44,8 @@ export type WorkerInfo =
   /** The runtime whose tasks the worker runs. Default: "deno". */
   & { readonly runtime?: Runtime }
   /**
-   * Identity in the worker's certificate; workers that share one may be one peer. Default: null, for unknown.
+   * Identity in the worker's certificate. Workers with the same identity may all be controlled by one party.
+   * Default: null, for unknown.
    */
   & { readonly owner?: string | null };
 
@@ -72,13 +73,13 @@ export interface FreeOrder {
 export interface WorkerDescription {
   /** Address that peers dial. */
   readonly address: Address;
-  /** Unique in the cluster. */
+  /** Name of the worker, unique in the cluster. */
   readonly name: string;
   /** Host part of the address. */
   readonly host: string;
   /** Number of tasks that the worker can currently run at once. */
   readonly nthreads: number;
-  /** Bytes of memory, or null for no limit. */
+  /** Memory limit in bytes, or null for no limit. */
   readonly memoryLimit: number | null;
   /** Time of its last message, in seconds since the epoch. */
   readonly lastSeen: number;
@@ -112,7 +113,7 @@ export class WorkerState {
   readonly address: Address;
   /** The address as a one-element list, reused in reports of results that only this worker holds. */
   readonly addresses: readonly [Address];
-  /** Unique in the cluster. */
+  /** Name of the worker, unique in the cluster. */
   readonly name: string;
   /** Host part of the address. */
   readonly host: string;
@@ -124,7 +125,9 @@ export class WorkerState {
   readonly memoryLimit: number;
   /** Status; only a running worker gets tasks. */
   status: WorkerStatus;
-  /** Singleton set of this worker, shared as `whoHas` by all results that no other worker holds. */
+  /**
+   * A set that contains only this worker. All results that no other worker holds share it as their `whoHas`.
+   */
   readonly alone: Members<WorkerState> = new Members([this]);
   /** Tasks assigned to this worker. */
   readonly processing: OrderedTaskSet = new OrderedTaskSet();
@@ -136,14 +139,19 @@ export class WorkerState {
   readonly actors: Set<TaskState> = new Set();
   /** Number of keys that this worker was told to free so far. */
   frees = 0;
-  /** Number of those orders that the worker has processed, from its last answer to `COUNT_OF_FREES`. */
+  /**
+   * Number of orders to free a key that the worker has processed, according to its last answer to a
+   * `COUNT_OF_FREES` query.
+   */
   freesDone = 0;
   /** Whether to send a `COUNT_OF_FREES` query after the messages in the outbox. */
   needsFreeCount = false;
   /** Recent orders to free scattered values, oldest first. */
   readonly freeing: Map<Key, FreeOrder> = new StringMap();
   /**
-   * Number of the last expired order to free an unregistered value. Values received before it may be gone.
+   * Scattered values that this worker received before it processed the free order with this number may have
+   * been deleted. It is the latest order that freed an unregistered value and has since expired from
+   * `freeing`.
    */
   doubtfulBefore = 0;
   /**
@@ -165,7 +173,10 @@ export class WorkerState {
   marks = 0;
   /** Time at which this worker last started or ended a task, as far as known, in seconds since the epoch. */
   progressAt: number;
-  /** Time at which this worker last got a task more urgent than all its others while no thread was free. */
+  /**
+   * Time at which this worker, while it had no free thread, last got a task with a higher priority than all
+   * its other tasks.
+   */
   overtakenAt = -Infinity;
   /** Tasks in `processing` that the worker was asked to give back. It keeps those that it has started. */
   recalled: Map<TaskState, Move> = NO_MOVES;

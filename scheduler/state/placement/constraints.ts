@@ -30,7 +30,8 @@ export function validWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet<Wo
 }
 
 /**
- * Returns the running workers that have these resources. Cached, as consecutive tasks mostly need the same.
+ * Returns the running workers that have these resources. The answer is cached, because consecutive tasks
+ * usually need the same resources.
  */
 function workersWith(pool: Pool, needed: Readonly<Record<string, number>>): ReadonlySet<WorkerState> {
   if (pool.resourceWorkersCache === null || !isSameNeed(pool.resourceWorkersCache.needed, needed)) {

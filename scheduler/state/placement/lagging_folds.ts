@@ -1,8 +1,9 @@
 /**
  * Detects folds, such as `sum = add(sum, load(i))`, that lag behind the tasks that produce their inputs.
  *
- * A queued task that is already waiting on a worker takes the thread between two steps of the fold. The fold
- * would then advance by one step for each task of that thread, while all threads produce inputs.
+ * Suppose that a queued `load` task is sent to the worker that runs the fold, and waits there. It then takes
+ * the thread as soon as one step of the fold ends, before the next step arrives. So the fold advances by only
+ * one step for each `load` on that thread, while all threads keep producing inputs, which pile up.
  *
  * @module
  */
@@ -10,12 +11,16 @@
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Number of further steps whose inputs must be ready for a fold to count as lagging. */
+/** A fold counts as lagging if the inputs for this number of its next steps are already computed. */
 const LATE_STEPS = 2;
-/** Minimum seconds of a task that is held back. Shorter tasks would lose too much to the extra round trip. */
+/**
+ * Minimum duration, in seconds, of a queued task that is held back for the sake of a fold. For shorter tasks,
+ * the extra round trip would cost too much.
+ */
 const LONG_SECONDS = 0.01;
 /**
- * Minimum bytes of a fold's inputs. Smaller ones may pile up, as the thread would idle while a step fetches.
+ * Minimum size, in bytes, of a fold's inputs for queued tasks to be held back. Smaller inputs are allowed to
+ * pile up, because holding tasks back leaves the thread idle while a step of the fold fetches its input.
  */
 const BYTES_MIN = 64 * 1024;
 /** Maximum number of a worker's most recent tasks that are examined. */

@@ -33,18 +33,25 @@ const MAX_PYTHON_TASKS_PER_THREAD = 32;
  */
 const QUEUED_ARGUMENT_BYTES_MAX = 4 * 2 ** 20;
 /**
- * Result size, in bytes, from which the tasks of a group are co-located with their partners (`joinPartner`),
- * and Python workers get no more of them than by Dask's rule.
+ * Size, in bytes, from which a result counts as large. Tasks with large results are placed on the same worker
+ * as the other inputs of their dependent (`joinPartner`). Also, Python workers get no more of these tasks
+ * than `worker-saturation` allows.
  */
 const LARGE_BYTES = 2 ** 20;
 /**
- * Maximum number of dependents of a task that a Python worker gets beyond Dask's rule; they are scanned
- * often.
+ * A Python worker gets a task beyond the `worker-saturation` limit only if the task has at most this number
+ * of dependents, because the dependents are scanned often.
  */
 const FEW_DEPENDENTS = 8;
-/** Maximum number of widely shared inputs (over `FEW_DEPENDENTS` dependents) that a chain step may have. */
+/**
+ * Maximum number of widely shared inputs that a task may have and still count as the next step of a chain. An
+ * input is widely shared if it has more than `FEW_DEPENDENTS` dependents.
+ */
 const SHARED_INPUTS_MAX = 7;
-/** Maximum number of inputs of a task for these inputs to count as partners. */
+/**
+ * The inputs of a task are computed on one worker (`joinPartner`) only if there are at most this number of
+ * them.
+ */
 const PARTNERS_MAX = 4;
 /** Ignore the transfer cost of a result if computing it takes this many times longer than moving it. */
 const COMPUTE_TO_TRANSFER_RATIO = 10;
@@ -98,7 +105,8 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
   const next = candidate ?? ws.pool.queued.peek();
   if (busy >= nthreads && next !== undefined && delaysFold(next, ws)) return true;
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
-  // All tasks of a dead worker are suspects. If they stayed together, one bad task would fail them all.
+  // When a worker dies, all its tasks are suspected of having caused that. Spread them out, or one bad task
+  // would keep crashing the worker that has them all, until they all fail.
   if (candidate !== undefined && candidate.suspicious > 0) return true;
   const most = ws.pool.runtime === "python" ? pythonTasksPerThread(m, ws, next) : MAX_SHORT_TASKS_PER_THREAD;
   if (busy >= nthreads * most) return true;
@@ -131,15 +139,16 @@ function countBehindSeceded(ws: WorkerState): number {
 }
 
 /**
- * Returns how many short tasks per thread a Python worker may hold, if `next` is the candidate. Python code
- * relies on queuing to save memory, and tasks with the same name can differ widely. So this very group must
- * already have produced results, all of them small.
+ * Returns how many short tasks per thread a Python worker may hold, if `next` is the task that it would get.
+ * Python code relies on queuing to save memory, and tasks with the same name can differ widely. So extra
+ * tasks are allowed only if the group of `next` has already produced results, and all of them were small.
  */
 // hot: per task
 function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskState | undefined): number {
   if (next === undefined || m.allowedFailures === 0) return 0;
   const { group: { largestBytes, counts, hasSeceded }, dependents } = next;
-  // Tasks that secede only look short. All would start before their subtasks arrive, each in its own thread.
+  // Tasks that secede appear to be short, but keep running. If a worker got many of them, all would start
+  // before their subtasks arrive, each in its own thread.
   if (hasSeceded) return 0;
   if (counts[State.MEMORY] === 0 || largestBytes >= LARGE_BYTES || dependents.size > FEW_DEPENDENTS) return 0;
   // As in Dask, finish chains before starting new ones.

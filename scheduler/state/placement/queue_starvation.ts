@@ -1,8 +1,8 @@
 /**
- * Prevents starvation of queued tasks: lets one go to a worker that other clients' tasks keep full.
+ * Prevents starvation of queued tasks, by letting one go to a worker that other clients' tasks keep full.
  *
  * Tasks that are not root-ish are all sent to workers immediately. Those workers have no room until nearly
- * all of them are done, so queued tasks would not get their fair share (`model/fair_share.ts`).
+ * all of these tasks are done, so queued tasks would not get their fair share (`model/fair_share.ts`).
  *
  * @module
  */
@@ -34,8 +34,8 @@ export function takeOwedTurn(ts: TaskState, { owingTurns, running }: Pool): Work
 }
 
 /**
- * Whether a worker has room for `ts`. Only tasks of the clients that submitted `ts` or its dependents count
- * as load, because they may free such results.
+ * Whether a worker has room for `ts`. Only the tasks of the clients that submitted `ts` or its dependents
+ * count as load. Those tasks may consume results like that of `ts` and so free memory, and should run first.
  */
 function hasRoomFor(ts: TaskState, { processing, longRunning, nthreads }: WorkerState): boolean {
   const clients = new Set([ts, ...ts.dependents.list.slice(-EXAMINED_MAX)].map(({ submitter }) => submitter));

@@ -39,8 +39,8 @@ export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
   if (first === undefined) return null;
   const able = allowed.filter((ws) => [...ts.dependencies].every((dts) => m.reach.canHave(ws, dts)));
   const isOtherFree = allowed.some((ws) => !able.includes(ws) && hasFreeThread(ws));
-  // The unreachable holder is the last choice, because others could not fetch the new result either. But it
-  // is better than waiting for busy workers, whose tasks may never end.
+  // A worker that holds an unreachable input is the last choice, because other workers could not fetch the
+  // new result from it either. But it is better than waiting for busy workers, whose tasks may never end.
   const others = able.filter((ws) => !doubtful.some((dts) => dts.whoHas.has(ws)));
   if (others.some(hasFreeThread) || (others.length > 0 && !isOtherFree)) return { workers: new Set(others) };
   if (able.length > 0 && !isOtherFree) return { workers: new Set(able) };
@@ -49,8 +49,9 @@ export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
     again === null || again.length > 0,
     "A task must wait for recomputed inputs, but none is listed",
   );
-  // Other tasks may have overtaken this one while it waited for an input. Then the order on its worker does
-  // not show which tasks are running; only recalling the task does.
+  // Other tasks may have started before this one while it waited for an input. In that case, the order of the
+  // tasks on its worker does not show which of them are running. Only an attempt to recall the task shows
+  // that.
   const seemsToRun = ts.processingOn !== null && mayRun(ts, ts.processingOn);
   if (again !== null && (seemsToRun || !again.some(isInUse))) return { again };
   if (able.length > 0) return { workers: new Set(others.length > 0 ? others : able) };

@@ -41,8 +41,8 @@ export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState
 
 /** Whether related tasks may be batched onto one worker of this pool, although others have less work. */
 export function mayGoTogether(m: SchedulerMachine, { runtime }: Pool): boolean { // hot: per task
-  // Tasks can take longer than their siblings did, and only work stealing would then move them to idle
-  // workers.
+  // Batching needs work stealing. A batched task can take much longer than expected, and only stealing would
+  // then move the rest of its batch to idle workers.
   if (m.stealingInterval === Infinity || m.workerSaturation === Infinity) return false;
   if (runtime === "python") return false; // a Python task's name predicts its duration less well
   return m.workerQueueTime > 0;
@@ -65,7 +65,10 @@ function bestBatchSize(m: SchedulerMachine, ts: TaskState, { pool }: WorkerState
   return Math.min(Math.sqrt(tasks * BATCH_SECONDS / seconds), share);
 }
 
-/** Returns a task's share of the duration of its dependents, which will run where its result is. */
+/**
+ * Returns the expected seconds of a task's dependents, each divided by its number of inputs. This work is
+ * attributed to the task, because dependents run where their inputs are.
+ */
 function dependentSeconds({ dependents }: TaskState): number {
   let seconds = 0;
   for (const { dependencies, group } of dependents.list) {

@@ -21,18 +21,31 @@ import { isPossibleWorker } from "./constraints.ts";
 
 /** Fixed latency of a fetch, in seconds. */
 const LATENCY_SECONDS = 0.001;
-/** Maximum seconds to fetch a task's inputs. Slower moves are left to work stealing, which decides later. */
+/**
+ * A task is moved immediately only if its inputs can be fetched within this number of seconds. Slower moves
+ * are left to the periodic work-stealing scans.
+ */
 const FETCH_SECONDS_MAX = 0.25;
-/** Maximum seconds to fetch the inputs of a task of unknown duration, which may take no time at all. */
+/**
+ * Replaces `FETCH_SECONDS_MAX` for a task of unknown duration. It is lower, because the task may turn out to
+ * be very short.
+ */
 const GUESSED_FETCH_SECONDS_MAX = 0.02;
-/** Minimum seconds of a task that is spread. Shorter ones run about as fast as they can be distributed. */
+/**
+ * Minimum duration, in seconds, of a task that is moved to a less busy worker. Shorter tasks run about as
+ * fast as they can be distributed.
+ */
 export const SPREAD_SECONDS_MIN = 0.0002;
 /** Maximum number of tasks that are examined for one free thread. */
 const EXAMINED_MAX = 256;
-/** Minimum seconds of a Python task that is spread, because any fetch takes a Python worker milliseconds. */
+/**
+ * Minimum duration, in seconds, of a Python task that is moved to a less busy worker. Any fetch takes a
+ * Python worker several milliseconds.
+ */
 const PYTHON_SECONDS_MIN = 0.01;
 /**
- * Types whose size Python workers measure. Others may be huge but reported as 48 bytes, or be unpicklable.
+ * Types of results whose size Python workers measure correctly. A result of another type may be huge but
+ * reported as 48 bytes, or be impossible to pickle.
  */
 const PYTHON_DATA_TYPES: readonly string[] = [
   ...["NoneType", "bool", "bytes", "float", "int", "str", "numpy.float64", "numpy.int64", "numpy.ndarray"],
@@ -135,7 +148,10 @@ function hasPlainInputs(m: SchedulerMachine, { dependencies }: TaskState): boole
   return dependencies.list.every((dts) => PYTHON_DATA_TYPES.some((name) => m.hasType(dts, name)));
 }
 
-/** Whether a task takes much longer than its share of the fetches. One fetch serves all tasks that wait. */
+/**
+ * Whether a task that takes `seconds` runs much longer than it takes `ws` to fetch its inputs. The time to
+ * fetch an input is divided among all tasks that wait for it, because one fetch serves them all.
+ */
 export function isWorthFetching(
   m: SchedulerMachine,
   ts: TaskState,
@@ -160,8 +176,8 @@ function secondsBehindOthers(m: SchedulerMachine, ts: TaskState, ws: WorkerState
   let nbytes = 0;
   for (const dts of ts.dependencies.list) {
     if (ws.hasWhat.has(dts)) continue;
-    // Fetches are not counted per result. They are bounded by the total of all fetches, and by one per
-    // dependent.
+    // The scheduler does not count how many workers are fetching a given result. So use an upper bound: the
+    // bytes that all other workers are fetching, or one fetch for each other dependent, whichever is less.
     const users = Math.min(dts.waiters.size, running.size) - 1;
     nbytes += Math.min(networkBytes - ws.networkBytes, users * dts.size) / dts.whoHas.size;
   }

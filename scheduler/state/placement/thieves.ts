@@ -232,9 +232,9 @@ function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
 }
 
 /**
- * Returns the best worker for a task that `ws` has given back; `null` if no other worker may run it, or no
- * idle one can fetch its inputs. The task would circulate among busy workers, so `rerouting.ts` decides in
- * that case.
+ * Returns the best worker for a task that `ws` has given back. Returns `null` if no other worker may run the
+ * task, or if workers are idle but none of them can fetch its inputs. In the latter case `rerouting.ts`
+ * decides, because the task would otherwise keep moving from one busy worker to the next.
  */
 export function decideOtherWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): WorkerState | null {
   assert(ts.pool === ws.pool, "A task was given back by a worker of another pool");

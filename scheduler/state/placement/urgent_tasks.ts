@@ -21,10 +21,14 @@ import type { WorkerState } from "../model/worker_state.ts";
 import { isMovableAnywhere } from "../model/task_traits.ts";
 
 /**
- * Minimum gain in start time for a move, as a fraction of the task's duration, because estimates are rough.
+ * A task moves to another worker only if it would start earlier there by at least this fraction of its
+ * duration. The margin is needed because the estimates are rough.
  */
 const GAIN_SHARE = 0.5;
-/** Minimum seconds that a task must have waited, and must also gain, to be recalled. */
+/**
+ * A task is recalled only if it has waited for at least this number of seconds, and would start earlier
+ * elsewhere by at least as much.
+ */
 const RECALL_SECONDS = 0.05;
 /** Minimum expected remaining time of a running task, as a fraction of its usual duration. */
 const REST_MIN = 0.25;
@@ -33,7 +37,8 @@ const EXAMINED_MAX = 32;
 /** Maximum number of tasks for which one scan compares workers. */
 const COMPARED_MAX = 64;
 /**
- * Maximum transfer time of a move between busy workers, as a fraction of the task's time. It is extra work.
+ * Maximum time for the transfers that a move from one busy worker to another causes, as a fraction of the
+ * task's time. It is small, because the transfers are extra work for workers that are already busy.
  */
 const TRANSFER_SHARE = 0.01;
 
@@ -55,7 +60,10 @@ export function noteOvertaking(m: SchedulerMachine, ts: TaskState, ws: WorkerSta
   ws.pool.overtaken.add(ws);
 }
 
-/** Returns the worker for a task that overtakes on `chosen`: `chosen`, or one that would start it earlier. */
+/**
+ * Returns the worker for an urgent task that would run ahead of other tasks on `chosen`. That is `chosen`
+ * itself, or a worker that would start the task earlier.
+ */
 export function spreadUrgent(m: SchedulerMachine, ts: TaskState, chosen: WorkerState): WorkerState {
   if (!mayMoveTasks(m) || !isMovableAnywhere(ts)) return spread(m, ts, chosen);
   const { duration } = ts.group.prefix;
@@ -91,14 +99,17 @@ export function urgentTasksToMove(m: SchedulerMachine, { overtaken }: Pool): Map
   return leaving;
 }
 
-/** Seconds for which the urgent tasks of a worker have come no closer to a thread. */
+/**
+ * Seconds for which a worker's urgent tasks have waited without any task starting or ending on that worker.
+ */
 function secondsWaited(m: SchedulerMachine, ws: WorkerState): number {
   return m.now - Math.max(ws.overtakenAt, ws.progressAt);
 }
 
 /** Whether a task has waited long enough to be considered for another worker. */
 function isDue(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
-  // Wait at least as long as on earlier workers, or the task could keep leaving just before a thread is free.
+  // The task must wait at least as long as it did on its previous workers. Otherwise it could keep leaving
+  // each worker just before a thread becomes free.
   const before = m.urgentWaits.get(ts) ?? 0;
   return secondsWaited(m, ws) >= Math.max(before, ts.group.prefix.duration, RECALL_SECONDS);
 }
@@ -182,7 +193,8 @@ function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
   const ahead = count === 0 ? 0 : delayByUrgent(ts, ws, count);
   const running = m.now - ws.progressAt;
   const fetching = secondsToFetch(m, ts, ws);
-  // If a task has ended since urgent tasks arrived, they are running on its thread.
+  // If a task has ended on this worker since its urgent tasks arrived, those are now running on the thread
+  // that it freed.
   if (count > 0 && ws.overtakenAt < ws.progressAt) return Math.max(ahead, running) + fetching;
   const usual = usualSeconds(ws);
   const getDataWithRetries = (Math.max(usual - running, 0) + REST_MIN * usual) / ws.nthreads;
@@ -214,7 +226,7 @@ function usualSeconds({ processing, longRunning }: WorkerState): number {
     : Iterator.from(processing).take(EXAMINED_MAX).find((ts) => !longRunning.has(ts));
   if (oldest === undefined) return 0;
   const { runs, duration } = oldest.group.prefix;
-  // prefer the mean: one straggler raises `duration`, and would never look overdue
+  // Prefer the mean. A single straggler raises `duration` so much that it would never appear overdue.
   return runs.mean || duration;
 }
 

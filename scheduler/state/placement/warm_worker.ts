@@ -14,7 +14,10 @@ import type { WorkerState } from "../model/worker_state.ts";
 
 /** Seconds after its last result for which a worker counts as warm. */
 const WARM_SECONDS = 0.1;
-/** Bytes of a group's results in memory from which its tasks go round-robin instead of to the warm worker. */
+/**
+ * Once a group's results in memory add up to this number of bytes, its tasks are distributed round-robin
+ * instead of going to the warm worker.
+ */
 const KEPT_BYTES = 2 ** 20;
 
 /** Marks the worker that just reported a result as warm. Python workers are always used round-robin. */

@@ -16,9 +16,12 @@ import type { TaskState } from "../model/task_state.ts";
 import { type Thief, Thieves } from "../placement/thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Minimum seconds by which a move must advance a task's start. Less would not pay for the messages. */
+/**
+ * A task moves only if it would start at least this number of seconds earlier. A smaller gain is not worth
+ * the messages.
+ */
 const GAIN_MIN = 0.05;
-/** Number of consecutive tasks that would gain too little after which the scan of a worker stops. */
+/** The scan of a worker's tasks stops after this number of consecutive tasks that are not worth moving. */
 const STAYS_MAX = 32;
 /**
  * Maximum cost of one scan, in {@linkcode Thieves.steps}. The next scan starts with the remaining workers.
@@ -30,7 +33,7 @@ export class ResourceScan {
   /** Time at which a task that was not moved may become worth moving, if nothing else happens. */
   nextAt = Infinity;
   readonly #m: SchedulerMachine;
-  /** Workers on which no task waits for a resource. The others can steal once they have caught up. */
+  /** The workers on which no task waits for a resource. Only these may steal tasks in this scan. */
   readonly #thieves: Thieves;
   /** Resource demand that each overclaimed worker would have after the planned moves. */
   readonly #kept = new Map<WorkerState, Demand>();

@@ -40,11 +40,19 @@ import type { WorkerState } from "../model/worker_state.ts";
 /** Maximum seconds from an imbalance to the first scan, however long the stealing interval is. */
 const FIRST_SCAN_SECONDS = 0.1;
 
-/** Backlog in seconds from which tasks are stolen even from a worker that is making progress. */
+/**
+ * Tasks are stolen even from a worker that is making progress, if it has at least this number of seconds of
+ * work per thread.
+ */
 const LONG_BACKLOG = 0.5;
-/** Like `LONG_BACKLOG`, but applies while another worker has an idle thread. */
+/**
+ * A lower threshold than `LONG_BACKLOG`, in seconds, which applies while another worker has an idle thread.
+ */
 const SHORT_BACKLOG = 0.05;
-/** Highest cost level that is stolen from a short backlog: fetching may take 1/16 of the task's duration. */
+/**
+ * Highest cost level (see `COST_MULTIPLIERS`) of the tasks that are stolen from a worker with a short
+ * backlog. At this level, fetching the inputs takes 1/16 of the task's duration.
+ */
 const SHORT_BACKLOG_LEVEL = 2;
 
 /** Maximum number of tasks examined per worker: the newest ones, which would wait longest. */
@@ -257,8 +265,8 @@ function tasksToMove(
 }
 
 /**
- * Returns a worker's tasks up to `highestLevel`, cheapest to move first. Within a level the newest come
- * first, because older ones may have started.
+ * Returns a worker's tasks whose cost level is at most `highestLevel`, those that are cheapest to move first.
+ * Within a level the newest come first, because older ones may have started.
  */
 function cheapestFirst(
   m: SchedulerMachine,

@@ -149,7 +149,8 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
     if (action !== "compute") continue;
     prefix.addDuration(stop - start);
     prefix.runs.add(stop - start);
-    // Subtracts durations, never timestamps from two different clocks.
+    // The wait is the scheduler's elapsed time minus the worker's run time. This avoids comparing timestamps
+    // from two different clocks.
     prefix.waits.add(secondsBetween(ts.readyAt, tickOf(m.now)) - (stop - start));
   }
   spanOfTask(m, ts)?.addResult(finished);

@@ -33,7 +33,8 @@ export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
     else if (released === null) released = [dts];
     else released.push(dts);
   }
-  // Start them in priority order. Dask's order is arbitrary, so the inputs needed last can run first.
+  // Start the released dependencies in priority order. Dask starts them in an arbitrary order, so there the
+  // inputs that are needed last may run first.
   if (released !== null) m.recommendAll(released, State.WAITING);
   for (const dts of ts.dependents.list) {
     if (dts.state === State.WAITING) ts.addWaiter(dts);
@@ -44,8 +45,9 @@ export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
 }
 
 /**
- * Whether a dependent will need the result. After a retry dependents run again, too. If none does, this task
- * need not run; Dask runs it anyway.
+ * Whether a dependent is about to start, and will then need this task's result. That happens when a failed
+ * task is retried together with its dependents. If no dependent needs the result, the task does not run; Dask
+ * runs it anyway.
  */
 function isAboutToBeNeeded(ts: TaskState): boolean {
   for (const dts of ts.dependents) if (dts.recommended === State.WAITING) return true;
@@ -118,7 +120,8 @@ export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
   const isData = ts.isData; // scattered values can't be recomputed
   if (!isData) reportToWanters(m, ts, { op: "lost-data", key: ts.key });
   if (isData || ts.hasLostDependencies) m.recommendations.add(ts, State.FORGOTTEN);
-  // Dask does nothing if a dependency failed meanwhile, so clients that want the task would wait for ever.
+  // A result that is still needed is computed again. Dask skips this if a dependency has failed meanwhile, so
+  // that clients that want the task wait forever.
   else if (ts.needed) m.recommendations.add(ts, State.WAITING);
   for (const dts of ts.waiters.list) {
     if (dts.state === State.NO_WORKER || dts.state === State.PROCESSING || dts.state === State.QUEUED) {
@@ -137,8 +140,8 @@ function hasErredDependency(ts: TaskState): boolean {
 }
 
 /**
- * Fails a task because a dependency failed. Dask records the culprit together with the recommendation, and
- * the record goes stale if the recommendation is replaced. So here the culprit is looked up.
+ * Fails a task because a dependency failed. The failed dependency is looked up here. Dask instead records it
+ * when it recommends this transition, and that record goes stale if the recommendation is replaced.
  */
 export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
   ts.failure ??= failureOfDependency(ts);

@@ -42,9 +42,9 @@ import { validateTask } from "./validate.ts";
 export type Step = (m: SchedulerMachine, ts: TaskState, finished: TaskFinished | null) => void;
 
 /**
- * The transition table. Dask's has a few more entries that are impossible here: results of tasks that were
- * not sent to a worker, and failures of tasks that wait for a worker (when a dependency is lost, they wait
- * for it again).
+ * The transition table. Dask's table has a few more entries, which can't occur here. One kind is the result
+ * of a task that was not sent to a worker. The other is the failure of a task that is waiting for a worker:
+ * if such a task loses a dependency, it first returns to the state `waiting`.
  */
 export const TRANSITIONS: TransitionTable<State, Step> = new TransitionTable(STATE_NAMES.length, [
   [State.RELEASED, State.WAITING, releasedWaiting],
@@ -135,7 +135,8 @@ export function runTransitions(m: SchedulerMachine): void {
 function placePostponed(m: SchedulerMachine): void {
   m.postponed.placeAll((ts) => {
     transition(m, ts, State.PROCESSING);
-    // Fail a refused task immediately, because a sibling's failure could replace the recommendation.
+    // If placing the task made it fail, apply that transition immediately. Otherwise the failure of the next
+    // deferred task could replace the recommendation.
     if (ts.recommended === State.ERRED) {
       m.recommendations.take(ts);
       transition(m, ts, State.ERRED);

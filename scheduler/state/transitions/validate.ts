@@ -218,8 +218,8 @@ function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
   if (queued.size > 0) {
     for (const ws of running) {
       if (ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads)) continue;
-      // The worker may have been skipped in favour of a fold step; it is checked again when a task ends
-      // there.
+      // The worker may have been left without a queued task so that a lagging fold can catch up
+      // (`lagging_folds.ts`). It is checked again when one of its tasks ends.
       const mayFold = ws.busy >= ws.nthreads && [...ws.processing].some((ts) => ts.dependencies.size > 0);
       check(mayFold || isWorkerFull(m, ws), `${ws.address} has room, and tasks are queued`);
     }

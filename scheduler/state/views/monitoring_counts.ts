@@ -43,7 +43,7 @@ export interface MonitoringCounts {
   };
   /** Number of results that workers hold, counting each replica. */
   readonly held: number;
-  /** Bytes of these results. */
+  /** Bytes of the results that workers hold, counting each replica. */
   readonly heldBytes: number;
   /** Totals of the tasks that work stealing recalled from workers. */
   readonly moves: MoveTotals;

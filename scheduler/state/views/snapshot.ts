@@ -17,7 +17,7 @@ export interface TaskSnapshot {
   readonly key: Key;
   /** State. */
   readonly state: StateName;
-  /** Smaller runs first. */
+  /** Priority of the task; a smaller value runs first. */
   readonly priority: readonly number[];
   /** Keys of its dependencies. */
   readonly dependencies: readonly Key[];

@@ -24,7 +24,7 @@ export interface TaskDescription {
   readonly state: StateName;
   /** Bytes of its result; null if not known. */
   readonly nbytes: number | null;
-  /** Smaller runs first. */
+  /** Priority of the task; a smaller value runs first. */
   readonly priority: readonly number[];
   /** The worker to which the task is assigned. */
   readonly processingOn: Address | null;

@@ -7,8 +7,9 @@
 import { assert } from "../../../../internal/assert.ts";
 
 /**
- * Maximum number of other kinds at which the oldest is promoted to `first`. Finding the oldest entry of a
- * `Map` is slow in V8, which skips all entries deleted before it.
+ * When the kind in `first` is removed, the oldest entry of `others` takes its place only if `others` has at
+ * most this number of entries. Finding the oldest entry of a large `Map` is slow in V8, which has to skip all
+ * entries that were deleted before it.
  */
 const FEW_KINDS = 32;
 

@@ -40,7 +40,10 @@ export class Demand {
   }
 }
 
-/** Returns how many task durations the last task waits, if tasks need `wanted` of a resource in total. */
+/**
+ * Returns how long the last task has to wait for a resource, as a multiple of a task's duration. `wanted` is
+ * the amount that all tasks need together, and `available` is the amount that the worker has.
+ */
 export function roundsOf(wanted: number, available: number): number {
   return wanted - available > RESOURCE_ROUNDING * available ? (wanted - available) / available : 0;
 }

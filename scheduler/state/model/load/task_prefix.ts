@@ -9,7 +9,7 @@ import { Histogram } from "../../../../internal/collections/histogram.ts";
 
 /** Upper limit for a reported duration, in seconds. */
 const SECONDS_MAX = 1e9;
-/** Assumed seconds of a task while its duration is unknown. */
+/** Assumed duration of a task, in seconds, while no task with its prefix has been measured. */
 const UNKNOWN_SECONDS = 0.5;
 
 /** A running sum of durations, which must be corrected when one of them changes. */
@@ -47,13 +47,13 @@ export class TaskPrefix {
     this.unknown = Math.min(unknown, SECONDS_MAX);
   }
 
-  /** Expected seconds of a task (`_get_prefix_duration`). */
+  /** Expected duration of a task, in seconds (`_get_prefix_duration`). */
   get duration(): number { // hot: per placement
     if (this.durationAverage >= 0) return this.durationAverage;
     return this.maxExecTime > 0 ? 2 * this.maxExecTime : this.unknown;
   }
 
-  /** Whether any duration was learned. */
+  /** Whether a duration has been measured for any task with this prefix. */
   get hasLearned(): boolean {
     return this.durationAverage >= 0 || this.maxExecTime > 0;
   }

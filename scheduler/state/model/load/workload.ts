@@ -9,25 +9,29 @@ import { Counts } from "./counts.ts";
 import type { DurationSum, TaskPrefix } from "./task_prefix.ts";
 
 /**
- * Number of prefixes at which a running sum starts. The sum and its rounding errors are dropped at half this.
+ * Number of distinct task prefixes from which a running sum of the task durations is kept. When the number
+ * falls to half of this, the sum is discarded, together with its rounding errors.
  */
 const FEW_PREFIXES = 32;
 
 /**
- * Task counts by prefix. As in Dask, their durations are summed on demand. That happens for every task, and
- * in some graphs each task has its own prefix. So with many prefixes a running sum is kept, which a prefix
- * corrects whenever its expected duration changes.
+ * Task counts by prefix. As in Dask, the expected durations of the tasks are summed whenever the total is
+ * needed, which is for every task. That is slow in graphs where each task has its own prefix. So with many
+ * prefixes a running sum is kept instead, and each prefix corrects it when its expected duration changes.
  */
 export class Workload extends Counts<TaskPrefix> implements DurationSum {
   #isSummed = false;
   #sum = 0;
 
-  /** Seconds that the tasks take. */
+  /** Total expected duration of the tasks, in seconds. */
   get seconds(): number { // hot: per task
     return this.#isSummed ? Math.max(this.#sum, 0) : this.#addUp(Infinity, Infinity);
   }
 
-  /** Whether the tasks keep `nthreads` threads busy for `seconds`. A longer task fills only one thread. */
+  /**
+   * Whether the tasks keep `nthreads` threads busy for `seconds`. A task that takes longer than `seconds`
+   * still occupies only one thread.
+   */
   fills(nthreads: number, seconds: number): boolean { // hot: per task
     const enough = nthreads * seconds;
     if (this.#isSummed && this.seconds < enough) return false;
@@ -35,9 +39,9 @@ export class Workload extends Counts<TaskPrefix> implements DurationSum {
   }
 
   /**
-   * Estimates how many seconds earlier than `average` the first of `nthreads` threads is free: each longer
-   * task occupies one thread, and the other threads share the rest. Returns 0 if there are very many
-   * prefixes.
+   * Estimates how many seconds earlier than `average` the first of `nthreads` threads becomes free. Each task
+   * that takes longer than `average` occupies one thread, and the other threads share the remaining tasks.
+   * Returns 0 if there are very many prefixes.
    */
   leadOfFirstThread(nthreads: number, average: number): number { // hot: per task
     const { first, ofFirst, others } = this;
@@ -67,8 +71,9 @@ export class Workload extends Counts<TaskPrefix> implements DurationSum {
   /**
    * Counts a task.
    *
-   * @param alike Number of workloads that may have the same prefixes. Each finished task may have to correct
-   * all their running sums, so summing up to this many prefixes on demand is no more expensive.
+   * @param alike Number of workloads that may have the same prefixes. With running sums, each finished task
+   * may have to correct the sum of each of these workloads. That only pays off if a workload has more
+   * prefixes than this number.
    */
   override add(prefix: TaskPrefix, alike = 1): void { // hot: per task
     super.add(prefix);
