@@ -34,34 +34,34 @@ const CALLS: Readonly<
     (client) => client.with({ key: LONG }).submit(inc, 1),
     /"key".* 1 to 10000 .*10001/,
   ],
-  "a key with half a character": [(client) => client.with({ key: HALF }).submit(inc, 1), /"key".*surrogate/],
-  "a key that stands for another one": [(client) => client.with({ key: "\u0001[1]" }), /"key".*control/],
-  "a key that is too long with its token": [
+  "a key with a lone surrogate": [(client) => client.with({ key: HALF }).submit(inc, 1), /"key".*surrogate/],
+  "a key that looks like an encoded key": [(client) => client.with({ key: "\u0001[1]" }), /"key".*control/],
+  "a key prefix that is too long once the token is added": [
     (client) => client.with({ key: LONG.slice(0, 9_990) }).map(inc, [1]),
     /"key" of Client\.map.* 9967 .*9990/,
   ],
-  "scattering with a key that is too long with its token": [
+  "scattering with a key prefix that is too long once the token is added": [
     (client) => client.with({ key: LONG.slice(0, 10_000) }).scatter(1),
     /"key" of Client\.scatter.* 9967 .*10000/,
   ],
   "a worker's name that is too long": [(client) => client.with({ workers: [LONG] }), /"workers"/],
-  "a worker's name with half a character": [(client) => client.with({ workers: ["a", HALF] }), /"workers"/],
-  "a reason with half a character": [(_, future) => future.cancel({ reason: HALF }), /"reason".*surrogate/],
+  "a worker's name with a lone surrogate": [(client) => client.with({ workers: ["a", HALF] }), /"workers"/],
+  "a reason with a lone surrogate": [(_, future) => future.cancel({ reason: HALF }), /"reason".*surrogate/],
   "a reason that is too long": [(client, future) => client.cancel([future], { reason: LONG }), /"reason"/],
-  "a Future below a name with half a character": [
+  "a Future under a property name with a lone surrogate": [
     (client, future) => client.submit((o: Record<string, number>) => o, { [HALF]: future }),
     /args\[0\].*surrogate/,
   ],
-  "a source with half a character": [
+  "a source with a lone surrogate": [
     (client) => client.submit(new Function(`return "${HALF}"`) as () => string),
     /source.*surrogate/,
   ],
-  "a module with half a character": [() => remoteModule(`file:///${HALF}.ts`), /surrogate/],
-  "scattering for a worker with half a character": [
+  "a module with a lone surrogate": [() => remoteModule(`file:///${HALF}.ts`), /surrogate/],
+  "scattering for a worker with a lone surrogate": [
     (client) => client.scatter(1, { workers: [HALF] }),
     /"workers"/,
   ],
-  "retiring a worker with half a character": [(client) => client.retireWorkers({ names: [HALF] }), /"names"/],
+  "retiring a worker with a lone surrogate": [(client) => client.retireWorkers({ names: [HALF] }), /"names"/],
   "a client's name that is too long": [
     (client) => Client.connect(client.schedulerAddress, { name: LONG }),
     /"name" of Client\.connect/,
@@ -70,7 +70,7 @@ const CALLS: Readonly<
     (client) => Worker.start(client.schedulerAddress, { name: LONG }),
     /"name" of Worker\.start/,
   ],
-  "an address that is no text": [(client) => client.links(5 as never), /"address"/],
+  "an address that is not a string": [(client) => client.links(5 as never), /"address"/],
   "a number in place of a function": [
     (client) => client.submit("x" as never),
     /Client\.submit.*a function, not "x"/,
@@ -89,40 +89,46 @@ const CALLS: Readonly<
     /Client\.connect.*address.*instance of Client/,
   ],
   "options in place of an address": [() => Client.connect({ timeout: 5 } as never), /options come second/],
-  "workers that are none": [() => Worker.closeGracefully([1] as never), /takes Workers.* 1/],
-  "a count that is no number": [(client) => client.waitForWorkers("1" as never), /"count".*whole number/],
-  "retiring nobody in particular": [
+  "a list item that is not a Worker": [() => Worker.closeGracefully([1] as never), /takes Workers.* 1/],
+  "a count that is not a number": [(client) => client.waitForWorkers("1" as never), /"count".*whole number/],
+  "retireWorkers without a selector": [
     (client) => client.retireWorkers({} as never),
     /needs one of workers, names, n/,
   ],
-  "retiring in two ways": [
+  "retireWorkers with two selectors": [
     (client) => client.retireWorkers({ n: 1, names: ["a"] } as never),
     /needs one of workers, names, n, and got 2/,
   ],
-  "the story of a number": [
+  "story with a number": [
     (client) => client.story(5 as never),
     /Client\.story.*a Future, or the key.*not 5/,
   ],
-  "an explanation of nothing": [
+  "explain with null": [
     (client) => client.explain(null as never),
     /Client\.explain.*a Future, or the key.*not null/,
   ],
-  "an explanation of a key that is too long": [(client) => client.explain(LONG), /Client\.explain.*10001/],
+  "explain with a key that is too long": [(client) => client.explain(LONG), /Client\.explain.*10001/],
   "a lock without a name": [(client) => client.lock(""), /"name" of Client\.lock/],
-  "one wrong worker of several": [
+  "one invalid item in a list of workers": [
     (client) => client.with({ workers: ["a", 5 as never] }),
     /"workers".*, not a list whose item 1 is 5$/,
   ],
-  "an amount that is no number": [
+  "a resource amount that is NaN": [
     (client) => client.with({ resources: { CPU: 1, GPU: NaN } }),
     /"resources".*, not an object whose "GPU" is NaN$/,
   ],
-  "a setting without a name": [
+  "a setting name that is not a string": [
     () => new Config().get(5 as never),
     /"key" of Config\.get must be a string.*not 5/,
   ],
-  "no settings": [() => new Config().with(null as never), /"settings" of Config\.with.*not null/],
-  "a callback that is none": [(_, future) => future.addDoneCallback(5 as never), /"callback".*a function/],
+  "null in place of settings": [
+    () => new Config().with(null as never),
+    /"settings" of Config\.with.*not null/,
+  ],
+  "a callback that is not a function": [
+    (_, future) => future.addDoneCallback(5 as never),
+    /"callback".*a function/,
+  ],
 };
 
 Deno.test("a call with invalid arguments fails with the reason, and does not affect other calls", async (t) => {

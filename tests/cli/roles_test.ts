@@ -144,16 +144,16 @@ for (const signal of ["SIGINT", "SIGTERM"] as const) {
 /** What is wrong with the files, and what the last line must name. */
 const badFiles: readonly (readonly [what: string, flag: string, text: string | null, reason: RegExp])[] = [
   [
-    "a certificate that is not there",
+    "a missing certificate file",
     "--tls-cert",
     null,
     /no such file|not found|does not exist|can't be read/i,
   ],
-  ["a key that is not there", "--tls-key", null, /no such file|not found|does not exist|can't be read/i],
-  ["a CA that is not there", "--tls-ca-file", null, /no such file|not found|does not exist|can't be read/i],
-  ["a certificate that is none", "--tls-cert", "hello", /certificate/i],
-  ["a key that is none", "--tls-key", "hello", /key/i],
-  ["a CA that is none", "--tls-ca-file", "hello", /certificate/i],
+  ["a missing key file", "--tls-key", null, /no such file|not found|does not exist|can't be read/i],
+  ["a missing CA file", "--tls-ca-file", null, /no such file|not found|does not exist|can't be read/i],
+  ["an invalid certificate file", "--tls-cert", "hello", /certificate/i],
+  ["an invalid key file", "--tls-key", "hello", /key/i],
+  ["an invalid CA file", "--tls-ca-file", "hello", /certificate/i],
 ];
 
 for (const [what, flag, text, reason] of badFiles) {

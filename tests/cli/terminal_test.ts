@@ -42,7 +42,7 @@ async function printed(process: TestProcess, pattern: RegExp): Promise<string> {
 
 Deno.test({
   ...OPTIONS,
-  name: "on a terminal, no program asks for a permission",
+  name: "on a terminal, no command prompts for a permission",
   fn: async () => {
     await using scheduler = onTerminal(role("scheduler"), "--port", "0");
     const address = await printed(scheduler, /Scheduler at:\s+(tcp:\S+)/);
@@ -63,7 +63,7 @@ Deno.test({
 
 Deno.test({
   ...OPTIONS,
-  name: "a role ends with its terminal",
+  name: "a role exits when its terminal closes",
   fn: async () => {
     const folder = await Deno.makeTempDir({ prefix: "dask-terminal-" });
     try {

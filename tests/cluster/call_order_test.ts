@@ -13,14 +13,14 @@ function fillStream(client: Client): Future<number>[] {
 }
 
 const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<void>>> = {
-  async "a variable is gone for the next get"(client) {
+  async "a deleted variable is gone for the next get"(client) {
     await client.variable("v").set(1);
     fillStream(client);
     client.variable("v").delete();
     await assertRejects(() => client.variable("v").get({ timeout: 1 }), TimeoutError);
   },
 
-  async "a variable keeps what the next holder of a lock sets"(client, other) {
+  async "an earlier delete does not remove a variable that the next lock holder sets"(client, other) {
     const lease = await client.lock("l").acquire();
     const [first] = fillStream(client);
     client.variable("v").delete();
@@ -31,7 +31,7 @@ const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<
     assertEquals(await other.variable("v").get({ timeout: 1 }), 2);
   },
 
-  async "a queue that was closed is new for the next one who opens it"(client, other) {
+  async "a closed queue is empty for the next client that opens it"(client, other) {
     const queue = await client.queue<number>("q");
     await queue.put(1);
     fillStream(client);
@@ -42,7 +42,7 @@ const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<
     assertEquals(await again.size(), 0);
   },
 
-  async "the dependents of a task that is retried have lost their error"(client) {
+  async "retrying a task clears the error of its dependents"(client) {
     const failsOnce = () => {
       if (Reflect.has(globalThis, "hasFailed")) return 1;
       Object.assign(globalThis, { hasFailed: true });
@@ -60,7 +60,7 @@ const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<
     assertEquals(dependents.filter(({ status }) => status === "error").length, 0);
   },
 
-  async "explain and story know a task that was just submitted"(client) {
+  async "explain and story include a task that was just submitted"(client) {
     // Futures that are collected as garbage are released, and that pushes the story out of the log.
     using kept = new DisposableStack();
     const last = () => fillStream(client).map((future) => kept.use(future)).at(-1) as Future<number>;

@@ -74,7 +74,7 @@ Deno.test({
 });
 
 const WAITING = {
-  "is used up": { tasksPerProcess: 1, inner: {} },
+  "has reached tasksPerProcess": { tasksPerProcess: 1, inner: {} },
   "has other permissions than they need": { tasksPerProcess: undefined, inner: { permissions: "none" } },
 };
 

@@ -19,7 +19,7 @@ const isString = (value: unknown) => typeof value === "string";
 
 /** Bugs that were there, and what is found of them. */
 const PLANTED: readonly (readonly [bug: string, code: Partial<Measured>, found: string])[] = [
-  ["headers of payloads that are decoded anew for each reference", {
+  ["payload headers that are decoded again for each reference", {
     decode: (frames) => {
       const payload = (index: number): Serialized =>
         new Serialized(decodeMsgpack(frames[index] ?? new Uint8Array()) as SerializedHeader, []);
@@ -27,12 +27,12 @@ const PLANTED: readonly (readonly [bug: string, code: Partial<Measured>, found: 
       return new Decoder().decode(frames[0] ?? new Uint8Array(), source, decodeLimits({ values: 4000 }));
     },
   }, "values where 4000 are allowed"],
-  ["registrations that are kept as they came", { parse: (message) => message }, " kept of"],
-  ["names without a limit", {
+  ["registrations that are stored unfiltered", { parse: (message) => message }, " kept of"],
+  ["names without a length limit", {
     parse: ({ op, name, client, address }) => ({ op, names: [name, client, address].filter(isString) }),
   }, "characters is kept of"],
-  ["metrics that are kept as they came", { parse: ({ metrics }) => ({ metrics }) }, "deep, are kept of"],
-  ["arrays that have memory for their length", {
+  ["metrics that are stored unfiltered", { parse: ({ metrics }) => ({ metrics }) }, "deep, are kept of"],
+  ["sparse arrays that allocate memory for their full length", {
     deserialize: (payload) => {
       return (deserializeValue(payload) as unknown[]).filter(Array.isArray).map(({ length }) => {
         const array: unknown[] = [];

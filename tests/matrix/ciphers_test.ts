@@ -53,7 +53,7 @@ async function files(
 }
 
 for (const [ours, theirs, negotiated, links] of CASES) {
-  const what = `${links ? "links" : "refuses"} with "${ours}" where OpenSSL has ${theirs.join(" ")}`;
+  const what = `${links ? "connects" : "refuses"} with "${ours}" where OpenSSL has ${theirs.join(" ")}`;
 
   Deno.test(`dial ${what}`, async () => {
     const [folder, pair] = await files(await ca.issue("scheduler"));

@@ -39,7 +39,7 @@ const SWITCHES: readonly (readonly [name: string, start: Start])[] = [
   }],
   ["--unsafely-ignore-certificate-errors", { runtime: ["--unsafely-ignore-certificate-errors"] }],
   ["NODE_TLS_REJECT_UNAUTHORIZED", { env: { NODE_TLS_REJECT_UNAUTHORIZED: "0" } }],
-  ["all of them, and leave to read the environment", {
+  ["all switches together with --allow-env", {
     runtime: ["--cert=OTHER", "--unsafely-ignore-certificate-errors", "--allow-env"],
     env: { NODE_TLS_REJECT_UNAUTHORIZED: "0", NODE_EXTRA_CA_CERTS: "OTHER", DENO_TLS_CA_STORE: "system" },
   }],
@@ -197,11 +197,11 @@ const HALVES: readonly (readonly [name: string, args: (files: TwoCas) => readonl
       /no such file/,
     ],
     [
-      "an empty name of a CA",
+      "an empty CA file name",
       (files) => [...files.flags("cert", "key"), "--tls-ca-file="],
       /empty|must not be|value/,
     ],
-    ["a flag that nobody knows", (files) => [...files.tls, "--tls-insecure"], /tls-insecure/],
+    ["an unknown flag", (files) => [...files.tls, "--tls-insecure"], /tls-insecure/],
   ];
 
 for (const [name, args, said] of HALVES) {

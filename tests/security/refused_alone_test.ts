@@ -128,7 +128,7 @@ const BAD: readonly Bad[] = [
   ["no certificate", () => Promise.resolve({}), /it showed no certificate/, "handshake"],
   ["another CA", ({ other }) => other.issue("mallory", user), /is signed by "CN=other-ca"/, "handshake"],
   ["an expired certificate", issued("users", expired()), /has expired on/, "handshake"],
-  ["a certificate of tomorrow", issued("users", notYetValid()), /is not valid before/, "handshake"],
+  ["a certificate that is not yet valid", issued("users", notYetValid()), /is not valid before/, "handshake"],
   ["an X.509 v1 certificate", issued("users", { version: 1 }), /is X\.509 v1/, "handshake"],
   [
     "a server's certificate",
@@ -138,7 +138,7 @@ const BAD: readonly Bad[] = [
   ],
   ["a self-signed certificate", () => selfSigned("mallory"), /is self-signed/, "handshake"],
   [
-    "an issuer that is no CA",
+    "an issuer that is not a CA",
     async ({ pki }) => {
       const intermediate = await pki.ca.intermediate("no-ca", { ca: false });
       const { cert, key } = await intermediate.issue("mallory", user);
@@ -282,7 +282,7 @@ Deno.test("A worker gives no result to a refused peer, and leaves no socket open
 const BAD_SCHEDULERS: readonly (readonly [what: string, pair: (setting: Setting) => Promise<TestPair>])[] = [
   ["another CA", ({ other }) => other.issue("mallory", of("schedulers"))],
   ["an expired certificate", issued("schedulers", expired())],
-  ["a certificate of tomorrow", issued("schedulers", notYetValid())],
+  ["a certificate that is not yet valid", issued("schedulers", notYetValid())],
   ["an X.509 v1 certificate", issued("schedulers", { version: 1 })],
   ["a client's certificate", issued("schedulers", { usages: ["clientAuth"] })],
   ["a self-signed certificate", () => selfSigned("mallory")],

@@ -51,7 +51,7 @@ export const SECURITY: Faults = {
     what: "The certificate of one worker could retire another whose certificate has the same subject.",
     tests: [
       ["security/x509/identity_test.ts", "identityOf differs where any name differs"],
-      ["tests/security/authorization_test.ts", "and treats a renewed certificate as the same worker's"],
+      ["tests/security/authorization_test.ts", "authorization distinguishes workers by"],
     ],
   },
   S4: {
@@ -73,7 +73,7 @@ export const SECURITY: Faults = {
     tests: [
       [
         "tests/tls/usages_test.ts",
-        "'s certificate and its CAs as OpenSSL does, or more strictly per RFC",
+        "findPath checks the key usages of a",
       ],
       ["tests/support/matrix/expected.ts", "key usage without digitalSignature"],
     ],
