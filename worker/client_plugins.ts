@@ -56,7 +56,7 @@ async function makePlugin(bytes: Uint8Array): Promise<object> {
   const fields = decodeMsgpack(bytes);
   const { body, args } = isRecord(fields) ? fields : {};
   if (!(body instanceof Uint8Array && args instanceof Uint8Array)) {
-    throw new MessageError("Cannot add a plugin: it must have a function and arguments");
+    throw new MessageError("Cannot add a plugin: the serialized plugin lacks its function or arguments");
   }
   const plugin: unknown = await loadFunction(body)(...deserializeArguments(args));
   if (typeof plugin === "object" && plugin !== null) return plugin;

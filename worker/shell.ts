@@ -77,7 +77,7 @@ const STREAM_PROBE_MS = 1000;
 /** The reason for a disconnect when the scheduler restarts its workers and expects them to register again. */
 export class Restarted extends Error {
   constructor() {
-    super("The scheduler restarts its workers");
+    super("The scheduler asked this worker to restart");
   }
 }
 

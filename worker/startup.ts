@@ -119,7 +119,7 @@ export async function startWorkerShell(
   const timedOut = (ms: number) =>
     new TimeoutError(
       `"${comm.peerAddress}" accepted the connection, but did not answer within ${ms / 1000} s. ` +
-        `Can it reach this worker at "${contact}"? It checks that before it answers`,
+        `Can it reach this worker at "${contact}"? The scheduler checks that address before it answers`,
     );
   using deadline = new Deadline({ signal, timeout }, timedOut, platform.clock);
   await shell.register(deadline, [...preloads, ...options.plugins ?? []], signal);

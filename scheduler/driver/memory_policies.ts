@@ -35,7 +35,7 @@ export function memoryPolicies(config: Config): MemoryPolicies {
     else if (known === "RetireWorker" && typeof address === "string" && Object.keys(others).length === 0) {
       emptied.push(address);
     } else if (known === "ReduceReplicas") {
-      throw refuse("gives arguments to ReduceReplicas, which takes none");
+      throw refuse("must not give ReduceReplicas any arguments");
     } else if (known === "RetireWorker") {
       throw refuse("must give RetireWorker the address of a worker, and nothing else");
     } else {

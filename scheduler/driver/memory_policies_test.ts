@@ -28,7 +28,7 @@ Deno.test("memoryPolicies refuses unknown policies and wrong arguments", () => {
     const [policies, message] of [
       [[{ class: "mine.Policy" }], 'has "mine.Policy", but this scheduler cannot run custom Python policies'],
       [[{ class: "ReduceReplicas" }], 'has "ReduceReplicas"'],
-      [[{ class: `${MODULE}.ReduceReplicas`, n: 2 }], "which takes none"],
+      [[{ class: `${MODULE}.ReduceReplicas`, n: 2 }], "must not give ReduceReplicas any arguments"],
       [[{ class: `${MODULE}.RetireWorker` }], "must give RetireWorker the address of a worker"],
       [[{ class: `${MODULE}.RetireWorker`, address: "a", n: 1 }], "and nothing else"],
       [["ReduceReplicas"], "must be a list of records"],

@@ -51,7 +51,7 @@ export async function contactFailure(
   const timeout = Math.min(timeoutMs(links.timeout), CONNECT_MS);
   using deadline = new Deadline(
     { signal: AbortSignal.any([signal, disconnected.signal]), timeout: ANSWER_MS },
-    (ms) => new TimeoutError(`it accepted the connection, but did not answer within ${ms / 1000} s`),
+    (ms) => new TimeoutError(`the worker accepted the connection, but did not answer within ${ms / 1000} s`),
     clock,
   );
   const options = { ...links, clock, random: () => ids.random(), signal: deadline.signal, timeout };
@@ -106,7 +106,7 @@ async function identityMismatch(
 }
 
 function failure(address: Address, reason: string): string {
-  return `this scheduler can't reach it at "${address}", where others fetch its results: ${reason}. Give an ` +
+  return `this scheduler can't reach the worker at its contact address "${address}": ${reason}. Give an ` +
     "address that leads to the worker (--host, --contact-address). If only the scheduler can't reach it, because " +
     `it is outside of the workers' network, set "${VERIFY_CONTACT_ADDRESS}" to false`;
 }

@@ -32,5 +32,8 @@ Deno.test("contactFailure reports the underlying connect error, whatever the con
     link,
     signal,
   );
-  assertMatch(reason ?? "", /can't reach it at "tcp:\/\/127\.0\.0\.1:9".*refused/i);
+  assertMatch(
+    reason ?? "",
+    /can't reach the worker at its contact address "tcp:\/\/127\.0\.0\.1:9".*refused/i,
+  );
 });

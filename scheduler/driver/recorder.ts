@@ -72,7 +72,7 @@ export class Recorder {
       this.#record(stimuli, now, machine);
     } catch (error) {
       this.#hasFailed = true;
-      logger.error(`Cannot record any longer: ${messageOf(error)}`);
+      logger.error(`Stopped recording scheduler events: ${messageOf(error)}`);
     }
   }
 

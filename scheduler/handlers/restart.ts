@@ -55,7 +55,11 @@ class RestartDeadline extends Deadline {
   /** @param seconds The timeout; null for no limit. */
   constructor(seconds: number | null, signal: AbortSignal, clock: Clock) {
     const timeout = (seconds ?? Infinity) * 1000;
-    super({ signal, timeout }, () => new TimeoutError(`No answer within ${seconds} s`), clock);
+    super(
+      { signal, timeout },
+      () => new TimeoutError(`The restart did not finish within ${seconds} s`),
+      clock,
+    );
     this.#clock = clock;
     this.#end = clock.now() + timeout;
   }
@@ -93,7 +97,7 @@ function closedWorkersNote(closed: readonly string[]): string {
   if (closed.length === 0) return "";
   const shown = closed.slice(0, NAMES_SHOWN).map((name) => `"${name}"`).join(", ");
   const more = closed.length > NAMES_SHOWN ? `, … ${closed.length} in all` : "";
-  return `. Closed, as they had no nanny that could restart them: ${shown}${more}`;
+  return `. These workers were closed because they have no nanny to restart them: ${shown}${more}`;
 }
 
 /**

@@ -150,5 +150,8 @@ Deno.test("restart names the workers that were closed for lack of a nanny", asyn
     () => restart({ op: "restart", timeout: 10, wait_for_workers: true }, signal, lossy),
     TimeoutError,
   );
-  assertMatch(message, /only 0 have returned\. Closed, as they had no nanny .*: "w0", .*"w9", … 11 in all$/);
+  assertMatch(
+    message,
+    /only 0 have returned\. These workers were closed because they have no nanny .*: "w0", .*"w9", … 11 in all$/,
+  );
 });

@@ -89,7 +89,10 @@ function retirementOf(body: Uint8Array): RetireOptions {
   const { n, workers } = JSON.parse(new TextDecoder().decode(body)) as { n?: unknown; workers?: unknown };
   if (Number.isSafeInteger(n)) return { n: n as number };
   if (Array.isArray(workers) && workers.every((one) => typeof one === "string")) return { workers };
-  throw new TypeError('Name the workers: {"workers": ["tls://…"]}, or say how many: {"n": 2}');
+  throw new TypeError(
+    'The request must list the workers to retire, as in {"workers": ["tls://…"]}, ' +
+      'or give their number, as in {"n": 2}',
+  );
 }
 
 async function metricsText(scheduler: MonitoredScheduler, signal: AbortSignal): Promise<string> {

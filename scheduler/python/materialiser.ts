@@ -95,7 +95,7 @@ export async function materialise(
     if (typeof piece !== "number") return piece.slice();
     const bytes = large[piece];
     if (bytes === undefined) {
-      throw new Error(`Worker ${worker} refers to frame ${piece}, which does not exist`);
+      throw new Error(`The graph that worker ${worker} returned refers to missing frame ${piece}`);
     }
     return large[piece] = ownBytes(bytes);
   };

@@ -66,8 +66,8 @@ export function checkSpeaksFor(
   const [caller, owner] = [comm.tls?.peer, registered?.tls?.peer];
   if (caller?.grant?.role !== "worker" || owner === undefined) return;
   if (caller.identity === owner.identity) return;
-  const reason =
-    `the certificate "${caller.name}" can't speak for the worker "${address}", which is "${owner.name}"` +
+  const reason = `the certificate "${caller.name}" may not act for the worker "${address}", ` +
+    `which registered with the certificate "${owner.name}"` +
     (caller.name === owner.name ? " with another subject or other alternative names" : "");
   throw refusal(comm, op, reason, count);
 }
@@ -102,7 +102,7 @@ export function isOwnNanny(
 export function checkMayList(comm: Comm, op: string, count: () => void): void {
   const peer = comm.tls?.peer;
   if (peer?.grant?.role !== "worker") return;
-  const reason = `the certificate "${peer.name}" is that of a worker, which must name the keys`;
+  const reason = `the certificate "${peer.name}" belongs to a worker, and workers may not list all keys`;
   throw refusal(comm, op, reason, count);
 }
 
@@ -115,7 +115,8 @@ export function checkMayList(comm: Comm, op: string, count: () => void): void {
 export function checkMayLog(comm: Comm, topics: readonly string[], count: () => void): void {
   const peer = comm.tls?.peer;
   if (peer?.grant?.role !== "worker" || topics.every((topic) => topic === MEMORY_RESTART_TOPIC)) return;
-  const reason = `the certificate "${peer.name}" is that of a worker, which must log on its stream`;
+  const reason = `the certificate "${peer.name}" belongs to a worker, ` +
+    `and workers must send events on their scheduler stream`;
   throw refusal(comm, "log_event", reason, count);
 }
 

@@ -29,6 +29,6 @@ export function logInvalidMessage(log: PeerLog, { error }: StreamEnd, comm: Comm
   if (cause === undefined) return;
   log.about(
     comm.peerAddress,
-    `Dropped ${who}: ${cause.message} (what is allowed: distributed.comm.limits)`,
+    `Dropped ${who}: ${cause.message} (limits are set in distributed.comm.limits)`,
   );
 }

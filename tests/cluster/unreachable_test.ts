@@ -41,7 +41,7 @@ Deno.test("A worker that is unreachable at its address is refused, with the reas
   const { message } = await assertRejects(() => Worker.start(scheduler.address, worker), Error);
   assertMatch(
     message,
-    /^Cannot register with "tls:.*": this scheduler can't reach it at "tls:\/\/127\.0\.0\.1:9"/,
+    /^Cannot register with "tls:.*": this scheduler can't reach the worker at its contact address "tls:\/\/127\.0\.0\.1:9"/,
   );
   assertMatch(message, /--contact-address.*"distributed\.scheduler\.verify-contact-address" to false$/);
   assertEquals(scheduler.identity().nWorkers, 0);

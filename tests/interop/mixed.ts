@@ -243,7 +243,7 @@ Deno.test("Client.restart names a Python worker without a nanny, which does not 
   await assertRejects(
     () => client.restart({ timeout: "1s" }),
     Error,
-    'no nanny that could restart them: "lonely"',
+    'no nanny to restart them: "lonely"',
   );
 });
 

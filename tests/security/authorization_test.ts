@@ -218,7 +218,7 @@ Deno.test("authorization lets a worker send shuffle requests only for a task tha
     return remote.message;
   };
   const output = { id: "s", run_id: 1, key: running.key, worker: "tls://10.0.0.1:1" };
-  assertMatch(await ask("shuffle_restrict_task", output), /can't speak for the worker/);
+  assertMatch(await ask("shuffle_restrict_task", output), /may not act for the worker/);
   assertMatch(
     await ask("shuffle_barrier", { id: "s", run_id: 1 }),
     /task "shuffle-barrier-s" is not running/,
@@ -242,7 +242,10 @@ Deno.test("authorization lets a worker act only for itself: it can't retire, unr
     const asked = other.call(scheduler.address, untyped(op), request);
     const error = await assertRejects(() => asked, RpcError);
     assertEquals(error.remote.name, "PermissionError");
-    assertMatch(error.remote.message, /CN=another.* can't speak for the worker ".*", which is ".*CN=workers/);
+    assertMatch(
+      error.remote.message,
+      /CN=another.* may not act for the worker ".*", which registered with the certificate ".*CN=workers/,
+    );
   }
   assertEquals(scheduler.identity().nWorkers, 1);
   assertEquals(scheduler.identity().security?.refused.operation, 5);
@@ -392,7 +395,11 @@ for (const [what, options, name] of WORKER_NAMES) {
       assertEquals(remote.name, "PermissionError");
       assertStringIncludes(
         remote.message,
-        `"${name(2)}" can't speak for the worker "${worker.address}", which is "${name(1)}"`,
+        `"${
+          name(2)
+        }" may not act for the worker "${worker.address}", which registered with the certificate "${
+          name(1)
+        }"`,
       );
     }
     await using itself = await poolOf(of(renewed));
@@ -468,5 +475,9 @@ Deno.test("authorization lets a nanny log only that its worker used too much mem
   const log = (...topic: string[]) =>
     pool.call(cluster.scheduler.address, SCHEDULER_OPERATIONS.log_event, { topic, msg: 1 });
   await log("worker-restart-memory");
-  await assertRejects(() => log("worker-restart-memory", "all"), RpcError, "must log on its stream");
+  await assertRejects(
+    () => log("worker-restart-memory", "all"),
+    RpcError,
+    "must send events on their scheduler stream",
+  );
 });

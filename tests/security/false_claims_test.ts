@@ -60,7 +60,7 @@ Deno.test("A worker's certificate can query the keys that it names, but can't li
   assertEquals(error.remote.name, "PermissionError");
   assertMatch(
     error.message,
-    /refuses "who_has": the certificate ".*workers.*" is that of a worker, which must name/,
+    /refuses "who_has": the certificate ".*workers.*" belongs to a worker, and workers may not list/,
   );
   await using users = new ConnectionPool(await commOptions(await pki.lenient("users"), "client"));
   assertEquals(await users.call(scheduler.address, SCHEDULER_OPERATIONS.who_has, { keys: null }), {});

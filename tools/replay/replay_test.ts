@@ -234,7 +234,7 @@ Deno.test("Recorder stops the recording, not the scheduler, if a stimulus cannot
     recorder.record([{ op: "tick" }], 2, state);
   });
   assertEquals([lines.length, log.length], [1, 1]);
-  assert(log[0]?.includes("Cannot record any longer"), log[0]);
+  assert(log[0]?.includes("Stopped recording scheduler events"), log[0]);
 });
 
 Deno.test("Recorder and replay handle integers from workers that exceed the safe range", async () => {

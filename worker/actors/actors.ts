@@ -137,7 +137,9 @@ export class Actors implements AsyncDisposable {
     const actor = this.#actors.get(key);
     // A closing worker destroys its actors before it drops their keys.
     if (actor === undefined && !this.#isClosed && this.#parts.hasResult(key)) {
-      throw new TypeError(`"${key}" is the key of a result, not of an actor: client.actor() makes those`);
+      throw new TypeError(
+        `"${key}" is the key of a result, not of an actor. Create actors with client.actor()`,
+      );
     }
     if (actor === undefined || actor.making !== undefined) return yield { replies: [LOST], hasMore: false };
     let replies: ActorReply[] = [];

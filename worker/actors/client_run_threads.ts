@@ -88,7 +88,7 @@ export class RunThreads {
    */
   async run(request: Run, signal: AbortSignal): Promise<RunReply> {
     if (!isBody(request.body)) {
-      throw new MessageError(`Cannot handle "run": there is no function in its body`);
+      throw new MessageError(`Cannot handle "run": the request's body is not a serialized function`);
     }
     const thread = this.#takeIdle() ?? await this.#nextThread(signal);
     let isKept = false;
@@ -279,7 +279,7 @@ class RunThread {
     const outcome = await promise;
     this.#onOutcome = () => {}; // or the idle thread would retain the result
     if (outcome?.kind !== "success" && outcome?.kind !== "failure") {
-      throw new Error("The function was withdrawn before it ended");
+      throw new Error("The function of client.run was stopped before it returned or threw");
     }
     if (runId > 1) this.lastCallMs = 1000 * (outcome.stop - outcome.start);
     if (outcome.kind === "success") return { status: "OK", result: outcome.result };

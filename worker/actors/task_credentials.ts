@@ -48,9 +48,11 @@ export class TaskCredentials implements AsyncDisposable {
     const grant = certificate && trust?.rules?.grant(certificate);
     if (certificate === undefined || grant === undefined || grant.role === "client") return links;
     throw new SecurityError(
-      `By "authorization" the certificate "${certificateName(certificate)}" is ${grantText(grant)}, so ` +
-        "tasks may not use it. Give the worker a certificate for its tasks that a rule lets submit " +
-        "(distributed.comm.tls.client.cert and .key)",
+      `According to the "authorization" rules, the certificate "${certificateName(certificate)}" is ${
+        grantText(grant)
+      }, so ` +
+        "tasks may not use it. Give the worker a separate client certificate with submit access " +
+        "for its tasks (distributed.comm.tls.client.cert and .key)",
     );
   }
 

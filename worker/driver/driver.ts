@@ -48,8 +48,8 @@ const logger = getLogger("distributed.worker");
 
 /** The error message for a task that requests its own permissions on a worker without a sandbox. */
 const NO_SANDBOX =
-  "it requests its own permissions, but this worker runs tasks in threads, which share the " +
-  "worker's. Start workers with --executor processes for it";
+  "the task requests its own permissions, but this worker runs tasks in threads, which share the " +
+  "worker's permissions. Start workers with --executor processes to run such tasks";
 
 /** Fetches results from other workers. */
 export interface PeerData {
@@ -322,7 +322,7 @@ export class WorkerDriver {
     const { readTask } = this.#parts;
     if (readTask === undefined) {
       throw new TypeError(
-        "it is serialized for another runtime, but this worker only runs JavaScript functions",
+        "the task is serialized for another runtime, but this worker only runs JavaScript functions",
       );
     }
     const spec = readTask(run_spec);

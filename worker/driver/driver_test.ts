@@ -192,7 +192,7 @@ Deno.test("WorkerDriver fails a task of another runtime with a clear message, an
   assertEquals([message.key, message.run_id], ["load-1" as Key, 7]);
   assertMatch(
     decodeError(message.exception).message,
-    /^Cannot run task "load-1": it is serialized for another runtime/,
+    /^Cannot run task "load-1": the task is serialized for another runtime/,
   );
   driver.close();
 });

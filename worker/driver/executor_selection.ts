@@ -122,7 +122,7 @@ function checkReadable(): void {
 function noProfiler(reason: string): DistributedError {
   return new DistributedError(
     "NO_PROFILER",
-    `"${WORKER}.profile.low-level" makes V8 sample the stacks of tasks. That ${reason}, or remove the setting`,
+    `"${WORKER}.profile.low-level" turns on stack sampling, which ${reason}, or remove the setting`,
   );
 }
 

@@ -66,10 +66,10 @@ export class TaskInputs {
   }
 
   #hold({ key, dependencies }: Execute, held: Held): Values {
-    assert(!this.#held.has(key), () => `Task "${key}" holds its inputs twice`);
+    assert(!this.#held.has(key), () => `Task "${key}" acquired its inputs a second time`);
     assert(held.values.length === dependencies.length, () => {
       const missing = dependencies.filter((name) => !held.values.some(([found]) => found === name));
-      return `Task "${key}" needs "${missing.join(`", "`)}", which is not here`;
+      return `Task "${key}" needs "${missing.join(`", "`)}", which this worker does not have`;
     });
     this.#held.set(key, held);
     return held.values;

@@ -286,13 +286,13 @@ async function readFrames(file: Deno.FsFile, extent: Extent, frames: readonly Ui
     if (bytes !== slice) lz4DecompressInto(bytes, slice);
     sum = crc32(slice, sum);
   }
-  if (sum !== extent.sum) throw new Error("its content has changed");
+  if (sum !== extent.sum) throw new Error("the spill file's checksum does not match");
 }
 
 async function fill(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
   for (let done = 0; done < bytes.byteLength;) {
     const count = await file.read(bytes.subarray(done));
-    if (count === null) throw new Error("it is too short");
+    if (count === null) throw new Error("the spill file is too short");
     done += count;
   }
 }

@@ -342,7 +342,9 @@ export class SpillingStore implements Store {
       }
     }
     if (isFull && batch.length === 0) {
-      throw new Error(`${bytesText(written)} are already on disk, and max-spill is ${bytesText(maxSpill)}`);
+      throw new Error(
+        `Spilling more would exceed max-spill: ${bytesText(written)} of ${bytesText(maxSpill)} are in use`,
+      );
     }
     return batch;
   }

@@ -198,7 +198,7 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
   if (directory !== undefined) {
     if (await isAllowed(directory)) return directory;
     throw new Deno.errors.NotCapable(
-      `Results can't be written to "${directory}" and read again: add --allow-read="${directory}" and ` +
+      `No permission to spill results to "${directory}": add --allow-read="${directory}" and ` +
         `--allow-write="${directory}", or omit the local directory`,
     );
   }

@@ -105,7 +105,7 @@ export class Nanny implements AsyncDisposable {
    */
   async restart(options?: WaitOptions): Promise<void> {
     checkOptions("Nanny.restart", options, WAIT_OPTIONS);
-    const tooLate = (ms: number) => new TimeoutError(`The worker was not back within ${ms / 1000} s`);
+    const tooLate = (ms: number) => new TimeoutError(`The worker did not restart within ${ms / 1000} s`);
     using deadline = new Deadline(options, tooLate);
     await this.#shell.restart("nanny-restart", deadline.signal);
   }

@@ -66,7 +66,7 @@ export function checkAddresses(
     throw wrongArgument("A worker needs the address of its scheduler, such as tls://10.0.0.5:8786");
   }
   if (options.schedulerSni !== undefined && links.context === undefined) {
-    throw wrongArgument('"schedulerSni" is sent in a TLS handshake: give certificates, or leave it out');
+    throw wrongArgument('"schedulerSni" requires TLS: give certificates, or omit the option');
   }
   const addresses = { scheduler, options, links, config };
   if (options.listenAddress === undefined) listenPlaceOf(addresses, 0);

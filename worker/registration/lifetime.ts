@@ -33,9 +33,9 @@ export function lifetimeOf(
   const section = "distributed.worker.lifetime";
   const duration = lifetime ?? config.milliseconds(`${section}.duration`);
   if (duration === undefined && (lifetimeStagger !== undefined || lifetimeRestart)) {
-    const what = lifetimeRestart ? "restart after" : "stagger";
+    const what = lifetimeRestart ? "restart" : "stagger";
     throw wrongArgument(
-      `There is no worker lifetime to ${what}: set --lifetime, or the "lifetime" option`,
+      `A lifetime ${what} is set, but the worker has no lifetime: set --lifetime, or the "lifetime" option`,
     );
   }
   return {

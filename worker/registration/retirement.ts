@@ -47,7 +47,7 @@ export async function moveResults(
   options: LeaveOptions | undefined,
 ): Promise<void> {
   for (const worker of workers) logger.info(`Closing worker gracefully: ${worker}`);
-  const tooLate = (ms: number) => new TimeoutError(`it took longer than ${ms / 1000} s`);
+  const tooLate = (ms: number) => new TimeoutError(`moving the results took longer than ${ms / 1000} s`);
   using deadline = new Deadline(options, tooLate, clock);
   const signals = deadline.signal === undefined ? ends : [...ends, deadline.signal];
   try {

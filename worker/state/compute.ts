@@ -30,7 +30,10 @@ export function ensureComputing(m: WorkerMachine): void { // hot: per batch
  * affected.
  */
 function withdrawFor(m: WorkerMachine, urgent: TaskState): void {
-  assert(urgencyOf(urgent) < m.leastUrgent, "Withdrawing tasks for one whose priority is not higher");
+  assert(
+    urgencyOf(urgent) < m.leastUrgent,
+    "Tasks are being withdrawn for a task that does not have a higher priority",
+  );
   m.leastUrgent = urgencyOf(urgent);
   for (const ts of m.executing) {
     if (ts.state !== State.EXECUTING || urgencyOf(ts) <= m.leastUrgent) continue;

@@ -28,7 +28,7 @@ const FIND_MISSING_PAUSE = 1;
 
 /** Backs off from `worker` after a "busy" reply. */
 export function backOff(m: WorkerMachine, worker: Address): void {
-  assert(!m.busyWorkers.has(worker), () => `"${worker}" was asked although it is busy`);
+  assert(!m.busyWorkers.has(worker), () => `A request was sent to busy peer "${worker}" during its back-off`);
   const isConsecutive = m.now - m.refusedAt < m.busyPause + ANSWER_SECONDS;
   m.busyPause = isConsecutive ? Math.min(2 * m.busyPause, BUSY_PAUSE_MAX) : BUSY_PAUSE_MIN;
   m.refusedAt = m.now;

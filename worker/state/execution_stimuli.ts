@@ -30,16 +30,20 @@ function executionDone(m: WorkerMachine, ts: TaskState, seconds: number | undefi
 /** Looks up a task that the executor reported on, and checks that it was running, as run `runId` if given. */
 function runningTask(m: WorkerMachine, key: Key, runId?: number): TaskState { // hot: per task
   const ts = m.tasks.get(key);
-  if (ts === undefined || ts.executingRunId === null) throw unexpected(m, key, "did not have it");
+  if (ts === undefined || ts.executingRunId === null) {
+    throw unexpected(m, key, "that task was not in the executor");
+  }
   if (runId !== undefined && runId !== ts.executingRunId) {
-    throw unexpected(m, key, `had another run than ${runId}`);
+    throw unexpected(m, key, `run ${runId} was not the run in progress`);
   }
   return ts;
 }
 
 function unexpected(m: WorkerMachine, key: Key, what: string): AssertionError {
   const story = m.story.text(key);
-  return new AssertionError(`Task "${key}" came back from the executor, which ${what}. Story:\n${story}`);
+  return new AssertionError(
+    `The executor reported an outcome for task "${key}", but ${what}. Story:\n${story}`,
+  );
 }
 
 /** Handles a task that returned a value. Returns its `TaskState`. */

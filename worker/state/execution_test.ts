@@ -119,9 +119,13 @@ Deno.test("An outcome for a task that is not in the executor throws, with the ta
   feed(state, compute("x"), succeeded("x"), compute("y"));
   const again = { op: "execute-reschedule", stimulus_id: "again" } as const;
   for (const end of [succeeded("unknown"), succeeded("x"), { ...again, key: "x" as Key }]) {
-    assertThrows(() => feed(state, end), AssertionError, "which did not have it. Story:");
+    assertThrows(() => feed(state, end), AssertionError, "was not in the executor. Story:");
   }
-  assertThrows(() => feed(state, succeeded("y", { run_id: 7 })), AssertionError, "had another run than 7");
+  assertThrows(
+    () => feed(state, succeeded("y", { run_id: 7 })),
+    AssertionError,
+    "run 7 was not the run in progress",
+  );
 });
 
 Deno.test("Failures also feed the estimate of task durations", () => {

@@ -78,7 +78,7 @@ function isBetter(a: Candidate, b: Candidate): boolean {
 function gatherFrom(m: WorkerMachine, { worker, needed }: Candidate): number {
   assert(worker !== m.address, () => `Worker "${worker}" would fetch from itself`);
   assert(!m.inFlightWorkers.has(worker), () => `"${worker}" already has a request in flight`);
-  assert(!m.busyWorkers.has(worker), () => `"${worker}" would be asked although it is busy`);
+  assert(!m.busyWorkers.has(worker), () => `Cannot fetch from busy peer "${worker}" during its back-off`);
   const tasks: TaskState[] = [];
   const keys: Key[] = [];
   let nbytes = 0;
@@ -99,7 +99,10 @@ function gatherFrom(m: WorkerMachine, { worker, needed }: Candidate): number {
   m.inFlightWorkers.set(worker, { tasks, nbytes, stale: undefined });
   m.transferIncomingCountTotal++;
   m.transferIncomingBytes += nbytes;
-  assert(m.transferIncomingBytes >= nbytes, "The bytes in flight are fewer than those of one request");
+  assert(
+    m.transferIncomingBytes >= nbytes,
+    "The total of bytes in flight is less than the size of one request",
+  );
   return nbytes;
 }
 

@@ -230,7 +230,7 @@ export class TaskState implements HeapItem {
 
   /** Records that this task waits for `dependency`, and the reverse edge. */
   addWaitingFor(dependency: TaskState): void {
-    assert(dependency.state !== State.MEMORY, "A task waits for a result that is here");
+    assert(dependency.state !== State.MEMORY, "A task waits for a result that is already in memory");
     this.waitingForData = this.waitingForData.including(dependency);
     dependency.waiters = dependency.waiters.including(this);
   }

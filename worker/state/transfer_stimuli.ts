@@ -26,7 +26,7 @@ function gatherDone(m: WorkerMachine, worker: Address): readonly TaskState[] {
   for (const ts of transfer.tasks) {
     assert(
       ts.comingFrom === worker,
-      () => `Task "${ts.key}" comes from "${ts.comingFrom}", not from "${worker}"`,
+      () => `Task "${ts.key}" is in a transfer from "${worker}", but its source is "${ts.comingFrom}"`,
     );
     ts.done = true;
     ts.comingFrom = null;
@@ -48,7 +48,10 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
   }
   for (const ts of asked) {
     const nbytes = stimulus.data.get(ts.key);
-    assert(nbytes === undefined || nbytes >= 0, () => `"${ts.key}" came with ${nbytes} bytes`);
+    assert(
+      nbytes === undefined || nbytes >= 0,
+      () => `Fetched result "${ts.key}" has an invalid size: ${nbytes}`,
+    );
     if (stale?.has(ts) === true) {
       m.recommend(ts, State.FETCH); // fetch it again, if it is still needed
     } else if (nbytes === undefined) {
@@ -75,7 +78,7 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
 export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
   const left = new Set<Transfer>();
   for (const [key, nbytes] of stimulus.data) {
-    assert(nbytes >= 0, () => `"${key}" was scattered with ${nbytes} bytes`);
+    assert(nbytes >= 0, () => `Scattered value "${key}" has an invalid size: ${nbytes}`);
     const ts = m.ensureTask(key, NO_PRIORITY);
     ts.wasAdded = true;
     if (ts.state === State.FLIGHT || ts.state === State.CANCELLED) leaveTransfer(m, ts, left);

@@ -64,7 +64,7 @@ export function resumedMemory(m: WorkerMachine, ts: TaskState, payload: Payload)
  * The cancelled execution or transfer failed: moves on to the `next` state, without reporting the failure.
  */
 export function resumedNext(m: WorkerMachine, ts: TaskState): void {
-  assertTask(ts.done, ts, "moves on before its cancelled run or transfer ended");
+  assertTask(ts.done, ts, "moves to its next state before its cancelled run or transfer ended");
   const { next } = ts;
   ts.done = false;
   restore(m, ts, State.RELEASED);
@@ -87,7 +87,7 @@ export function resumedReleased(m: WorkerMachine, ts: TaskState): void {
 
 /** Moves a cancelled or resumed task to `state`, and clears its cancellation. */
 function restore(m: WorkerMachine, ts: TaskState, state: State): void {
-  assertTask(ts.previous !== State.NONE, ts, "was not cancelled");
+  assertTask(ts.previous !== State.NONE, ts, "is being restored, but was not cancelled");
   m.setState(ts, state);
   ts.previous = State.NONE;
   ts.next = State.NONE;

@@ -36,7 +36,7 @@ export function releasedWaiting(m: WorkerMachine, ts: TaskState): void { // hot:
 
 /** Queues a task as ready, or recommends `CONSTRAINED` if it requires resources. */
 export function waitingReady(m: WorkerMachine, ts: TaskState): void { // hot: per task
-  assertTask(ts.waitingForData.size === 0, ts, "is ready before its dependencies");
+  assertTask(ts.waitingForData.size === 0, ts, "is ready, but still waits for inputs");
   if (ts.resources !== null) {
     m.recommend(ts, State.CONSTRAINED);
     return;
@@ -47,7 +47,7 @@ export function waitingReady(m: WorkerMachine, ts: TaskState): void { // hot: pe
 
 /** Queues a ready task that requires abstract resources. */
 export function waitingConstrained(m: WorkerMachine, ts: TaskState): void {
-  assertTask(ts.resources !== null, ts, "needs no resources");
+  assertTask(ts.resources !== null, ts, "is constrained, but requires no resources");
   m.setState(ts, State.CONSTRAINED);
   m.constrained.push(ts);
 }
@@ -57,7 +57,7 @@ export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: 
   const { run } = ts;
   assertTask(run !== null, ts, "is ready, but has no run spec");
   assertTask(m.executing.has(ts), ts, "is to be run without a slot");
-  assertTask(ts.executingRunId === null, ts, "is run twice at a time");
+  assertTask(ts.executingRunId === null, ts, "is started while it is already in the executor");
   m.setState(ts, State.EXECUTING);
   ts.executingRunId = ts.runId;
   ts.executingSince = m.now;
@@ -113,7 +113,7 @@ export function executingMemory(m: WorkerMachine, ts: TaskState, payload: Payloa
 /** Frees the slot of a task that seceded. The task keeps its resources. */
 export function executingLongRunning(m: WorkerMachine, ts: TaskState, payload: Payload): void {
   assertTask(payload?.op === "secede", ts, "is long-running without a secede stimulus");
-  assertTask(m.executing.delete(ts), ts, "leaves a slot that it does not have");
+  assertTask(m.executing.delete(ts), ts, "seceded, but does not occupy a slot");
   m.largeInputs.delete(ts);
   m.longRunning.add(ts);
   m.setState(ts, State.LONG_RUNNING);

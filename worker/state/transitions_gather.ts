@@ -54,7 +54,7 @@ export function flightFetch(m: WorkerMachine, ts: TaskState): void {
 
 /** Cancels a task in flight. A transfer cannot be aborted, so the task stays `CANCELLED` until it ends. */
 export function flightReleased(m: WorkerMachine, ts: TaskState): void {
-  assertTask(!ts.done, ts, "is released at the end of its transfer");
+  assertTask(!ts.done, ts, "is cancelled in flight, but its transfer has already ended");
   const transfer = ts.comingFrom === null ? undefined : m.inFlightWorkers.get(ts.comingFrom);
   if (transfer !== undefined && m.keysAreReused) (transfer.stale ??= new Set()).add(ts);
   ts.previous = State.FLIGHT;

@@ -15,12 +15,12 @@ import { State, stateName, type TaskState } from "./task_state.ts";
  * @throws {AssertionError} If they are not. The message includes the story of the offending task, if any.
  */
 export function validateMachine(m: WorkerMachine): void {
-  assert(m.recommendations.pop() === undefined, "There are recommendations left");
-  assert(m.releasedNeeded.length === 0, "There are tasks left that may be needed again");
+  assert(m.recommendations.pop() === undefined, "Recommended transitions were left unprocessed");
+  assert(m.releasedNeeded.length === 0, "Tasks in releasedNeeded were left unprocessed");
   const counts = m.counts.map(() => 0);
   let nbytes = 0;
   for (const [key, ts] of m.tasks) {
-    assert(ts.key === key, () => `Task "${ts.key}" is filed as "${key}"`);
+    assert(ts.key === key, () => `Task "${ts.key}" is stored under the key "${key}"`);
     counts[ts.state] = (counts[ts.state] ?? 0) + 1;
     if (ts.state === State.MEMORY) nbytes += ts.nbytes;
     validateTask(m, ts);
@@ -56,54 +56,78 @@ function validateTask(m: WorkerMachine, ts: TaskState): void {
 }
 
 function validateEdges(m: WorkerMachine, ts: TaskState): void {
-  assert(ts.recommended === State.NONE && ts.payload === null, "It has a recommendation");
+  assert(ts.recommended === State.NONE && ts.payload === null, "The task has an unprocessed recommendation");
   for (const worker of ts.whoHas) {
-    assert(worker !== m.address, "This worker is among the peers that hold it");
-    assert(m.hasWhat.get(worker)?.has(ts), () => `"${worker}" holds it, but hasWhat does not list it`);
+    assert(worker !== m.address, "The task's whoHas lists this worker");
+    assert(
+      m.hasWhat.get(worker)?.has(ts),
+      () => `"${worker}" is in the task's whoHas, but its hasWhat lacks the task`,
+    );
   }
   for (const dependency of ts.dependencies) {
     assert(m.tasks.get(dependency.key) === dependency, () => `Dependency "${dependency.key}" is not known`);
-    assert(dependency.dependents.has(ts), () => `Dependency "${dependency.key}" has no edge back to it`);
+    assert(
+      dependency.dependents.has(ts),
+      () => `Dependency "${dependency.key}" does not list the task as a dependent`,
+    );
   }
   for (const dependent of ts.dependents) {
     assert(m.tasks.get(dependent.key) === dependent, () => `Dependent "${dependent.key}" is not known`);
-    assert(dependent.dependencies.includes(ts), () => `Dependent "${dependent.key}" has no edge back to it`);
-    assert(ts.state === State.MEMORY || !dependent.isReady(), () => `Dependent "${dependent.key}" is ready`);
+    assert(
+      dependent.dependencies.includes(ts),
+      () => `Dependent "${dependent.key}" does not list the task as a dependency`,
+    );
+    assert(
+      ts.state === State.MEMORY || !dependent.isReady(),
+      () => `Dependent "${dependent.key}" is ready, but this input is not in memory`,
+    );
   }
   for (const dependency of ts.waitingForData) {
     assert(
       dependency.dependents.has(ts),
-      () => `It waits for "${dependency.key}", which is not a dependency`,
+      () => `The task waits for "${dependency.key}", which is not a dependency`,
     );
-    assert(dependency.waiters.has(ts), () => `"${dependency.key}" does not list it as a waiter`);
-    assert(dependency.state !== State.MEMORY, () => `It waits for "${dependency.key}", which is here`);
+    assert(dependency.waiters.has(ts), () => `"${dependency.key}" does not list the task as a waiter`);
+    assert(
+      dependency.state !== State.MEMORY,
+      () => `The task waits for "${dependency.key}", which is already in memory`,
+    );
   }
   for (const waiter of ts.waiters) {
-    assert(ts.dependents.has(waiter), () => `"${waiter.key}" waits for it, but is not a dependent`);
+    assert(ts.dependents.has(waiter), () => `"${waiter.key}" waits for the task, but is not a dependent`);
   }
 }
 
 function validateByState(m: WorkerMachine, ts: TaskState): void {
-  assert(!ts.done || ts.state === State.MEMORY || ts.state === State.ERROR, "It is done");
-  assert((ts.state === State.READY) === m.ready.has(ts), "Its state and the heap of ready tasks disagree");
+  assert(
+    !ts.done || ts.state === State.MEMORY || ts.state === State.ERROR,
+    "The task is marked as done, but is in neither memory nor error",
+  );
+  assert(
+    (ts.state === State.READY) === m.ready.has(ts),
+    "The task's state and the heap of ready tasks disagree",
+  );
   assert(
     (ts.state === State.CONSTRAINED) === m.constrained.has(ts),
-    "Its state and the constrained queue disagree",
+    "The task's state and the constrained queue disagree",
   );
-  assert((ts.state === State.MISSING) === m.missing.has(ts), "Its state and the missing set disagree");
+  assert((ts.state === State.MISSING) === m.missing.has(ts), "The task's state and the missing set disagree");
   assert(
     isInProgress(ts, State.EXECUTING) === m.executing.has(ts),
-    "Its state and the executing set disagree",
+    "The task's state and the executing set disagree",
   );
   assert(
     isInProgress(ts, State.LONG_RUNNING) === m.longRunning.has(ts),
-    "Its state and the long-running set disagree",
+    "The task's state and the long-running set disagree",
   );
   const isRun = m.executing.has(ts) || m.longRunning.has(ts);
-  assert(isRun === (ts.executingRunId !== null), "Its executingRunId and the sets of running tasks disagree");
+  assert(
+    isRun === (ts.executingRunId !== null),
+    "The task's executingRunId and the sets of running tasks disagree",
+  );
   assert(
     isInProgress(ts, State.FLIGHT) === m.inFlightTasks.has(ts),
-    "Its state and the in-flight set disagree",
+    "The task's state and the in-flight set disagree",
   );
   switch (ts.state) {
     case State.WAITING:
@@ -112,9 +136,9 @@ function validateByState(m: WorkerMachine, ts: TaskState): void {
     case State.CONSTRAINED:
       assert(
         (ts.state === State.CONSTRAINED) === (ts.resources !== null),
-        "Its resources and state disagree",
+        "The task's resources and state disagree",
       );
-      assert(!ts.holdsResources, "It holds resources");
+      assert(!ts.holdsResources, "The task holds resources before it has started");
       return validateRunnable(ts);
     case State.EXECUTING:
     case State.LONG_RUNNING:
@@ -124,23 +148,23 @@ function validateByState(m: WorkerMachine, ts: TaskState): void {
     case State.FLIGHT:
       return validateFlight(m, ts);
     case State.MISSING:
-      return assert(ts.whoHas.size === 0, "It has holders");
+      return assert(ts.whoHas.size === 0, "The task is missing, but has known holders");
     case State.MEMORY:
       return validateMemory(ts);
     case State.CANCELLED:
-      assert(ts.next === State.NONE, "It is cancelled, but has a next state");
+      assert(ts.next === State.NONE, "The task is cancelled, but has a next state");
       return validateInProgress(m, ts);
     case State.RESUMED:
       assert(
         ts.next === (ts.previous === State.FLIGHT ? State.WAITING : State.FETCH),
-        "Its next state does not match its previous one",
+        "The task's next state does not match its previous one",
       );
       return validateInProgress(m, ts);
     case State.RELEASED:
-      assert(ts.dependents.size > 0, "It has no dependents, but is not forgotten");
-      return assert(ts.waitingForData.size === 0, "It still waits for inputs");
+      assert(ts.dependents.size > 0, "The task has no dependents, but is not forgotten");
+      return assert(ts.waitingForData.size === 0, "The task still waits for inputs");
     case State.ERROR:
-      return assert(ts.waitingForData.size === 0, "It still waits for inputs");
+      return assert(ts.waitingForData.size === 0, "The task still waits for inputs");
     default:
       assert(false, "A task cannot stay in a transient state");
   }
@@ -151,49 +175,52 @@ function isInProgress(ts: TaskState, state: State): boolean {
   if (ts.state === State.CANCELLED || ts.state === State.RESUMED) return ts.previous === state;
   assert(
     ts.previous === State.NONE && ts.next === State.NONE,
-    "It is not cancelled, but has a previous or next state",
+    "The task is not cancelled, but has a previous or next state",
   );
   return ts.state === state;
 }
 
 function validateWaiting(ts: TaskState): void {
-  assert(ts.run !== null, "It has no run spec");
-  assert(ts.waitingForData.size > 0, "It has no missing inputs");
+  assert(ts.run !== null, "The task has no run spec");
+  assert(ts.waitingForData.size > 0, "The task is waiting, but has all its inputs");
   for (const dependency of ts.dependencies) {
     const here = dependency.state === State.MEMORY;
     assert(
       here !== ts.waitingForData.has(dependency),
-      () => `Its waitingForData disagrees with the state of "${dependency.key}"`,
+      () => `The task's waitingForData disagrees with the state of "${dependency.key}"`,
     );
   }
 }
 
 function validateRunnable(ts: TaskState): void {
-  assert(ts.run !== null, "It has no run spec");
-  assert(ts.waitingForData.size === 0, "It still waits for inputs");
+  assert(ts.run !== null, "The task has no run spec");
+  assert(ts.waitingForData.size === 0, "The task still waits for inputs");
 }
 
 function validateFetch(m: WorkerMachine, ts: TaskState): void {
-  assert(ts.whoHas.size > 0, "It has no holders");
+  assert(ts.whoHas.size > 0, "The task is to be fetched, but has no known holders");
   for (const worker of ts.whoHas) {
-    assert(m.dataNeeded.get(worker)?.has(ts), () => `It is not in dataNeeded of "${worker}"`);
+    assert(m.dataNeeded.get(worker)?.has(ts), () => `The task is not in dataNeeded of "${worker}"`);
   }
 }
 
 function validateFlight(m: WorkerMachine, ts: TaskState): void {
-  assert(ts.comingFrom !== null, "It has no source peer");
-  assert(m.inFlightWorkers.get(ts.comingFrom)?.tasks.includes(ts), "Its transfer does not list it");
+  assert(ts.comingFrom !== null, "The task has no source peer");
+  assert(
+    m.inFlightWorkers.get(ts.comingFrom)?.tasks.includes(ts),
+    "The task is in flight, but its transfer does not list it",
+  );
 }
 
 function validateMemory(ts: TaskState): void {
-  assert(ts.nbytes >= 0, "Its result has no size");
-  assert(ts.waitingForData.size === 0, "It still waits for inputs");
-  assert(ts.run === null, "It keeps its arguments");
+  assert(ts.nbytes >= 0, "The task's result has no size");
+  assert(ts.waitingForData.size === 0, "The task still waits for inputs");
+  assert(ts.run === null, "The task is in memory, but still has its run spec");
 }
 
 function validateInProgress(m: WorkerMachine, ts: TaskState): void {
   if (ts.previous === State.FLIGHT) validateFlight(m, ts);
-  else assert(ts.run !== null, "It has no run spec");
+  else assert(ts.run !== null, "The task has no run spec");
 }
 
 function validateCollections(m: WorkerMachine): void {
@@ -206,7 +233,7 @@ function validateCollections(m: WorkerMachine): void {
     }
   }
   const next = m.running ? m.nextReady() : undefined;
-  assert(next === undefined || !m.hasSlotFor(next), "There are tasks to run, and free slots");
+  assert(next === undefined || !m.hasSlotFor(next), "A ready task was not started although a slot is free");
 }
 
 function validatePeers(m: WorkerMachine): void {
@@ -217,7 +244,10 @@ function validatePeers(m: WorkerMachine): void {
     );
     for (const ts of held) {
       assert(m.tasks.get(ts.key) === ts, () => `"${worker}" holds "${ts.key}", which is forgotten`);
-      assert(ts.whoHas.has(worker), () => `"${ts.key}" does not know that "${worker}" holds it`);
+      assert(
+        ts.whoHas.has(worker),
+        () => `hasWhat says that "${worker}" holds "${ts.key}", but whoHas does not`,
+      );
     }
   }
   for (const [worker, needed] of m.dataNeeded) {
@@ -231,7 +261,7 @@ function validatePeers(m: WorkerMachine): void {
   let nbytes = 0;
   let tasks = 0;
   for (const [worker, transfer] of m.inFlightWorkers) {
-    assert(!m.busyWorkers.has(worker), () => `"${worker}" is asked although it is busy`);
+    assert(!m.busyWorkers.has(worker), () => `A request is in flight to busy peer "${worker}"`);
     nbytes += transfer.nbytes;
     tasks += transfer.tasks.length;
   }

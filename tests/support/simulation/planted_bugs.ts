@@ -518,7 +518,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a task is run twice",
     seeds: 5,
-    sign: /twice at a time|holds its inputs twice/,
+    sign: /twice at a time|already in the executor|acquired its inputs a second time/,
     make: () => new WorkerBug(runsTwice),
   },
   {
