@@ -41,7 +41,7 @@ Deno.test("A refused registration does not drop other effects that were due at t
   await call(await dial(), SCHEDULER_OPERATIONS.identity, {}); // the scheduler has read what came before
   clock.seconds = 11;
   const [start] = await call(await dial(), SCHEDULER_OPERATIONS["register-client"], register as never);
-  assertEquals(start.error, `Cannot register client "twice": it is connected`);
+  assertEquals(start.error, `Cannot register client "twice": a client with that name is already registered`);
   assertEquals(await waiter.read(), null);
   for (const comm of comms) comm.abort();
   await shell.close();

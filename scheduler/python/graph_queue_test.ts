@@ -163,7 +163,7 @@ Deno.test("A graph fails like Dask's tasks if no Python worker joins in time", a
   assert(message?.op === "failed-graph" && message.exception instanceof Uint8Array);
   const { name, message: text } = decodeError(message.exception);
   assertEquals([message.keys, name, waits], [["x"], "NoWorkerError", [1, 0]]);
-  assertStringIncludes(text, "could not run within 0.01 s: no Python worker was there");
+  assertStringIncludes(text, "could not run within 0.01 s: no Python worker was available");
 });
 
 Deno.test("A graph does not fail because workers are retired, however many", async () => {

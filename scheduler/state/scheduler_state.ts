@@ -87,7 +87,10 @@ export class SchedulerState {
     stealTasks(m, now);
     warnOfUnrunnable(m, now);
     checkIdle(m, now);
-    assert(m.recommendations.pop() === undefined, "Recommendations are left at the end of a batch");
+    assert(
+      m.recommendations.pop() === undefined,
+      "Recommended transitions are still pending at the end of a batch",
+    );
     const { toWorker, toClient } = m.outbox.take();
     const { answers, events } = m.takeAnswers();
     return { answers, toWorker, toClient, events, nextDeadline: this.#nextDeadline() };
@@ -166,7 +169,10 @@ export class SchedulerState {
     }
     runTransitions(m);
     fillSlots(m);
-    assert(m.appearedKeys.length === 0, "Transitions created awaited tasks");
+    assert(
+      m.appearedKeys.length === 0,
+      "A task that an extension is waiting for was created during transitions, which must not create tasks",
+    );
     if (afterwards !== undefined) {
       afterwards();
       runTransitions(m); // an extension may have released tasks of a client that left

@@ -59,7 +59,7 @@ function live(scheduler: SchedulerState, graph: UpdateGraph): void {
   const release = { op: "client-releases-keys", keys } as const;
   scheduler.handle([{ op: "client-messages", client: CLIENT, messages: [release] }], now);
   const { size } = machineOf(scheduler).tasks;
-  if (size > 0) throw new Error(`${size} tasks are left`);
+  if (size > 0) throw new Error(`The scheduler still has ${size} tasks after all keys were released`);
 }
 
 function schedulerWith(workers: number): SchedulerState {

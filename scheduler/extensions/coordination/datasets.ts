@@ -121,7 +121,13 @@ export class Datasets implements Extension {
       for (const request of waiting) {
         if (request.client !== cs.id) continue;
         this.#forget(uid, request);
-        m.refuse(request.ask, new RequestError("TimeoutError", `Client ${cs.id} left`));
+        m.refuse(
+          request.ask,
+          new RequestError(
+            "TimeoutError",
+            `Client ${cs.id} left before its dataset request could be completed`,
+          ),
+        );
       }
     }
   }

@@ -79,7 +79,11 @@ Deno.test("MultiLocks acquires the requested number of locks together, and leave
   assertEquals(answers(), [true, true, true, false]);
   fixture.ask("multi_lock_release", { id: "2" });
   assertEquals(fixture.answers.get(acquire("5", ["a", "b", "c"])), true);
-  assertEquals(fixture.answers.get(acquire("5", ["a"])), "ValueError: Cannot take 1 of 1 locks for 5");
+  assertEquals(
+    fixture.answers.get(acquire("5", ["a"])),
+    "ValueError: Cannot acquire 1 of 1 locks for request 5: the request id is already in use, " +
+      "or the number of locks is out of range",
+  );
 });
 
 Deno.test("Events wakes all waiters when an event is set, and stores no event that is unset", () => {

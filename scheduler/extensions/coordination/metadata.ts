@@ -40,7 +40,9 @@ export class Metadata implements Extension {
   readonly requests: RequestHandlers = {
     set_metadata: (m, { keys, value }) => {
       const last = keys.at(-1);
-      if (last === undefined) throw new RequestError("ValueError", "Metadata needs a name");
+      if (last === undefined) {
+        throw new RequestError("ValueError", "Cannot set metadata: the key path is empty");
+      }
       if (keys.length > NAMES_MAX) {
         throw new RequestError(
           "ValueError",

@@ -37,7 +37,11 @@ export class MultiLocks implements Extension {
   readonly requests: RequestHandlers = {
     multi_lock_acquire: (m, { locks, id, timeout, num_locks: count }, ask) => {
       if (this.#byId.has(id) || count < 1 || count > locks.length) {
-        throw new RequestError("ValueError", `Cannot take ${count} of ${locks.length} locks for ${id}`);
+        throw new RequestError(
+          "ValueError",
+          `Cannot acquire ${count} of ${locks.length} locks for request ${id}: ` +
+            "the request id is already in use, or the number of locks is out of range",
+        );
       }
       if (this.#cancelled.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);

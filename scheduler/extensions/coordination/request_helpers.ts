@@ -46,7 +46,10 @@ function leftOwnerOf(m: SchedulerMachine, id: string): ClientId | undefined {
 export function checkOwner(m: SchedulerMachine, id: string): void {
   const client = leftOwnerOf(m, id);
   if (client === undefined) return;
-  throw new RequestError("CancelledError", `Client ${client} has left the scheduler: connect a new one`);
+  throw new RequestError(
+    "CancelledError",
+    `Client ${client} has disconnected from the scheduler: create a new client`,
+  );
 }
 
 /** Returns a name as Python would write it in an error. */

@@ -37,7 +37,7 @@ export class Arrivals {
   readonly #waiting = new StringMap<Key, Map<number, () => unknown>>();
 
   /**
-   * Answers a request with the result of `go`, as soon as the scheduler knows the key
+   * Answers a request with the result of `go`, as soon as the scheduler knows the key.
    *
    * @param seconds Time after which the request fails; null for no limit.
    */

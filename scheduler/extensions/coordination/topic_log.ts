@@ -47,7 +47,9 @@ export class TopicLog {
    */
   add(names: readonly string[], event: TopicEvent): void {
     const size = sizeOf(event);
-    if (size > TOPIC_BYTES_MAX) return this.add(names, [event[0], `Not kept, as it has ${size} bytes`]);
+    if (size > TOPIC_BYTES_MAX) {
+      return this.add(names, [event[0], `This event was too large to be kept: ${size} bytes`]);
+    }
     for (const name of names) {
       const topic = this.#topics.get(name) ?? { events: [], sizes: [], bytes: 0 };
       topic.events.push(event);

@@ -55,7 +55,10 @@ export class Topics implements Extension {
     "subscribe-topic": (m, cs, { topic, heard }) => {
       const topics = this.#subscriptions.get(cs) ?? new Set();
       if (topics.size >= SUBSCRIPTIONS_MAX && !topics.has(topic)) {
-        const event: TopicEvent = [m.now, `Not subscribed: a client can have ${SUBSCRIPTIONS_MAX} topics`];
+        const event: TopicEvent = [
+          m.now,
+          `Not subscribed: a client can subscribe to at most ${SUBSCRIPTIONS_MAX} topics`,
+        ];
         m.outbox.sendToClient(cs, { op: "event", topic, event });
         return;
       }

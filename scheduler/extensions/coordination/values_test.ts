@@ -213,7 +213,10 @@ Deno.test("Datasets are published after their client's graphs have arrived", () 
   assertEquals(fixture.wanters("x"), ["published-d"]);
   const late = fixture.ask("publish_delete", { names: ["d"], client: ALICE, uid: "another" });
   fixture.handle({ op: "remove-client", client: ALICE });
-  assertEquals(fixture.answers.get(late), `TimeoutError: Client ${ALICE} left`);
+  assertEquals(
+    fixture.answers.get(late),
+    `TimeoutError: Client ${ALICE} left before its dataset request could be completed`,
+  );
   assertEquals(fixture.wanters("x"), ["published-d"]);
 });
 
@@ -264,7 +267,11 @@ Deno.test("Topics allows 100 subscriptions per client, read-only clients include
   const topics = Array.from({ length: 101 }, (_, i) => `t${i}`);
   fixture.say(BOB, ...topics.map((topic) => ({ op: "subscribe-topic", topic })));
   assertEquals(told(), [
-    { op: "event", topic: "t100", event: [1000, "Not subscribed: a client can have 100 topics"] },
+    {
+      op: "event",
+      topic: "t100",
+      event: [1000, "Not subscribed: a client can subscribe to at most 100 topics"],
+    },
   ]);
   fixture.say(BOB, { op: "unsubscribe-topic", topic: "t0" }, { op: "subscribe-topic", topic: "t100" });
   fixture.ask("log_event", { topic: ["t0", "t100"], msg: 1 });
@@ -449,7 +456,10 @@ Deno.test("Queues keeps its item from a request that comes after its client has 
   fixture.handle({ op: "remove-client", client: BOB });
   const answer = fixture.answer("queue_get", { name, token: `${BOB}/a` });
   assertEquals(fixture.answer("queue_qsize", { name }), 1);
-  assertEquals(answer, `CancelledError: Client ${BOB} has left the scheduler: connect a new one`);
+  assertEquals(
+    answer,
+    `CancelledError: Client ${BOB} has disconnected from the scheduler: create a new client`,
+  );
 });
 
 Deno.test("Queues limits the wait for an unknown task by `arrival`, and not the wait for room", () => {

@@ -40,7 +40,10 @@ export class MemorySampler implements Extension {
       if (!m.clients.has(client)) throw new RequestError("ValueError", `Client ${client} is not connected`);
       const own = this.#byKey.values().filter((sampler) => sampler.client === client);
       if (own.toArray().length >= SAMPLERS_MAX) {
-        throw new RequestError("RuntimeError", `Client ${client} has ${SAMPLERS_MAX} samplers already`);
+        throw new RequestError(
+          "RuntimeError",
+          `Client ${client} already has the maximum of ${SAMPLERS_MAX} memory samplers`,
+        );
       }
       const key = `memory-sampler-${this.#count++}`;
       const seconds = Math.max(interval ?? INTERVAL, INTERVAL_MIN);

@@ -132,25 +132,41 @@ export class FunctionBodies implements Extension {
   /** Checks that each function of a task has a body, and that each body has an owner or a task. */
   validate(m: SchedulerMachine, check: Check): void {
     for (const { function: hash, name } of m.groups.values()) {
-      check(hash === null || this.#bodies.has(hash), `${name} has no body`);
+      check(hash === null || this.#bodies.has(hash), `the function of task group ${name} has no stored body`);
     }
     for (const body of this.#bodies.values()) {
       const { hash, owners, workers } = body;
-      check(owners.size > 0 || m.groups.hasFunction(hash), `function ${hash} should be forgotten`);
+      check(
+        owners.size > 0 || m.groups.hasFunction(hash),
+        `function ${hash} is still stored, but no client or task uses it`,
+      );
       for (const cs of owners) {
         check(m.clients.get(cs.id) === cs, `function ${hash} is owned by an unknown client`);
-        check(this.#owned.get(cs)?.has(body) ?? false, `${cs.id} does not own function ${hash}`);
+        check(
+          this.#owned.get(cs)?.has(body) ?? false,
+          `function ${hash} is missing from the list of its owner ${cs.id}`,
+        );
       }
       for (const ws of workers) {
         check(m.workers.get(ws.address) === ws, `function ${hash} was sent to an unknown worker`);
-        check(this.#given.get(ws)?.has(body) ?? false, `${ws.address} was not given function ${hash}`);
+        check(
+          this.#given.get(ws)?.has(body) ?? false,
+          `function ${hash} is missing from the list of its worker ${ws.address}`,
+        );
       }
     }
     for (const [ws, given] of this.#given) {
-      for (const body of given) check(body.workers.has(ws), `${body.hash} does not know ${ws.address}`);
+      for (const body of given) {
+        check(
+          body.workers.has(ws),
+          `function ${body.hash} does not list worker ${ws.address}, which received it`,
+        );
+      }
     }
     for (const [cs, owned] of this.#owned) {
-      for (const body of owned) check(body.owners.has(cs), `${body.hash} does not know ${cs.id}`);
+      for (const body of owned) {
+        check(body.owners.has(cs), `function ${body.hash} does not list its owner ${cs.id}`);
+      }
     }
   }
 }

@@ -21,7 +21,10 @@ Deno.test("NoWorkers fails tasks that no worker may run, and what depends on the
   fixture.pass(2);
   assertEquals(outcomes(fixture, "x", "x-next"), ["erred", "erred"]);
   const failure = String(fixture.machine.tasks.get("x" as Key)?.failure?.exception);
-  assertStringIncludes(failure, "within 10 s: no worker has what it needs, one of the workers elsewhere");
+  assertStringIncludes(
+    failure,
+    "within 10 s: no worker meets its constraints. It needs one of the workers elsewhere",
+  );
 });
 
 Deno.test("NoWorkers fails tasks without any worker, unless one comes in time", () => {

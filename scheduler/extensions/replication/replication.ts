@@ -271,7 +271,7 @@ function addBytes(byWorker: Map<WorkerState, number>, ws: WorkerState, amount: n
 function whyGone({ senders }: CopyJob): string | undefined {
   return senders.size > 0
     ? undefined
-    : "they were lost with a worker, or released, before their copies were made";
+    : "the results were released, or lost with a worker, before they could be copied";
 }
 
 /**

@@ -10,7 +10,7 @@ import { State, type TaskState } from "../../state/model/task_state.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;
 const LATE = "no replica arrived within 30 s. See the logs of the workers, or try again";
-const LOST = "they were lost with a worker, or released, before their copies were made";
+const LOST = "the results were released, or lost with a worker, before they could be copied";
 
 function holders(fixture: ExtensionFixture, key: string): string[] {
   return Array.from(fixture.machine.tasks.get(key as Key)?.whoHas ?? [], ({ address }) => address);

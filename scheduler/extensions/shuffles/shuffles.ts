@@ -77,7 +77,7 @@ export class Shuffles implements Extension {
       const run = this.#runs.get(id);
       const ts = m.tasks.get(key);
       if (run?.runId !== runId || ts === undefined || !ts.dependencies.has(run.barrier)) {
-        return inconsistent(`Run ${runId} of shuffle ${id} is over, or "${key}" is not one of its outputs`);
+        return inconsistent(`Run ${runId} of shuffle ${id} has ended, or "${key}" is not one of its outputs`);
       }
       // If the task is already recorded, another shuffle has restricted it; keep the original restrictions.
       if (!this.#originals.has(ts)) this.#originals.set(ts, ts.restrictions);
@@ -86,7 +86,9 @@ export class Shuffles implements Extension {
     },
     shuffle_barrier: (m, { id, run_id: runId, consistent }) => {
       const run = this.#runs.get(id);
-      if (run?.runId !== runId) throw new RequestError("ValueError", `Run ${runId} of shuffle ${id} is over`);
+      if (run?.runId !== runId) {
+        throw new RequestError("ValueError", `Run ${runId} of shuffle ${id} has already ended`);
+      }
       if (consistent) return Array.from(run.participants, ({ address }) => address);
       restartShuffle(m, run.barrier); // some inputs were sent during an earlier run
       return [];
@@ -98,7 +100,7 @@ export class Shuffles implements Extension {
     if (ts.state !== State.RELEASED && ts.state !== State.ERRED && ts.state !== State.FORGOTTEN) return;
     const run = this.#runs.get(ts.key.slice(BARRIER_PREFIX.length));
     if (run?.barrier !== ts) return;
-    this.#end(m, run, `Shuffle ${run.id} is over`);
+    this.#end(m, run, `Shuffle ${run.id} has ended`);
     if (ts.state !== State.RELEASED || !ts.needed) return;
     // The barrier will run again, and workers drop the data that its input tasks have sent. So the input
     // tasks must run again, too.
@@ -130,12 +132,12 @@ export class Shuffles implements Extension {
     const barriers = Array.from(this.#runs.values(), ({ barrier }) => barrier);
     check(
       barriers.every((ts) => m.watched.has(ts) && m.tasks.get(ts.key) === ts),
-      "a shuffle has no barrier",
+      "the barrier task of a running shuffle is unknown or not watched",
     );
     for (const ts of this.#originals.keys()) {
       check(
         barriers.some((barrier) => ts.dependencies.has(barrier)),
-        `${ts.key} is the output of no shuffle`,
+        `task ${ts.key} is still restricted by a shuffle that has ended`,
       );
     }
   }
@@ -144,7 +146,9 @@ export class Shuffles implements Extension {
   #start(m: SchedulerMachine, id: string, key: Key): Run | string {
     const barrier = m.tasks.get(barrierOf(id));
     const spec = barrier?.runSpec instanceof Pickled ? barrier.runSpec.header["pickled-obj"] : undefined;
-    if (barrier === undefined || !(spec instanceof Uint8Array)) return `Shuffle ${id} has no barrier`;
+    if (barrier === undefined || !(spec instanceof Uint8Array)) {
+      return `The barrier task of shuffle ${id} is unknown`;
+    }
     const asking = m.tasks.get(key);
     if (asking?.state !== State.PROCESSING) {
       return `Expected ${key} to be processing, is ${asking?.stateName}`;
@@ -154,7 +158,7 @@ export class Shuffles implements Extension {
     if (all.length === 0 && asking.processingOn !== null) all.push(asking.processingOn); // last resort
     const others = this.#sharing(barrier);
     if (others.length >= SHARING_MAX) {
-      return `Shuffle ${id} has outputs in common with ${others.length} others`;
+      return `Shuffle ${id} shares output tasks with too many other shuffles (${others.length})`;
     }
 
     const runId = ++this.#count;

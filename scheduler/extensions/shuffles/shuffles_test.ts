@@ -91,7 +91,7 @@ Deno.test("Shuffles gives all workers of a run the same list, and its outputs to
   assertEquals(fixture.answer("shuffle_barrier", barrier), [Q, P]);
   assertEquals(
     fixture.answer("shuffle_barrier", { ...barrier, run_id: 2 }),
-    "ValueError: Run 2 of shuffle s is over",
+    "ValueError: Run 2 of shuffle s has already ended",
   );
   fixture.finish("shuffle-barrier-s");
   const ts = fixture.machine.tasks.get("out-1" as Key);
@@ -147,7 +147,7 @@ Deno.test("Shuffles refuses a run without a barrier, and for a task that does no
     const answer = fixture.answer("shuffle_get_or_create", { shuffle_id: id, key, worker: P });
     return (answer as Record<string, unknown>)["message"];
   };
-  assertEquals(refusal("t", "in-s-1"), "Shuffle t has no barrier");
+  assertEquals(refusal("t", "in-s-1"), "The barrier task of shuffle t is unknown");
   assertEquals(refusal("s", "out-1"), "Expected out-1 to be processing, is waiting");
   assertEquals(
     fixture.answer("shuffle_get_or_create", { shuffle_id: "s", key: "in-s-1", worker: A }) !== null,
@@ -163,7 +163,7 @@ Deno.test("Shuffles with common outputs need little memory, and are refused when
   const refused = fixture.answer("shuffle_get_or_create", { shuffle_id: "s100", key, worker: P });
   assertEquals(
     (refused as Record<string, unknown>)["message"],
-    "Shuffle s100 has outputs in common with 100 others",
+    "Shuffle s100 shares output tasks with too many other shuffles (100)",
   );
 });
 

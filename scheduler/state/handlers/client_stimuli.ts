@@ -22,7 +22,7 @@ const UNKNOWN_KEY = "unknown key";
 export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
   const { ask, client, session, task, mayOnlyLook = false } = stimulus;
   if (m.clients.has(client)) {
-    const refusal = `Cannot register client "${client}": it is connected`;
+    const refusal = `Cannot register client "${client}": a client with that name is already registered`;
     return m.answer(ask, { op: "add-client", refusal });
   }
   const cs = new ClientState(client, m.now, session);

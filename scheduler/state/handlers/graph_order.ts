@@ -127,7 +127,7 @@ function walk(start: GraphRow, sorted: GraphRow[]): void {
 
 /** Derives a row's `last` and `refusal` from its dependencies. */
 function inherit(row: GraphRow): void {
-  assert(!row.onPath, "A row is still on the search path when it is finished");
+  assert(!row.onPath, "The topological sort finished a row that is still on its search path");
   const { dependencies } = row;
   if (dependencies.length > 0) row.last = 0;
   for (const { last, refusal } of dependencies) {

@@ -164,7 +164,10 @@ function checkDraining(
     }
     if (!isAsked || asksAgain) requests.add(receiver, ts);
   }
-  assert(stuck <= unsafe, "More results are stuck than need replication");
+  assert(
+    stuck <= unsafe,
+    "A draining worker has more results that can't be copied than results that need copying",
+  );
   // If no worker can take a result, it may be worth waiting for a paused worker. Receiving replicas can
   // itself make a worker pause briefly.
   const mayWait = retirement.isThorough || asked.size > 0;
@@ -198,7 +201,10 @@ export function finishRetirement(m: SchedulerMachine, { retirement, stuck }: Out
   retirement.asked.clear();
   m.begin(stimulusId, m.now);
   if (stuck > 0) {
-    assert(!worker.hasLeft, () => `Worker ${worker.address} has left, but still has stuck results`);
+    assert(
+      !worker.hasLeft,
+      () => `Worker ${worker.address} has left, but still has results that can't be copied elsewhere`,
+    );
     const reason = hostsActors(worker) ? "actors can't be moved" : m.reach.reason(worker);
     const event = { event: "retire-refused", worker: worker.address, stuck, stimulusId } as const;
     m.emit(reason === undefined ? event : { ...event, reason });
@@ -319,7 +325,7 @@ export function checkRetireOptions({ workers, names, n, target, minimum, memoryR
     }
   }
   if (workers !== undefined && names !== undefined) {
-    throw new TypeError("Cannot retire workers by address and by name at once: give one of them");
+    throw new TypeError("Cannot retire workers by both address and name: pass either workers or names");
   }
   if ((workers ?? names) !== undefined && (n ?? target ?? minimum ?? memoryRatio) !== undefined) {
     throw new TypeError("Cannot retire workers: name the workers or give a number, but not both");

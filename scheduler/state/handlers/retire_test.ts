@@ -254,7 +254,7 @@ Deno.test("retire refuses options that contradict each other", () => {
   assertThrows(
     () => fixture.state.workersToClose({ workers: [A], names: [A] }),
     TypeError,
-    "give one of them",
+    "pass either workers or names",
   );
   assertThrows(
     () => fixture.state.workersToClose({ workers: [A], n: 1 }),

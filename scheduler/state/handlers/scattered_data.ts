@@ -49,7 +49,7 @@ export function updateData(
       m.outbox.cancelKey(
         cs,
         key,
-        "lost: the workers that were given this value have left, or were about to free it",
+        "lost: each worker that received this scattered value has left, or was told to free it",
       );
       continue;
     }

@@ -48,11 +48,11 @@ Deno.test("updateData: a lost value is cancelled, with all tasks that wait for i
   const said = s.removeWorker(A).filter((line) => line.startsWith("alice"));
   assertEquals(said, [
     `alice cancelled-keys x: lost: worker "${A}" had the only copy of this scattered value`,
-    `alice cancelled-keys y z: its input "x" is lost, a scattered value of which worker "${A}" had the only copy`,
+    `alice cancelled-keys y z: its input "x" is lost: it was a scattered value, and worker "${A}" had the only copy`,
   ]);
   assertEquals(s.state.tasks.size, 0);
   assertEquals(s.client(ALICE, updateGraph([["later", ["x"]]])), [
-    `alice cancelled-keys later: its input "x" is lost, a scattered value of which worker "${A}" had the only copy`,
+    `alice cancelled-keys later: its input "x" is lost: it was a scattered value, and worker "${A}" had the only copy`,
   ]);
 });
 
@@ -66,7 +66,7 @@ Deno.test("updateData: a result survives the loss of its input value, until it i
   assertEquals([s.stateOf("x"), s.stateOf("y")], ["unknown", "memory"]);
   assertEquals(s.removeWorker(B).filter((line) => line.startsWith("alice")), [
     "alice lost-data y",
-    `alice cancelled-keys y: its input "x" is lost, a scattered value of which worker "${A}" had the only copy`,
+    `alice cancelled-keys y: its input "x" is lost: it was a scattered value, and worker "${A}" had the only copy`,
   ]);
 });
 
@@ -74,7 +74,7 @@ Deno.test("updateData ignores holders that have left, and cancels the key if non
   const s = started();
   const gone = "tls://10.0.0.9:9" as Address;
   assertEquals(s.client(ALICE, given("x", [gone])), [
-    "alice cancelled-keys x: lost: the workers that were given this value have left, or were about to free it",
+    "alice cancelled-keys x: lost: each worker that received this scattered value has left, or was told to free it",
   ]);
   s.client(ALICE, given("x", [A]));
   assertEquals(s.client(BOB, given("x", [gone], BOB)), ["bob key-in-memory x"]);
@@ -85,7 +85,7 @@ Deno.test("updateData trusts a worker that reports no count of free orders, if n
   s.client(ALICE, given("x", [A]));
   s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
   const [order = ""] = s.state.workers.get(A)?.freeing.get("x" as Key)?.unconfirmed ?? [];
-  const lost = "lost: the workers that were given this value have left, or were about to free it";
+  const lost = "lost: each worker that received this scattered value has left, or was told to free it";
   assertEquals(s.client(ALICE, given("x", [A])), [`alice cancelled-keys x: ${lost}`]);
   s.worker(A, { op: "release-worker-data", key: "x" as Key, stimulus_id: order });
   assertEquals(s.client(ALICE, given("x", [A])), ["alice key-in-memory x"]);
@@ -108,7 +108,7 @@ Deno.test("updateData: a value that arrived before a free order is cancelled, an
   const release = () => s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
   give(0);
   assertEquals(release(), [`${A} free-keys x`]);
-  const lost = "lost: the workers that were given this value have left, or were about to free it";
+  const lost = "lost: each worker that received this scattered value has left, or was told to free it";
   assertEquals(give(0), [`alice cancelled-keys x: ${lost}`], "the order reached the worker later");
   assertEquals(give(1), ["alice key-in-memory x"]);
 });

@@ -64,13 +64,15 @@ function refusalOf(m: SchedulerMachine, worker: WorkerInfo): string | undefined 
   if (m.workers.has(address)) return `Worker already exists ${address}`;
   // The character `MARK` is reserved as the prefix of numeric names. A worker whose name starts with it would
   // be looked up by the rest of its name, which could be another worker's address.
-  if (name.startsWith(MARK)) return "its name begins with the character U+0001";
+  if (name.startsWith(MARK)) return "the worker's name begins with the reserved character U+0001";
   if (looksLikeAddress(name) && !isAddressOf(name, address)) {
-    return `its name "${name}" is an address, and not its own, which is "${address}": tasks that are meant for a ` +
-      "worker there would run here. Leave the name out, or choose one that is not an address";
+    return `the worker's name "${name}" is an address other than its own, "${address}": ` +
+      "it would get the tasks that are meant for the worker at that address. " +
+      "Leave the name out, or choose one that is not an address";
   }
   if (!m.workersByName.isTaken(worker)) return undefined;
-  return `name taken, ${name}: choose another, or, if that worker is gone, wait until it is removed`;
+  return `name taken, ${name}: choose another worker name. ` +
+    "If the worker with this name is gone, wait until it is removed";
 }
 
 /** Places the `no-worker` tasks that this worker may run. */

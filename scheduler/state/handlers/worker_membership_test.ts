@@ -148,7 +148,7 @@ Deno.test("A worker is refused if its name could be another worker's address, in
     const refusal = fixture.addWorker(B, 1, "running", name);
     assertMatch(
       refusal,
-      /^its name ".*" is an address, and not its own, which is "tls:\/\/10\.0\.0\.2:1002":/,
+      /^the worker's name ".*" is an address other than its own, "tls:\/\/10\.0\.0\.2:1002":/,
       name,
     );
   }
@@ -226,7 +226,10 @@ Deno.test("A status change to a worker's current status has no effect", () => {
 
 Deno.test("A client's name is taken while it is connected, and its tasks are forgotten with it", () => {
   const fixture = new SchedulerFixture();
-  assertEquals(fixture.state.addClient(ALICE, 1), 'Cannot register client "alice": it is connected');
+  assertEquals(
+    fixture.state.addClient(ALICE, 1),
+    'Cannot register client "alice": a client with that name is already registered',
+  );
   fixture.state.takeEvents();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["shared"]]));

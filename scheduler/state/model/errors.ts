@@ -87,7 +87,9 @@ export class NoWorkerError extends Error {
     ].join(", and ");
     super(
       `Task "${keyText(key)}" could not run within ${timeout} s: ${
-        needs === "" ? `no ${WORKER_FOR[runtime]} was there` : `no worker has what it needs, ${needs}`
+        needs === ""
+          ? `no ${WORKER_FOR[runtime]} was available`
+          : `no worker meets its constraints. It needs ${needs}`
       } (distributed.scheduler.no-workers-timeout)`,
     );
     this.stack = stackOf(this);
@@ -169,7 +171,7 @@ export class InputUnreachable extends Error {
       `Cannot run task "${keyText(key)}": its input "${
         keyText(input)
       }" is on worker ${holder}, and can't be fetched from there: ` +
-        `${reason}. It can't be computed elsewhere, either`,
+        `${reason}. The input can't be recomputed on another worker, either`,
     );
     this.stack = stackOf(this);
     this.key = key;

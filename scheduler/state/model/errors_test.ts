@@ -64,7 +64,7 @@ Deno.test("Python gets Dask's own classes for tasks that nobody could run", () =
 Deno.test("NoWorkerError says what the task needs, and which setting ended the wait", () => {
   assertEquals(
     new NoWorkerError("x" as Key, 5, ["a", "b"], { GPU: 1 }, "deno").message,
-    'Task "x" could not run within 5 s: no worker has what it needs, one of the workers a, b, and the ' +
+    'Task "x" could not run within 5 s: no worker meets its constraints. It needs one of the workers a, b, and the ' +
       'resources {"GPU":1} (distributed.scheduler.no-workers-timeout)',
   );
 });

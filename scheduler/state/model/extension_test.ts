@@ -177,7 +177,7 @@ Deno.test("An extension is told of failed runs, and of watched tasks until the l
   m.unwatch(x);
   state.handle([{ op: "retry", ask: 5, keys: [x.key] }], 4);
   assertEquals(watcher.taken(), []);
-  assertThrows(() => m.unwatch(x), AssertionError, "is not watched");
+  assertThrows(() => m.unwatch(x), AssertionError, "is not being watched");
 });
 
 Deno.test("An extension is ticked at its deadline, which follows the clock when that is set back", () => {

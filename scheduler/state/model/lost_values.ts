@@ -46,7 +46,7 @@ export class LostValues {
 /** Returns why a forgotten task is cancelled for the clients that want it. */
 export function reasonOfLoss({ key, lost }: TaskState): string {
   if (lost === null || (lost.key === key && lost.worker === null)) {
-    return "lost: no worker holds this value any more, and no task makes it";
+    return "lost: no worker holds this value any more, and no task can recompute it";
   }
   if (lost.key !== key) return inputLost(lost);
   return `lost: worker "${lost.worker}" had the only copy of this scattered value`;
@@ -55,5 +55,5 @@ export function reasonOfLoss({ key, lost }: TaskState): string {
 function inputLost({ key, worker }: LostValue): string {
   return worker === null
     ? `its input "${key}" was a scattered value that was released, so it can't be computed again`
-    : `its input "${key}" is lost, a scattered value of which worker "${worker}" had the only copy`;
+    : `its input "${key}" is lost: it was a scattered value, and worker "${worker}" had the only copy`;
 }

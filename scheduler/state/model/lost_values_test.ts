@@ -27,11 +27,11 @@ Deno.test("reasonOfLoss names the value that is gone, and who had it", () => {
     task("x", { key: v, worker: A }),
   ].map(reasonOfLoss);
   assertEquals(reasons, [
-    "lost: no worker holds this value any more, and no task makes it",
-    "lost: no worker holds this value any more, and no task makes it",
+    "lost: no worker holds this value any more, and no task can recompute it",
+    "lost: no worker holds this value any more, and no task can recompute it",
     `lost: worker "${A}" had the only copy of this scattered value`,
     `its input "v" was a scattered value that was released, so it can't be computed again`,
-    `its input "v" is lost, a scattered value of which worker "${A}" had the only copy`,
+    `its input "v" is lost: it was a scattered value, and worker "${A}" had the only copy`,
   ]);
 });
 

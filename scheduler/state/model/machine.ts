@@ -361,7 +361,7 @@ export class SchedulerMachine {
   /** Undoes one call of {@linkcode watch}. */
   unwatch(ts: TaskState): void {
     const count = this.watched.get(ts);
-    assertTask(count !== undefined, ts, "is not watched");
+    assertTask(count !== undefined, ts, "cannot be unwatched, because it is not being watched");
     if (count > 1) this.watched.set(ts, count - 1);
     else this.watched.delete(ts);
   }

@@ -30,7 +30,10 @@ export class WorkerNames extends StringMap<string, Set<WorkerState>> {
   remove(ws: WorkerState): void {
     for (const name of namesOf(ws)) {
       const named = super.get(name);
-      assert(named?.delete(ws) === true, () => `Worker ${ws.address} is not known as ${name}`);
+      assert(
+        named?.delete(ws) === true,
+        () => `Worker ${ws.address} is missing from the index of worker names under "${name}"`,
+      );
       if (named.size === 0) this.delete(name);
     }
   }

@@ -85,7 +85,7 @@ Deno.test("A scattered input is not moved: its dependent runs there, or fails wi
   assertEquals(
     errorOf(fixture, "y"),
     `Cannot run task "y": its input "x" is on worker ${A}, and can't be fetched from there: ` +
-      `worker ${B} can't reach worker ${A}. It can't be computed elsewhere, either`,
+      `worker ${B} can't reach worker ${A}. The input can't be recomputed on another worker, either`,
   );
   assertEquals([placeOf(fixture, "free"), fixture.stateOf("x")], [A, "memory"]);
 });

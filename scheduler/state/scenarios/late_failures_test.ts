@@ -107,7 +107,7 @@ Deno.test("SchedulerState forgets a task that loses its worker, its input and it
   f.finish("i");
   assertEquals(["i", "t", "u"].map((key) => f.stateOf(key)), ["memory", "processing", "waiting"]);
   const sent = f.removeWorker(A);
-  const reason = `its input "v" is lost, a scattered value of which worker "${A}" had the only copy`;
+  const reason = `its input "v" is lost: it was a scattered value, and worker "${A}" had the only copy`;
   assert(sent.includes(`alice cancelled-keys u: ${reason}`), sent.join("; "));
   assertEquals(f.state.tasks.size, 0);
 });

@@ -143,7 +143,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   const ws = ts.processingOn;
   assertTask(ws !== null, ts, "finished, but is not assigned to a worker");
   assertTask(finished !== null, ts, "finished without a `task-finished` message");
-  assertTask(ts.runId === finished.run_id, ts, "gets the result of another run");
+  assertTask(ts.runId === finished.run_id, ts, "finished with a run id other than its current one");
   const { prefix } = ts.group;
   for (const { action, start, stop } of finished.startstops) {
     if (action !== "compute") continue;

@@ -103,9 +103,10 @@ function noteTransition(
   m.transitionCounter++;
   if (m.transitionCounterMax > 0 && m.transitionCounter >= m.transitionCounterMax) {
     throw new AssertionError(
-      `This scheduler made ${m.transitionCounterMax} transitions, which is its limit ` +
-        `(distributed.scheduler.transition-counter-max). Unless it has many tasks, it is in a loop. ` +
-        `The last was of "${ts.key}":\n${m.story.text(ts.key)}`,
+      `The scheduler reached its limit of ${m.transitionCounterMax} task transitions ` +
+        `(distributed.scheduler.transition-counter-max). ` +
+        "Unless it has run many tasks, it is in an endless loop. " +
+        `The last transition was of task "${ts.key}", whose story is:\n${m.story.text(ts.key)}`,
     );
   }
   const { story, stimulusId, now, recommendations } = m;

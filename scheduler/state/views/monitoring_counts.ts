@@ -75,7 +75,7 @@ export function tallyOf(m: SchedulerMachine): MonitoringCounts {
     held += hasWhat.size;
     heldBytes += nbytes;
   }
-  assert(running + paused <= m.workers.size, "More workers run or pause than are registered");
+  assert(running + paused <= m.workers.size, "More workers are running or paused than are registered");
   for (const pool of m.pools) unrunnable += pool.unrunnable.size;
   let [erred, processing, released, waiting, waitedFor] = [0, 0, 0, 0, 0];
   for (const group of m.groups.values()) {

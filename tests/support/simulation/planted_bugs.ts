@@ -455,19 +455,19 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a dependent is not told",
     seeds: 5,
-    sign: /waiter .* is waiting/,
+    sign: /waiter .* \(waiting\) is not a pending dependent/,
     make: scheduler(ForgetfulScheduler),
   },
   {
     name: "a dead worker's replicas still count",
     seeds: 10,
-    sign: /holder .* does not have it/,
+    sign: /holder .* is unregistered, or does not list it/,
     make: scheduler(ClaimKeepingScheduler),
   },
   {
     name: "waiters are counted wrongly",
     seeds: 30,
-    sign: /waiter|should be/,
+    sign: /waiter|was not forgotten/,
     make: scheduler(MiscountingScheduler),
   },
   {
