@@ -208,7 +208,10 @@ export class RemoteActor implements ActorCaller {
   /** Calls a method after all earlier calls. The arguments are serialized immediately. */
   call(method: string, given: readonly unknown[]): Promise<unknown> {
     this.#session.checkOpen();
-    extractFutures(given, () => "actors take values: await its result() first");
+    extractFutures(
+      given,
+      () => "actors take values, not Futures; pass the result of await future.result() instead",
+    );
     const args = argumentsToSend(serializeCall(method, given), this.#session.sharesMemory);
     const { signal, timeout } = this.#limits;
     if (signal === undefined && timeout === undefined) return this.#enqueue(method, args, undefined);
@@ -361,7 +364,10 @@ export class RemoteActor implements ActorCaller {
   }
 
   #disposed(): CancelledError {
-    return new CancelledError(this.key, "the program disposed of this actor; await its calls before that");
+    return new CancelledError(
+      this.key,
+      "the program disposed of this actor; await all calls of an actor before disposing of it",
+    );
   }
 
   /**

@@ -161,6 +161,8 @@ function checkWhich(which: RetireWorkersOptions): void {
   const given = Object.values(which ?? {}).filter((value) => value !== undefined);
   if (given.length === 1) return;
   throw wrongArgument(
-    `Client.retireWorkers needs one of ${Object.keys(WHICH).join(", ")}, and got ${given.length || "none"}`,
+    `Client.retireWorkers needs exactly one of the options ${Object.keys(WHICH).join(", ")}, but got ${
+      given.length || "none"
+    }`,
   );
 }

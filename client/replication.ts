@@ -38,7 +38,8 @@ export interface ReplicateOptions extends RebalanceOptions {
 const KEYS_NAMED = 10;
 
 /** The reason given for failed keys when the scheduler gives none. */
-const NOT_THERE = "they were lost with a worker, or released. Wait for them, and try again";
+const NOT_THERE =
+  "these results were released, or were lost when a worker left. Wait for their tasks, and try again";
 
 const REBALANCE_OPTIONS: Validators<RebalanceOptions> = { ...WAIT_OPTIONS, workers: PLACES };
 const REPLICATE_OPTIONS: Validators<ReplicateOptions> = { ...REBALANCE_OPTIONS, n: whole(1, 2 ** 32) };

@@ -76,11 +76,16 @@ export async function runOnWorkers(
   checkArgument("Client.run", "fn", fn, FUNCTION);
   for (const option of REFUSED) {
     if (annotationsOf(options)[option] === undefined) continue;
-    throw wrongArgument(`Client.run can't have the option "${option}", which is for tasks: use submit`);
+    throw wrongArgument(
+      `Client.run does not support the option "${option}", which applies only to tasks: use Client.submit`,
+    );
   }
   session.checkOpen();
   const { name, body } = functionBody(fn);
-  extractFutures(args, () => "run takes values: await its result() first");
+  extractFutures(
+    args,
+    () => "Client.run takes values, not Futures; pass the result of await future.result() instead",
+  );
   const serialized = serializeArguments(args, sendActor);
   const msg = { op: "run", body, args: argumentsToSend(serialized, session.sharesMemory) };
   const what = `"${name}" on workers`;

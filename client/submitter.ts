@@ -249,7 +249,8 @@ export class SessionSubmitter implements Submitter {
     const { key, ...options } = this.#options;
     if (key !== undefined) {
       throw wrongArgument(
-        `${what} can't give one key to a graph: name the tasks by client.graph({ name: task })`,
+        `${what} does not support the "key" option, because a graph has many tasks: ` +
+          `name them with client.graph({ name: task })`,
       );
     }
     this.#session.checkOpen();
@@ -290,8 +291,8 @@ export class SessionSubmitter implements Submitter {
       throw wrongArgument(
         `Client.python: ${
           pathText("keywords", path)
-        } is a Future, and keywords are the same for all calls. ` +
-          "Pass it as an argument of a call",
+        } is a Future, but keyword arguments can't contain Futures. ` +
+          "Pass it as a positional argument when calling the function",
       );
     });
     const body = pythonFunction(fn, keywords);

@@ -24,7 +24,7 @@ import { SchedulerClosed } from "./futures/errors.ts";
 import { Session } from "./session/session.ts";
 
 /** The error message of a task's client after the task was stopped. */
-export const STOPPED = "This client is closed, as its task was stopped";
+export const STOPPED = "This client is closed, because its task was stopped";
 
 /** The error message of a task's client after the task has finished. */
 const ENDED = "This client was closed at the end of the task, call or actor that opened it. " +
@@ -159,7 +159,7 @@ class WorkerNetwork {
   }
 
   listen(): Promise<never> {
-    return Promise.reject(new TypeError("A task's client does not listen"));
+    return Promise.reject(new TypeError("A client inside a task can't listen for connections"));
   }
 
   async probePort(address: Address, signal: AbortSignal): Promise<void> {

@@ -192,7 +192,7 @@ Deno.test("TestCluster fails what a stopped task waits for with its client, as a
   await stopped.exception();
   const why = String(Reflect.get(globalThis, "why"));
   Reflect.deleteProperty(globalThis, "why");
-  assertMatch(why, /as its task was stopped/);
+  assertMatch(why, /because its task was stopped/);
 });
 
 Deno.test("TestCluster gives tasks values of their own, though they run in the program", async () => {

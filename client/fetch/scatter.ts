@@ -254,7 +254,7 @@ export class Scatterer {
       this.#host.checkOpen(); // closing the client also cancels the Future
       if (tries === TRIES) throw this.#host.errorOf(stateOf(future));
       logger.debug(
-        `Holders of "${key}" left or freed it before the scheduler knew of it; uploading it again`,
+        `The workers that stored "${key}" left or freed it before the scheduler registered it; uploading it again`,
       );
       await this.#host.platform.clock.sleep(PAUSE_MS * 2 ** (tries - 1), deadline.signal);
     }

@@ -146,7 +146,7 @@ export function functionBody( // hot: per submit
   if (made.strictDifference !== undefined && isSloppy(fn)) {
     throw refuse(
       name,
-      `it uses ${made.strictDifference}, which can mean something else in the strict mode of workers`,
+      `it uses ${made.strictDifference}, which can behave differently in strict mode, and workers use strict mode`,
       'begin the function or its file with "use strict"',
     );
   }
@@ -171,7 +171,9 @@ function checkProperties(fn: (...args: never[]) => unknown, isUsed: PropertyTest
   if (key === undefined) return;
   throw refuse(
     shortName(fn.name, NAMELESS),
-    `only its source is sent, and it would miss its property "${String(key)}"`,
+    `it reads its property "${
+      String(key)
+    }", but only the source of a function is sent, without its properties`,
     "pass the value as an argument, or keep it in a local variable",
   );
 }
@@ -422,7 +424,7 @@ function refuseNative(name: string): FunctionSourceError {
     return refuse(
       name,
       "it is bound, and a bound function has no source",
-      "pass what it is bound to as an argument",
+      "submit the unbound function, and pass the bound values as arguments",
     );
   }
   return refuse(
@@ -436,7 +438,7 @@ function refuseBound(name: string, place: SourcePlace): FunctionSourceError {
   const whatToDo = place.name === "this" || place.name === "super"
     ? "pass the object's data as an argument"
     : place.name === "import.meta"
-    ? "pass what you need of it as an argument"
+    ? "pass the values that you need from import.meta as arguments"
     : "import an absolute URL";
   return refusal(
     `Cannot send function "${name}" to a worker: it uses ${shown(place.name, place)}, ` +

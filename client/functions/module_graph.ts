@@ -283,8 +283,8 @@ function warnOfUnreadable(url: string, { why }: Unread): void {
   if (unread.has(url)) return;
   unread.add(url);
   logger.warning(
-    `Cannot read "${url}": ${why}. Until then its version is not known, and each worker runs the source that ` +
-      "it saw first, even after the file has changed",
+    `Cannot read "${url}": ${why}. While the file is unreadable, its version is unknown, so each worker ` +
+      "runs the source that it saw first, even after the file has changed",
   );
 }
 
@@ -339,7 +339,7 @@ function resolveFrom(
   } catch {
     logger.warning(
       `"${importer}" imports "${name}", which the import map of this program does not have: tasks will fail ` +
-        `unless that of the workers does. Import "npm:${name}" or a URL, or add it to "imports" in deno.json`,
+        `unless the workers' import map has it. Import "npm:${name}" or a URL, or add it to "imports" in deno.json`,
     );
     return undefined;
   }

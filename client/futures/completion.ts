@@ -139,7 +139,7 @@ export function asCompleted<F extends Future<unknown>>(
     add(more): void {
       if (ends.isExhausted) {
         throw wrongArgument(
-          "asCompleted.add can't take more Futures: its loop has ended, as none was left. Add them inside " +
+          "asCompleted.add can't take more Futures: its loop has ended, because no Futures were left. Add them inside " +
             "the loop, or call asCompleted again",
         );
       }

@@ -118,7 +118,9 @@ export let whenDone: (future: Future<unknown>, watcher: () => void) => () => voi
 
 /** Returns why a client of the scheduler at `address` can't use a Future; undefined if it can. */
 export function whyUnusable(future: Future<unknown>, address: Address): string | undefined {
-  if (isReleased(future)) return "it was released; release it after the tasks that take it were submitted";
+  if (isReleased(future)) {
+    return "it was released; release a Future only after submitting all tasks that use it";
+  }
   const { schedulerAddress } = ownerOf(future);
   if (schedulerAddress === address) return undefined;
   return `it belongs to the scheduler at "${schedulerAddress}", and this client is connected to "${address}"; ` +

@@ -60,7 +60,9 @@ export class UnobservedFailureLog {
       const { stack } = taskError(key, info, blame);
       logger.error(`Task "${keyText(key)}" failed, and the program never checked its Future: ${stack}`);
     } else if (count === LOGGED_MAX + 1) {
-      logger.error(`Further unobserved failures of ${kind.title} are only counted for up to a minute`);
+      logger.error(
+        `Further unobserved failures of ${kind.title} are counted instead of logged, for up to a minute`,
+      );
     }
   }
 

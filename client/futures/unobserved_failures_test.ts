@@ -11,7 +11,7 @@ Deno.test("UnobservedFailureLog counts each distinct stack separately, and logs 
   const add = (key: string, { exception } = usual) =>
     captureLog(() => log.add({ key: key as Key, exception, blame: undefined })).join("\n");
   for (let i = 0; i < 5; i++) assertMatch(add(`load-${i}`), /never checked/);
-  assertMatch(add("load-5"), /"load" with RangeError are only counted/);
+  assertMatch(add("load-5"), /"load" with RangeError are counted instead of logged/);
   assertEquals(add("other-6"), "");
   assertMatch(add("load-0", errorReply(new RangeError("no"))), /never checked/);
   now = 60_000;

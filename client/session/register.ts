@@ -137,6 +137,6 @@ export async function register(
     return { client, comm, start, rest };
   } catch (cause) {
     if (!(cause instanceof MessageError || cause instanceof RpcError)) throw cause;
-    throw refused(`it is not a scheduler, or refuses clients (${cause.message})`, { cause });
+    throw refused(`it is not a scheduler, or it does not accept clients (${cause.message})`, { cause });
   }
 }

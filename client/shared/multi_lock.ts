@@ -63,7 +63,9 @@ export class MultiLock {
     checkOptions("MultiLock.acquire", options, MULTI_LOCK_OPTIONS);
     const { count = this.names.length } = options;
     if (count > this.names.length) {
-      throw outOfRange(`MultiLock.acquire can't take ${count} locks: there are ${this.names.length}`);
+      throw outOfRange(
+        `MultiLock.acquire can't take ${count} locks: this MultiLock has only ${this.names.length}`,
+      );
     }
     const { multi_lock_acquire: acquire, multi_lock_release: free } = SCHEDULER_OPERATIONS;
     // The prefix lets the scheduler free the locks if this client dies.

@@ -191,7 +191,10 @@ class TopicSubscription<T> implements Subscription<T> {
     this.#entries.push(value);
     if (this.#entries.size <= WAITING_MAX) return;
     this.#finish(
-      new DistributedError("TOPIC_BEHIND", `${WAITING_MAX} events of topic "${topic}" are still unread`),
+      new DistributedError(
+        "TOPIC_BEHIND",
+        `The subscription to topic "${topic}" ended because more than ${WAITING_MAX} of its events were unread`,
+      ),
     );
   }
 

@@ -172,7 +172,7 @@ export class ClientState {
    * @param now Time, in the unit of the heartbeat; it never decreases.
    */
   handle(stimuli: readonly ClientStimulus[], now: number): ClientEffects { // hot: per task
-    assert(now >= this.#now, "A client's time went back");
+    assert(now >= this.#now, "The time passed to the client's state machine went backwards");
     this.#now = now;
     for (const stimulus of stimuli) this.#step(stimulus);
     if (this.#validates) validate(this.#keys, this.#functions);
@@ -555,7 +555,7 @@ export class ClientState {
   /** Cancels all keys, and drops all unsent messages. */
   #dropAll(reason: string): void {
     for (const record of this.#keys.values()) this.#notify(this.#drop(record, reason));
-    assert(this.#keys.size === 0, "A client without a scheduler has keys");
+    assert(this.#keys.size === 0, "Some keys remain after all keys were dropped on a disconnect");
     this.#functions.clear();
     this.#outbox.clear();
     this.#sent.clear();
@@ -636,7 +636,11 @@ export class ClientState {
 
   /** Cancels all references of a record, and deletes it. Returns the references that had not ended. */
   #drop(record: KeyRecord, reason: string | undefined): readonly KeyRef[] {
-    assertTask(this.#keys.get(record.key) === record, record, "is not wanted");
+    assertTask(
+      this.#keys.get(record.key) === record,
+      record,
+      "is dropped, but its record is not the current one for its key",
+    );
     this.#keys.delete(record.key);
     for (const { functionHash } of record.keyRefs) {
       if (functionHash !== undefined) this.#functions.remove(functionHash);

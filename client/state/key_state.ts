@@ -183,7 +183,7 @@ export class KeyRecord {
    * record, so that it keeps its current state and sees no further updates.
    */
   remove(keyRef: KeyRef): void {
-    assert(this.#count > 1, "The only reference to a key is removed from its record");
+    assert(this.#count > 1, "KeyRecord.remove was called for the only reference to a key");
     keyRef.record = Object.assign(new KeyRecord(this.key, this.since), this);
     this.#count--;
     while (this.newest?.record !== this) (this.#keyRefs as KeyRef[]).pop();

@@ -103,7 +103,10 @@ export class Outbox {
   addTask(fn: FunctionBody, row: TaskRow, annotations: GraphAnnotations, hasBody: boolean): void {
     const variant = this.#makeRoomFor(annotations);
     const graph = this.#graph;
-    assert(graph && graph === this.#messages.at(-1), "Tasks are added to the last message only");
+    assert(
+      graph && graph === this.#messages.at(-1),
+      "A task is added to a graph that is not the last message in the outbox",
+    );
     if (!hasBody) graph.functions.push([fn.hash, fn.body]);
     const group = graph.groups.at(-1);
     if (group?.function === fn.hash && group.variant === variant) group.tasks.push(row);
@@ -214,7 +217,7 @@ export class Outbox {
 
   /** Adds a message with the next sequence number. */
   pushNumbered(message: Numbered): void {
-    assert(!("number" in message), "A message gets a second number");
+    assert(!("number" in message), "A message that is being numbered already has a sequence number");
     const number = ++this.last;
     this.push(this.#sendsAcks ? { ...message, number } : message);
   }
@@ -232,7 +235,7 @@ export class Outbox {
     const messages = this.#messages;
     assert(
       this.#graph === undefined || this.#graph === messages.at(-1),
-      "Only the last graph may still grow",
+      "The graph that accepts more tasks is not the last message in the outbox",
     );
     this.#messages = [];
     this.#graph = undefined;

@@ -18,7 +18,10 @@ export function validate(keys: ReadonlyMap<Key, KeyRecord>, functions: FunctionU
     assert(status !== "cancelled", () => `"${key}" was cancelled, but still has a record`);
     assert(keyRefs.length > 0, () => `"${key}" has a record, but no references`);
     assert(keyRefs.length === record.count, () => `The references to "${key}" are miscounted`);
-    assert(result === undefined || status === "finished", () => `"${key}" has a stale result`);
+    assert(
+      result === undefined || status === "finished",
+      () => `"${key}" has a result, but its task is not finished`,
+    );
     let last = since;
     for (const keyRef of keyRefs) {
       assert(

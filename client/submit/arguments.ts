@@ -98,7 +98,7 @@ export function referenceAt(key: Key, path: readonly PathStep[]): Reference { //
     throw refused(
       keyText(key),
       path,
-      "a name in its path has half of a surrogate pair, or begins with U+0001",
+      "a property name in its path contains half of a surrogate pair, or begins with U+0001",
     );
   }
   // Nearly all paths have one or two steps. Build those arrays directly, because a spread allocates room for

@@ -70,7 +70,7 @@ export function fuseChains(
 function whyNotFused({ first, later, nbytes }: Chain, last: GraphNode, next: GraphNode): string | undefined {
   if (last.uses.count > 1) return "that result was requested, or has other dependents";
   if (!haveSameOptions(first.options, next.options)) return "their options differ";
-  if (next.options.key !== undefined) return "they have a key";
+  if (next.options.key !== undefined) return 'they have the "key" option';
   if ((next.options.timeout ?? Infinity) !== Infinity) return "each has its own timeout";
   if (1 + later.length === STEPS_MAX) return `the chain has ${STEPS_MAX} steps`;
   if (nbytes + (next.inlineArgs?.length ?? Infinity) > ARGUMENT_BYTES_MAX) {

@@ -146,7 +146,9 @@ export class GraphSubmission {
   #submitWithInputs(first: Delayed<unknown>): void { // hot: per task
     const plan = planOf(first);
     if (isFuture(plan) && isReleased(plan)) {
-      throw wrongArgument(`Cannot submit "${first.name}": it was persisted, and then released`);
+      throw wrongArgument(
+        `Cannot submit "${first.name}": it is a persisted task whose result has been released`,
+      );
     }
     if (isFuture(plan) || this.#states.has(first)) return;
     const stack: OpenTask[] = [];
@@ -218,8 +220,8 @@ export class GraphSubmission {
     this.#named.set(key, first);
     if (isDeepStrictEqual(first, definition)) return;
     throw wrongArgument(
-      `Cannot submit the graph: two different tasks have the key "${key}". Call a delayed function that has ` +
-        "a key once, or name tasks by client.graph({ name: task })",
+      `Cannot submit the graph: two different tasks have the key "${key}". Call a delayed function with a "key" option ` +
+        "only once, or name the tasks with client.graph({ name: task })",
     );
   }
 

@@ -49,7 +49,8 @@ export class LargeArguments {
     logger.warning(
       `Tasks that are submitted together, such as those of "${fn.name}", have more than ` +
         `${bytesText(this.#most)} of arguments, which all go through the scheduler. Use ` +
-        `client.scatter(value) once for each large value and give the tasks its Future, or let them read it`,
+        `client.scatter(value) once for each large value and pass its Future to the tasks, ` +
+        `or let the tasks load the data themselves`,
     );
   }
 }

@@ -208,8 +208,8 @@ class Walk<Handle extends object> {
     this.#steps += parent.depth + 1;
     if (this.#steps <= STEPS_MAX) return pathTo(parent, index);
     throw new MessageTooLarge(
-      `Cannot send "${this.#root}": its Futures are too many, or nested too deeply, as the paths to them ` +
-        `have over ${STEPS_MAX} steps. Pass them in an array, apart from objects that refer to each other`,
+      `Cannot send "${this.#root}": it contains too many Futures, or they are nested too deeply (the paths to them ` +
+        `have over ${STEPS_MAX} steps in total). Pass the Futures in a flat array instead of inside linked objects`,
     );
   }
 
@@ -245,8 +245,10 @@ class Walk<Handle extends object> {
   #misplaced(handle: object, path: readonly PathStep[], where: string): TypeError {
     const what = isFuture(handle) ? `Future "${handle.key}"` : handle.constructor.name;
     return wrongArgument(
-      `Cannot substitute the result of the ${what} at "${pathText(this.#root, path)}", as it is ${where}: ` +
-        `Futures may be in arrays, plain objects, and values of Maps`,
+      `Cannot substitute the result of the ${what} at "${
+        pathText(this.#root, path)
+      }", because it is ${where}: ` +
+        `Futures may only be in arrays, plain objects, and values of Maps`,
     );
   }
 

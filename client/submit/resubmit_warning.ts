@@ -65,10 +65,11 @@ export class KnownTasks {
     const kind = `${fn.hash} ${what}`;
     if (this.#warned.has(kind)) return;
     this.#warned.add(kind);
-    const cure = status === "error" ? "run it again by retry(), release them" : "release them";
+    const cure = status === "error" ? "call retry() to run it again, or release them" : "release them";
     logger.warning(
-      `Task "${key}" was submitted before with ${what}, which still apply while its Futures are held: ${cure}, or ` +
-        `use another key, or client.with({ pure: false }), for a task of its own`,
+      `Task "${key}" was submitted before with ${what}, and that earlier definition applies while ` +
+        `Futures of the task are held. Either ${cure}, or ` +
+        `make a separate task with another key or client.with({ pure: false })`,
     );
   }
 }

@@ -188,13 +188,13 @@ export class TaskSubmitter {
     this.#checkOpen();
     if (this.#annotations.timeout !== undefined) {
       throw wrongArgument(
-        "Client.with can't give a \"timeout\" to a Python function: Python can't stop a running thread. Let " +
+        'The option "timeout" is not supported for a Python function: Python can\'t stop a running thread. Let ' +
           "the function check the time itself",
       );
     }
     if (this.#annotations.permissions !== undefined) {
       throw wrongArgument(
-        'Client.with can\'t give "permissions" to a Python function: it always has all permissions of its worker',
+        'The option "permissions" is not supported for a Python function: it always has all permissions of its worker',
       );
     }
     let count = 0;

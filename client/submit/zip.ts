@@ -13,7 +13,9 @@ import { described } from "../../internal/options/options.ts";
  * @throws {TypeError} If one is not iterable, or there is none.
  */
 export function checkIterables(what: string, iterables: readonly unknown[]): boolean {
-  if (iterables.length === 0) throw wrongArgument(`${what} needs an iterable per parameter of the function`);
+  if (iterables.length === 0) {
+    throw wrongArgument(`${what} got no iterable; pass one iterable for each parameter of the function`);
+  }
   let isAsync = false;
   iterables.forEach((value, i) => {
     if (has(value, Symbol.iterator)) return;

@@ -40,7 +40,7 @@ Deno.test("Client.map rejects arguments that are not iterable, and says what it 
       assertMatch(error.message, text);
     }
     assertThrows(() => client.map(add, [1], 5 as never), TypeError, "not 5, for parameter 2");
-    assertThrows(() => client.map(inc, ...[] as unknown as [[]]), TypeError, "an iterable per parameter");
+    assertThrows(() => client.map(inc, ...[] as unknown as [[]]), TypeError, "got no iterable");
     await Promise.resolve();
   });
 });

@@ -93,11 +93,11 @@ const CALLS: Readonly<
   "a count that is not a number": [(client) => client.waitForWorkers("1" as never), /"count".*whole number/],
   "retireWorkers without a selector": [
     (client) => client.retireWorkers({} as never),
-    /needs one of workers, names, n/,
+    /needs exactly one of the options workers, names, n/,
   ],
   "retireWorkers with two selectors": [
     (client) => client.retireWorkers({ n: 1, names: ["a"] } as never),
-    /needs one of workers, names, n, and got 2/,
+    /needs exactly one of the options workers, names, n, but got 2/,
   ],
   "story with a number": [
     (client) => client.story(5 as never),

@@ -117,7 +117,7 @@ Deno.test("Permissions given to Client.with are part of the task key, and are ne
   permissions.read.push("/etc");
   assertEquals(keyBy(careful.with({ priority: 1 })), key, "a later change does not count");
   assertEquals(keyBy(careful.with({ permissions: undefined as never })), key, "nor does undefined");
-  assertThrows(() => careful.python("os:getcwd")(), TypeError, '"permissions" to a Python function');
+  assertThrows(() => careful.python("os:getcwd")(), TypeError, '"permissions" is not supported');
 });
 
 Deno.test("LocalCluster.start rejects task permissions if tasks run in threads", async () => {

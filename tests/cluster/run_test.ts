@@ -62,7 +62,7 @@ Deno.test("run times out, and rejects unsupported options", async () => {
   assertEquals(Object.values(await client.with({ timeout: "10m" }).run(() => 1)), [1]);
   await assertRejects(() => client.with({ permissions: "none" }).run(() => 1), TypeError, '"permissions"');
   await assertRejects(() => client.with({ resources: { GPU: 1 } }).run(() => 1), TypeError, '"resources"');
-  await assertRejects(() => client.run((x) => x, client.submit(() => 1)), TypeError, "await its result()");
+  await assertRejects(() => client.run((x) => x, client.submit(() => 1)), TypeError, "await future.result()");
 });
 
 Deno.test("fireAndForget runs a task to completion after its Future is released", async () => {

@@ -123,7 +123,7 @@ Deno.test("Client.multiLock acquires several locks together, or a given number o
   const waiting = other.multiLock(["a"]).acquire();
   await both.release();
   await using _two = await waiting;
-  await assertRejects(() => client.multiLock(["a"]).acquire({ count: 2 }), RangeError, "there are 1");
+  await assertRejects(() => client.multiLock(["a"]).acquire({ count: 2 }), RangeError, "has only 1");
   assertThrows(() => client.multiLock([]), TypeError, "names");
 });
 

@@ -449,5 +449,5 @@ Deno.test("workerClient gives up connecting when its task is stopped", async () 
   while (why === undefined) {
     why = await client.with({ pure: false }).submit(() => Reflect.get(globalThis, "why")).result();
   }
-  assertMatch(String(why), /as its task was stopped/);
+  assertMatch(String(why), /because its task was stopped/);
 });
