@@ -90,18 +90,20 @@ function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
   const { pair: name, role = name, uri, dns, ip } = text;
   if (name === undefined) {
     for (const flag of ["role", "uri", "dns", "ip"]) {
-      if (text[flag] !== undefined) throw new UsageError(`--${flag} is for one pair: add --pair NAME`);
+      if (text[flag] !== undefined) {
+        throw new UsageError(`--${flag} applies only when creating a single certificate: add --pair NAME`);
+      }
     }
     return undefined;
   }
   for (const flag of ["name", "shared"]) {
     if ((text[flag] ?? on[flag]) !== undefined) {
-      throw new UsageError(`--${flag} is for a new CA, but --pair uses the existing CA`);
+      throw new UsageError(`--${flag} applies only when creating a new CA, but --pair uses the existing CA`);
     }
   }
   if (!/^[\w.-]+$/.test(name) || name.toLowerCase() === "ca") {
     throw new UsageError(
-      `--pair must be a name for files, of letters, digits, ".", "_" and "-", not "${name}"`,
+      `--pair must be a file name other than "ca" that has only letters, digits, ".", "_" and "-", not "${name}"`,
     );
   }
   const known = ROLES.find((one) => one === role);
@@ -109,7 +111,7 @@ function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
     throw new UsageError(
       `--role must be scheduler, worker or client${
         role === name ? "" : `, not "${role}"`
-      }: what is "${name}" for?`,
+      }: give the role that will use the certificate "${name}"`,
     );
   }
   if (ip !== undefined && isIP(ip) === 0) throw new UsageError(`--ip must be an IP address, not "${ip}"`);

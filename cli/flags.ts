@@ -146,7 +146,7 @@ function checkValue(given: string, value: string | undefined, isAttached: boolea
     throw new UsageError(`${given} needs a value: ${flag.value ?? "text"}`);
   }
   if (value === "" && flag.mayBeEmpty !== true) {
-    throw new UsageError(`${given} needs a value, got an empty one`);
+    throw new UsageError(`${given} needs a value, got an empty string`);
   }
 }
 

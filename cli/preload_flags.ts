@@ -27,7 +27,11 @@ export const PRELOAD_FLAGS: Flags = {
 export function preloadFromFlags({ lists }: ParsedFlags, rest: readonly string[]): PreloadOptions {
   const { preload } = lists;
   if (preload === undefined && rest.length > 0) {
-    throw new UsageError(`"${rest[0]}" is not expected: only modules of --preload take arguments`);
+    throw new UsageError(
+      `"${
+        rest[0]
+      }" is not expected: extra arguments are passed to preload modules, but --preload is not given`,
+    );
   }
   return { ...preload !== undefined && { preload }, ...rest.length > 0 && { preloadArgv: rest } };
 }

@@ -77,7 +77,9 @@ export function securityFromFlags(
   ].filter((flag) => flag !== false);
   if ((asksForTls(security) || security.requireEncryption === true) && missing.length > 0) {
     throw new UsageError(
-      `TLS needs ${missing.join(" and ")} too: a role trusts one CA and shows a certificate of it`,
+      `TLS needs ${
+        missing.join(" and ")
+      } too: each process needs the certificate of the CA, and its own certificate signed by that CA`,
     );
   }
   return Object.keys(given).length === 0 ? undefined : given;

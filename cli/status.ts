@@ -33,7 +33,11 @@ export const STATUS: Subcommand = {
     const toText = on["json"] === true ? asciiJson : statusText;
     const isWatching = on["watch"] === true || text["interval"] !== undefined;
     if (look.dump !== undefined) {
-      if (isWatching) throw new UsageError("a file does not change: leave out --watch");
+      if (isWatching) {
+        throw new UsageError(
+          "--watch and --interval can't be combined with --from, because a dump file does not change",
+        );
+      }
       return printText(toText(look.dump.status));
     }
     if (!isWatching) return printText(toText(await fetchStatus(look)));

@@ -40,7 +40,8 @@ export const STORY: Subcommand = {
 export async function fetchStory(question: CommandTarget, typed: string): Promise<string> {
   using search = searchOf(question);
   await using comm = await search.reach();
-  const ifNone = ", and no story of one. A task that is gone is found only by its whole key";
+  const ifNone =
+    ", and no recorded transitions for that key. To find a task that no longer exists, give its full key";
   return await storyOf(comm, typed as Key, search.signal) ??
     await storyOf(comm, await resolveKeyPrefix(comm, typed, search.signal, ifNone), search.signal) ?? "";
 }

@@ -83,7 +83,7 @@ export async function parseCommand(
   const [operand, ...rest] = own.operand === undefined ? ["", ...flags.positional] : flags.positional;
   if (operand === undefined) throw new UsageError(`${own.operand} is missing`);
   if (/^t(?:ls|cp):\/\//.test(operand)) {
-    throw new UsageError(`"${operand}" is an address, and ${own.operand} comes before it`);
+    throw new UsageError(`"${operand}" is an address, but ${own.operand} must come before the address`);
   }
   const [address, more] = rest;
   if (more !== undefined) throw new UsageError(`"${more}" is not expected: ${name} takes only one address`);

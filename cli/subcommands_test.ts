@@ -17,7 +17,7 @@ Deno.test("A command that takes a key explains the argument order if the address
   const ask = () => parseCommand("story", "", ["tls://10.0.0.5:8786", "load"], { operand: "KEY" });
   assertEquals(
     (await assertRejects(ask, UsageError)).message,
-    '"tls://10.0.0.5:8786" is an address, and KEY comes before it',
+    '"tls://10.0.0.5:8786" is an address, but KEY must come before the address',
   );
 });
 
@@ -39,7 +39,11 @@ Deno.test("story of a key that the scheduler never saw says so", async () => {
   const asked = await question(cluster);
   const nothing =
     'There is no task "typo" now. If it is gone, "client story" with its full key shows its history';
-  await assertRejects(() => fetchStory(asked, "typo"), Error, 'no task "typo", and no story of one.');
+  await assertRejects(
+    () => fetchStory(asked, "typo"),
+    Error,
+    'no task "typo", and no recorded transitions for that key.',
+  );
   assertEquals((await assertRejects(() => fetchExplanation(asked, "typo"), Error)).message, nothing);
 });
 

@@ -228,7 +228,7 @@ export async function startWorkers(
   const { address, schedulerFile } = schedulerFromFlags(flags, config, given);
   if (count > 1 && host !== undefined && host !== withoutPort(host) && !host.endsWith(":0")) {
     throw new UsageError(
-      `--host has one port, and --nworkers says ${count} workers: give ports by --worker-port`,
+      `--host specifies a single port, which ${count} workers (--nworkers) can't share: give a range of ports with --worker-port`,
     );
   }
   const { "tasks-per-thread": tasksPerThread, "thread-heap": threadHeap } = flags.text;
@@ -348,9 +348,12 @@ function workersFrom(text: string): number {
     return wholeNumber("nworkers", text, 1, WORKERS_MAX);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    throw new UsageError(`${error.message}; -1 makes one for each core, and "auto" fewer with more threads`, {
-      cause: error,
-    });
+    throw new UsageError(
+      `${error.message}; -1 starts one worker per core, and "auto" starts fewer workers with more threads each`,
+      {
+        cause: error,
+      },
+    );
   }
 }
 
@@ -396,7 +399,7 @@ function httpOfEach(flags: ParsedFlags, count: number): HttpOptions {
   const taken = isFixed(options.dashboardAddress) ? "dashboard-address" : "probe-address";
   if (count > 1 && (isFixed(options.dashboardAddress) || options.probeAddress !== undefined)) {
     throw new UsageError(
-      `--${taken} is one port, and --nworkers says ${count} workers: use one worker with more threads`,
+      `--${taken} specifies a single port, which ${count} workers (--nworkers) can't share: use one worker with more threads`,
     );
   }
   return options;
@@ -412,7 +415,9 @@ function addressesFromFlags(
     if (contactAddress === undefined) return {};
     throw new UsageError("--contact-address needs --listen-address as well");
   }
-  if (count > 1) throw new UsageError("--listen-address is for one worker, and --nworkers says more");
+  if (count > 1) {
+    throw new UsageError("--listen-address can't be used with more than one worker (--nworkers)");
+  }
   const other = ["host", "interface", "worker-port", "protocol"].find((flag) => text[flag] !== undefined);
   if (other !== undefined) {
     throw new UsageError(`--listen-address is a complete address: leave --${other} out`);
@@ -439,7 +444,7 @@ export function portRange(
   }
   if (from > 0 && to - from + 1 < count) {
     throw new UsageError(
-      `--${flag} ${text} is too few ports for ${count} workers: say ${from}:${from + count - 1}`,
+      `--${flag} ${text} has too few ports for ${count} workers: use ${from}:${from + count - 1}`,
     );
   }
   return [from, to];

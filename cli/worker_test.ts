@@ -59,7 +59,7 @@ Deno.test("An empty --name or --resources, as job templates produce, counts as u
 });
 
 Deno.test("portRange requires a port for each worker", () => {
-  const few = "--nanny-port 9000 is too few ports for 3 workers: say 9000:9002";
+  const few = "--nanny-port 9000 has too few ports for 3 workers: use 9000:9002";
   assertThrows(() => portRange("9000", "nanny-port", 3), UsageError, few);
   assertEquals([portRange("9000:9002", "nanny-port", 3), portRange("0", "nanny-port", 3)], [[9000, 9002], [
     0,

@@ -117,7 +117,7 @@ function checkRule(rule: unknown, path: string): void {
   }
   if (access !== undefined && role !== "client") {
     throw new SecurityError(
-      `"${path}.access" is for clients, and the rule's role is "${role}": leave it out`,
+      `"${path}.access" applies only to clients, but the rule's role is "${role}": leave it out`,
     );
   }
   if (fingerprint !== undefined && !/^[0-9a-f]{64}$/i.test(hexOf(fingerprint))) {

@@ -101,7 +101,7 @@ for (
     ["an unknown role", { rules: [{ role: "admin" }] }, 'not "admin"'],
     ["an unknown field", { rules: [{ role: "client", ur: "x" }] }, 'did you mean "uri"?'],
     ["an unknown access", { rules: [{ role: "client", access: "all" }] }, '.access" must be'],
-    ["access of a worker", { rules: [{ role: "worker", access: "submit" }] }, "is for clients"],
+    ["access of a worker", { rules: [{ role: "worker", access: "submit" }] }, "applies only to clients"],
     ["an empty pattern", { rules: [{ role: "worker", cn: "" }] }, "non-empty"],
     ["a pattern that is no text", { rules: [{ role: "worker", cn: 3 }] }, "must be a non-empty string"],
     // An unset environment variable gives this; ignoring the field would make the rule match everybody.

@@ -43,7 +43,7 @@ export function securityFromConfig<Checked>(config: Config, check: (fields: unkn
     throw new SecurityError(
       `"${TLS}.authorization" is empty (${
         config.origin(`${TLS}.authorization`)
-      }): give it rules, or take it out`,
+      }): add rules to it, or remove the setting`,
     );
   }
   try {

@@ -162,7 +162,7 @@ export function checkLists(
     }
     if (!named.some((issuer) => issuer.extensions.signsCrls && isSignedBy(list.raw, issuer))) {
       throw new SecurityError(
-        `${name} has a wrong signature: the CA in "tlsCaFile" did not sign it. It is forged, or of another CA with the same ` +
+        `${name} has a wrong signature: the CA in "tlsCaFile" did not sign it. The list is forged, or comes from another CA with the same ` +
           "name: after a change of the CA, replace the list, too",
       );
     }
@@ -172,7 +172,7 @@ export function checkLists(
       );
     }
     if (list.nextUpdate !== undefined && list.nextUpdate < now) {
-      const text = `${name} has expired ${list.nextUpdate.toISOString()}: fetch the current one`;
+      const text = `${name} has expired on ${list.nextUpdate.toISOString()}: fetch the current one`;
       if (!isHeld(list)) throw new SecurityError(text);
       logger.warning(`${text}; until then, new peers with certificates from its CA are refused`);
     }
@@ -202,8 +202,8 @@ export function checkRevoked(value: unknown): readonly string[] {
     }
     if (SHA1_FINGERPRINT.test(entry)) {
       logger.warning(
-        `"tlsRevoked[${at}]" is taken for a serial number; if it is a SHA-1 fingerprint, it revokes nothing: give ` +
-          'that of SHA-256 ("openssl x509 -noout -fingerprint -sha256 -in CERT")',
+        `"tlsRevoked[${at}]" is treated as a serial number; if it is a SHA-1 fingerprint, it revokes nothing: give ` +
+          'the SHA-256 fingerprint instead ("openssl x509 -noout -fingerprint -sha256 -in CERT")',
       );
     }
   }

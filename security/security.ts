@@ -259,7 +259,7 @@ function checkTogether(security: Security): void {
   if (security.tlsCiphers !== undefined) parseCiphers(security.tlsCiphers, tlsMinVersion, tlsMaxVersion);
   if (security.authorization !== undefined && !requiresEncryption(security)) {
     throw new ContradictionError(
-      '"authorization" needs certificates, which plain text does not have: give "tlsCaFile" and certificates, and leave ' +
+      '"authorization" needs certificates, so it can\'t be used with unencrypted connections: give "tlsCaFile" and certificates, and leave ' +
         '"requireEncryption" on',
     );
   }

@@ -55,7 +55,7 @@ Deno.test("checkSecurity checks revocation and authorization, which need certifi
   assertEquals(requiresEncryption({ authorization: { rules: [{ cn: "w*", role: "worker" }] } }), true);
   assertMatch(
     refusal({ tlsCaFile: "ca.pem", requireEncryption: false, authorization: { rules } }),
-    /plain text/,
+    /unencrypted connections/,
   );
 });
 

@@ -100,12 +100,12 @@ const ALERTS: readonly Rule[] = [
   [/DECRYPT_?ERROR/i, {
     ...PEER,
     reason: ({ own }) =>
-      `it found a signature wrong: the one that proves our private key of certificate ${own}, or the CA's on that ` +
-      "certificate, because it trusts another CA of the same name",
+      `it could not verify a signature: either our private key does not match our certificate ${own}, or ` +
+      "it trusts another CA with the same name as our CA",
   }],
   [/PROTOCOL_?VERSION/i, {
     ...PEER,
-    reason: () => 'no TLS version suits both: compare "tlsMinVersion" and "tlsMaxVersion"',
+    reason: () => 'the two sides have no TLS version in common: compare "tlsMinVersion" and "tlsMaxVersion"',
   }],
   [/HANDSHAKE_?FAILURE|INSUFFICIENT_?SECURITY/i, {
     ...PEER,
@@ -122,7 +122,7 @@ const OWN_VERDICTS: readonly Rule[] = [
   [/KEY_USAGE_BIT_INCORRECT|ECC_CERT_NOT_FOR_SIGNING/i, {
     ...HERE,
     reason: () =>
-      "the key usage of a certificate, its or ours, lacks digitalSignature, which handshakes need",
+      "the key usage of either its certificate or our certificate lacks digitalSignature, which handshakes need",
   }],
   [/CERT_NOT_YET_VALID|not ?(?:yet )?valid ?yet/i, {
     ...HERE,
@@ -149,7 +149,7 @@ const OWN_VERDICTS: readonly Rule[] = [
       const which = way === "dial" ? 'server; "client.ts check" with this address tells which' : "client";
       return `its certificate${
         shown === undefined ? "" : ` "${shown}"`
-      } can't be verified: it is not of the CA in ` +
+      } can't be verified: it was not issued by the CA in ` +
         '"tlsCaFile", has expired, is not valid yet, is X.509 v1, has a critical extension that is not understood, ' +
         "a certificate in its chain is malformed, " +
         "a CA in its chain may not sign it, the peer does not have its private key, or its extended key usage is " +
@@ -165,14 +165,15 @@ const OWN_VERDICTS: readonly Rule[] = [
     ...HERE,
     reason: ({ way }) =>
       way === "dial"
-        ? "it does not speak TLS: a plain tcp:// port?"
+        ? "it does not speak TLS: the port may be a plain tcp:// port"
         : "it does not speak TLS: did it dial tcp:// instead of tls://?",
   }],
   [/UNSUPPORTED_PROTOCOL|VERSION_TOO_LOW|NO_PROTOCOLS|peer is incompatible/i, {
     ...HERE,
-    reason: () => 'no TLS version or cipher suite suits both: compare "tlsMinVersion" and "tlsMaxVersion"',
+    reason: () =>
+      'the two sides have no TLS version or cipher suite in common: compare "tlsMinVersion" and "tlsMaxVersion"',
   }],
-  [/NO_SHARED_CIPHER|NO_CIPHER/i, { ...HERE, reason: () => "no cipher suite suits both" }],
+  [/NO_SHARED_CIPHER|NO_CIPHER/i, { ...HERE, reason: () => "the two sides have no cipher suite in common" }],
   [/HANDSHAKE[_ ]TIMEOUT/i, {
     side: "here",
     final: false,
@@ -224,8 +225,8 @@ export function policyRefusal(
 export function wrongKey(peer: TlsPeer, cause: Error): TlsRefusedError {
   return policyRefusal(
     peer,
-    'its certificate leads to the CA in "tlsCaFile", but it did not prove that it has the private key: its key is ' +
-      "another certificate's, or an RSA one of less than 2048 bits, or somebody uses a copy of the certificate",
+    'its certificate leads to the CA in "tlsCaFile", but it did not prove that it has the private key: its key belongs to ' +
+      "another certificate, or is an RSA key of less than 2048 bits, or somebody is using a copy of the certificate",
     { cause },
   );
 }

@@ -60,7 +60,7 @@ const table:
         "received fatal alert: ProtocolVersion",
         "peer",
         true,
-        "no TLS version suits both",
+        "the two sides have no TLS version in common",
       ],
       [
         "ERR_SSL_TLSV1_ALERT_INTERNAL_ERROR",

@@ -78,7 +78,7 @@ export async function acceptComm(
 function withRefusalHint(error: unknown, { context }: AcceptOptions): unknown {
   if (!(error instanceof ClosedBeforeHandshake) || !error.afterTls || context === undefined) return error;
   return new Error(
-    `${error.message} after TLS, before its first message: it went away, or refuses our certificate "${
+    `${error.message} after the TLS handshake, before sending its first message: either it shut down, or it refuses our certificate "${
       certificateName(context.certificate)
     }"; its log has the reason`,
     { cause: error },

@@ -45,7 +45,10 @@ function variableIn(config: Config, name: string): string {
   }
   const value = runtime.variable(name);
   if (value !== undefined) return value;
-  throw linkError(config, `has "{${name}}", and there is no environment variable "${name}"`);
+  throw linkError(
+    config,
+    `contains the placeholder "{${name}}", but the environment variable "${name}" is not set`,
+  );
 }
 
 function linkError(config: Config, reason: string): ConfigError {

@@ -25,7 +25,7 @@ Deno.test("dashboardLinks names a variable that is missing, or that may not be r
   assertThrows(
     () => filled("{DASK_TEST_NONE}"),
     ConfigError,
-    'there is no environment variable "DASK_TEST_NONE"',
+    'the environment variable "DASK_TEST_NONE" is not set',
   );
   const program = `
     import { Config } from "${new URL("../../runtime/config/config.ts", import.meta.url)}";

@@ -139,8 +139,8 @@ function parseJavascript(javascript: RawMessage): JavascriptHandshake {
 /** Returns why a peer's wire version is incompatible, or undefined. Python peers are always compatible. */
 export function wireFault({ javascript }: HandshakeInfo): string | undefined {
   if (javascript === undefined || javascript.wire === WIRE_VERSION) return undefined;
-  return `the other end speaks version ${javascript.wire} of the wire protocol, and this one version ${WIRE_VERSION}: ` +
-    `run the same release of @dask/distributed at both`;
+  return `the other end speaks version ${javascript.wire} of the wire protocol, but this end speaks version ${WIRE_VERSION}: ` +
+    `run the same release of @dask/distributed at both ends`;
 }
 
 /**

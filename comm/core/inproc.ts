@@ -235,7 +235,9 @@ function copyMessage(value: unknown, depth: number): unknown {
 }
 
 function copyObject(value: object, depth: number): unknown {
-  if (depth > DEPTH_MAX) throw new MsgpackError(`Cannot send a message: nested deeper than ${DEPTH_MAX}`);
+  if (depth > DEPTH_MAX) {
+    throw new MsgpackError(`Cannot send a message: its values are nested deeper than ${DEPTH_MAX} levels`);
+  }
   if (Array.isArray(value)) {
     const copy = new Array<unknown>(value.length);
     for (let i = 0; i < value.length; i++) copy[i] = copyMessage(value[i], depth);
@@ -286,5 +288,5 @@ function setField(record: Record<string, unknown>, key: string, value: unknown):
 }
 
 function refuse(what: string): never {
-  throw new MsgpackError(`Cannot send a message: ${what} has no form in MessagePack`);
+  throw new MsgpackError(`Cannot send a message: ${what} can't be encoded as MessagePack`);
 }

@@ -229,7 +229,7 @@ function whyNoAddress({ scheme, host }: ParsedAddress): string {
   if (isLinkLocal(host) && !host.includes("%")) {
     return `${host} is a link-local address, which needs its interface, as in fe80::1%eth0`;
   }
-  return `this machine has no address ${host}. Listen on one that it has, or on all (0.0.0.0); to ` +
+  return `this machine has no address ${host}. Listen on one of its addresses, or on all interfaces (0.0.0.0); to ` +
     "advertise a different address to peers, set the contact address";
 }
 

@@ -221,7 +221,7 @@ Deno.test("listen over TLS logs that a peer which disconnects right after TLS ma
   const stream = await tlsTransport.dial({ hostname: host, port, context });
   await stream.close();
   await log.line(
-    / Refused a connection from .*: the peer closed the connection after TLS, before its first message: it went away, or refuses our certificate "CN=.*"; its log has the reason$/,
+    / Refused a connection from .*: the peer closed the connection after the TLS handshake, before sending its first message: either it shut down, or it refuses our certificate "CN=.*"; its log has the reason$/,
   );
 });
 

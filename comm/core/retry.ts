@@ -117,7 +117,7 @@ class NoAnswer extends Error {
     const what = isConnected ? "the peer accepted the connection, but sent nothing" : "no answer";
     super(
       `${what} within ${seconds(waitedMs)}${
-        isConnected ? ": it is busy, or the port is another program's" : ""
+        isConnected ? ": either it is busy, or another program listens on that port" : ""
       }`,
     );
   }

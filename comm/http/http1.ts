@@ -205,7 +205,9 @@ async function readRequest(reader: Reader, onBegin: () => void): Promise<HttpReq
   const [first = "", ...lines] = head.split("\r\n");
   const [, method = "", target = "", version] = /^([A-Z]+) (\/[!-~]*) HTTP\/1\.([01])$/.exec(first) ?? [];
   if (method === "") throw new BadRequest(400, NO_HTTP);
-  if (!["GET", "HEAD", "POST"].includes(method)) throw new BadRequest(501, `${method} is not served`);
+  if (!["GET", "HEAD", "POST"].includes(method)) {
+    throw new BadRequest(501, `The HTTP method ${method} is not supported`);
+  }
   const headers = readHeaders(lines);
   if (version === "0") headers.set("connection", "close");
   if (headers.has("transfer-encoding")) throw new BadRequest(411, "The body needs a Content-Length");
@@ -222,7 +224,7 @@ function readHeaders(lines: readonly string[]): Headers {
   for (const line of lines) {
     // Reject whitespace before the colon and folded lines, which enable request smuggling through proxies.
     const [, name = "", value = ""] = /^([\w!#$%&'*+.^`|~-]+):([^\0\r\n]*)$/.exec(line) ?? [];
-    if (name === "") throw new BadRequest(400, "A header can't be read");
+    if (name === "") throw new BadRequest(400, "A request header is malformed");
     // Trim the value with a pattern that takes linear time. The usual pattern for trailing whitespace takes
     // quadratic time, and so does the trimming inside `Headers.append`.
     headers.append(name, /[^ \t](?:.*[^ \t])?/.exec(value)?.[0] ?? "");

@@ -196,15 +196,18 @@ export class HttpListener implements AsyncDisposable {
     if (route === undefined) return text(404, `There is nothing at ${path}`);
     const { method: needed = "GET", cost = 1 } = route;
     const asked = method === "HEAD" ? "GET" : method;
-    if (needed !== "any" && asked !== needed) return text(405, `Use ${needed}`);
+    if (needed !== "any" && asked !== needed) return text(405, `This path accepts only ${needed} requests`);
     // Guard against CSRF by requiring JSON. A browser sends JSON to another site only after a preflight
     // request, whereas it submits forms without one.
     if (needed === "POST" && mediaType(headers) !== "application/json") {
-      return text(403, "Send application/json");
+      return text(403, "The Content-Type of a POST request must be application/json");
     }
     const grant = tls?.peer.grant;
     if (grant !== undefined && (grant.role !== "client" || !includes(grant.access, route.access))) {
-      return text(403, `The certificate "${tls?.peer.name}" may not ${route.access} here`);
+      return text(
+        403,
+        `The certificate "${tls?.peer.name}" lacks the access level "${route.access}", which this path requires`,
+      );
     }
     if (cost > 1) await this.#pace.turn(signal, cost - 1);
     try {
@@ -281,7 +284,7 @@ function commAddress({ address, port: defaultPort, what, links: { context } }: H
 }
 
 function wrongName(host: string): string {
-  return `"${host}" may be the name of another site: use the address of this machine, or name this host in the ` +
+  return `The Host header "${host}" is not allowed, because it may be the name of another site: use the address of this machine, or name this host in the ` +
     "setting distributed.scheduler.dashboard.bokeh-application.allow_websocket_origin";
 }
 

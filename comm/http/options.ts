@@ -91,11 +91,13 @@ export function checkHttpOptions(options: HttpOptions): void {
     if (address !== undefined) readHttpAddress(address);
   }
   if (dashboardPrefix !== undefined && dashboard === undefined && dashboardAddress === undefined) {
-    throw wrongArgument("A dashboard's prefix needs a dashboard: add --dashboard, or dashboard in a program");
+    throw wrongArgument(
+      "A dashboard prefix is given, but the dashboard is not enabled: add --dashboard, or dashboard in a program",
+    );
   }
   if (probeTokenFile !== undefined && probeAddress === undefined) {
     throw wrongArgument(
-      "A token for probes needs an address for them: add --probe-address, or probeAddress in a program",
+      "A probe token file is given without a probe address: add --probe-address, or probeAddress in a program",
     );
   }
 }

@@ -76,7 +76,7 @@ async function tokenIn(path: string): Promise<Uint8Array> {
   if (!/^[!-~]*$/.test(text)) refuse("it must be one line of printable ASCII without spaces");
   if (text.length < LENGTH_MIN) {
     refuse(
-      `it has ${text.length} characters, and needs ${LENGTH_MIN}: openssl rand -hex 32 makes a good one`,
+      `it has ${text.length} characters, but needs at least ${LENGTH_MIN}; generate a token with "openssl rand -hex 32"`,
     );
   }
   return new TextEncoder().encode(text);

@@ -154,7 +154,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   send(message: Message, mayWait = false): void { // hot: per message
     if (this.closed) throw this.#closedError();
     if (this.#queue.length >= this.#maxQueued) {
-      throw this.drop(`the peer does not read, and ${this.#queue.length} messages are queued`);
+      throw this.drop(`the peer is not reading fast enough, and ${this.#queue.length} messages are queued`);
     }
     this.#queue.push(message);
     if (this.#scheduled) return;
@@ -211,7 +211,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     if (this.#backlogs !== undefined) {
       this.#backlogs.update(this.#host, this, this.queuedBytes, this.#behind);
     } else if (this.#behind > this.#maxQueuedBytes) {
-      this.drop(`the peer does not read, and ${this.#behind} bytes are queued`);
+      this.drop(`the peer is not reading fast enough, and ${this.#behind} bytes are queued`);
     }
   }
 

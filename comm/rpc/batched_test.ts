@@ -257,7 +257,11 @@ Deno.test("BatchedSend drops a peer that does not read", async () => {
   const errors: unknown[] = [];
   const stream = new BatchedSend(pair.client, { maxQueued: 3, onError: (error) => errors.push(error) });
   for (let i = 0; i < 3; i++) stream.send({ op: "n" });
-  assertThrows(() => stream.send({ op: "n" }), CommClosed, "does not read, and 3 messages are queued");
+  assertThrows(
+    () => stream.send({ op: "n" }),
+    CommClosed,
+    "is not reading fast enough, and 3 messages are queued",
+  );
   assert(pair.client.closed && stream.closed);
   assertEquals(errors.length, 1);
 });
@@ -304,7 +308,7 @@ for (const [scheme, counts, bound] of bounds) {
       await Promise.resolve();
     }
     assert(sent * 4000 > 1_000_000 && sent * 4000 < 4_000_000, `${sent} messages`);
-    assertThrows(() => stream.send({ op: "n" }), CommClosed, "does not read");
+    assertThrows(() => stream.send({ op: "n" }), CommClosed, "is not reading fast enough");
     assertEquals([errors.length, pair.client.closed, stream.queuedMessages], [1, true, 0]);
     await stream.close();
   });

@@ -122,6 +122,9 @@ function remoteErrorOf(reply: RawMessage): RemoteErrorInfo {
     return decodeError(reply["exception"]);
   } catch (error) {
     if (typeof text === "string") return { name: "Error", message: text };
-    return { name: "Error", message: `An error that can't be read (${String(error)})` };
+    return {
+      name: "Error",
+      message: `The peer replied with an error that can't be decoded (${String(error)})`,
+    };
   }
 }

@@ -60,7 +60,9 @@ export function scatterDeadline(
   const [key] = Object.keys(values);
   const began = clock.now();
   const late = () =>
-    new TimeoutError(`"${worker}" did not take "${key}" within ${Math.round(clock.now() - began)} ms`);
+    new TimeoutError(
+      `Worker "${worker}" did not store the value of "${key}" within ${Math.round(clock.now() - began)} ms`,
+    );
   const sentBytes = () =>
     sum(pool.openComms, (comm) => comm.peerAddress === worker ? comm.sentBytes ?? 0 : 0);
   const timer = (milliseconds: number, end: () => void) => {

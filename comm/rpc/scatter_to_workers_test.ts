@@ -74,7 +74,10 @@ Deno.test("scatterDeadline extends the deadline while bytes are sent to its work
       comm.sentBytes = Math.min(clock.milliseconds, 1000 * until);
       callback();
     }
-    assertEquals(limit.signal?.reason.message, `"a" did not take "x" within ${clock.milliseconds} ms`);
+    assertEquals(
+      limit.signal?.reason.message,
+      `Worker "a" did not store the value of "x" within ${clock.milliseconds} ms`,
+    );
     return Math.round(clock.milliseconds / 1000);
   };
   assertEquals([secondsIfSendingTo("a", 50), secondsIfSendingTo("b", 50)], [71, 11]);

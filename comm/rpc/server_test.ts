@@ -331,7 +331,7 @@ Deno.test("handleStream treats OK as the end of a batch, as Dask does", async ()
 
 Deno.test("handleStream aborts the comm when a message can't be handled", async () => {
   for (const odd of [[5], ["text"], [{ no: "op" }], [{ op: 1 }], 7]) {
-    await assertRejects(() => stream([odd]), Error, `must be a map with "op"`);
+    await assertRejects(() => stream([odd]), Error, `is not a map with an "op" field`);
   }
   await using pair = await LinkPair.make("inproc");
   await pair.client.write([{ op: "bad" }]);

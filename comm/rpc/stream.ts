@@ -163,7 +163,7 @@ function endOf(messages: readonly unknown[]): number { // hot: per message
     const message = messages[i];
     if (message === "OK") return i;
     if (!isRecord(message) || typeof message["op"] !== "string") {
-      throw new MessageError(`Cannot handle a stream's message: it must be a map with "op"`);
+      throw new MessageError(`A message on a stream is not a map with an "op" field`);
     }
     if (message["op"] === STREAM_END) return i;
   }

@@ -212,7 +212,9 @@ export class Multiplexer {
 
   #handle(id: number, kind: number, count: number): void {
     if (kind === Kind.open) return this.#admit(id);
-    if (id === 0 || id > this.#lastId) throw new FrameError(`Channel ${id} was never opened`);
+    if (id === 0 || id > this.#lastId) {
+      throw new FrameError(`Received a record for channel ${id}, which was never opened`);
+    }
     if (kind === Kind.data) this.#left = count;
     else if (kind === Kind.credit) this.#channels.get(id)?.addCredit(count);
     else if (kind === Kind.end) this.#channels.get(id)?.end();
@@ -220,9 +222,19 @@ export class Multiplexer {
   }
 
   #admit(id: number): void {
-    if (this.#accept === undefined) throw new FrameError("Only the side that dialled opens channels");
-    if (id !== this.#lastId + 1) throw new FrameError(`Channel ${id} was opened after ${this.#lastId}`);
-    if (this.#ready.size >= READY_MAX) throw new FrameError("The peer opens channels, and reads nothing");
+    if (this.#accept === undefined) {
+      throw new FrameError(
+        "The peer opened a channel, but only the side that dialled the connection may open channels",
+      );
+    }
+    if (id !== this.#lastId + 1) {
+      throw new FrameError(
+        `Channel ${id} was opened out of order: the previous channel id was ${this.#lastId}`,
+      );
+    }
+    if (this.#ready.size >= READY_MAX) {
+      throw new FrameError("Too many channels are open whose data the peer has not read");
+    }
     const channel = new Channel(++this.#lastId, this.#host, false);
     this.#channels.set(id, channel);
     this.#accept(channel);

@@ -232,17 +232,17 @@ Deno.test("Multiplexer drops the connection of a peer that violates the protocol
   const open = record(1, Kind.open);
   const slice = record(1, Kind.data, SLICE_BYTES, new Uint8Array(SLICE_BYTES));
   const cases: [boolean, Uint8Array[], RegExp][] = [
-    [true, [record(2, Kind.open)], /2 was opened after 0/],
-    [true, [open, record(1, Kind.end), open], /1 was opened after 1/],
-    [true, [open, record(2, Kind.data, 1)], /2 was never opened/],
-    [true, [open, record(0, Kind.credit, 1)], /0 was never opened/],
+    [true, [record(2, Kind.open)], /2 was opened out of order: .* was 0/],
+    [true, [open, record(1, Kind.end), open], /1 was opened out of order: .* was 1/],
+    [true, [open, record(2, Kind.data, 1)], /2, which was never opened/],
+    [true, [open, record(0, Kind.credit, 1)], /0, which was never opened/],
     [true, [open, record(1, 4)], /unknown kind 4/],
     [
       true,
       [open, ...Array(Math.ceil(WINDOW_BYTES / SLICE_BYTES) + 1).fill(slice)],
       /than its flow-control credit/,
     ],
-    [false, [open], /Only the side that dialled/],
+    [false, [open], /only the side that dialled/],
   ];
   for (const [accepts, records, reason] of cases) {
     const [near, far] = link();
@@ -263,7 +263,7 @@ Deno.test("Multiplexer drops a peer that opens channels without end, and reads n
   const records = new Uint8Array(8 * 2 ** 19);
   for (let id = 1; id <= 2 ** 19; id++) records.set(record(id, Kind.open), 8 * (id - 1));
   await near.write([records]);
-  assertMatch(String(await carrier.ended), /reads nothing/);
+  assertMatch(String(await carrier.ended), /Too many channels are open/);
 });
 
 Deno.test("Multiplexer closes cleanly after arbitrary records", async () => {

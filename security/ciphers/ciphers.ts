@@ -44,7 +44,7 @@ export function parseCiphers(
   if (!meant || usable.length === 0) {
     const hint = unknown.length === 0 ? "" : ` (${unknown.map((word) => `"${word}"`).join(", ")}: unknown)`;
     throw new ContradictionError(
-      `"tlsCiphers" "${text}" has no suite that Deno can negotiate${range(min, max)}${hint}: it has ${
+      `"tlsCiphers" "${text}" has no suite that Deno can negotiate${range(min, max)}${hint}: Deno supports ${
         DENO_SUITES.filter((name) => isTls13(name) ? max === "1.3" : min === "1.2").join(", ")
       }`,
     );

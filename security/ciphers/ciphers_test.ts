@@ -34,7 +34,7 @@ Deno.test("parseCiphers refuses a string that fits no suite that Deno has", () =
     const { message } = assertThrows(() => parseCiphers(text), SecurityError);
     assertMatch(
       message,
-      /^"tlsCiphers" ".*" has no suite that Deno can negotiate: it has TLS_AES_256_GCM_SHA384, /,
+      /^"tlsCiphers" ".*" has no suite that Deno can negotiate: Deno supports TLS_AES_256_GCM_SHA384, /,
     );
   }
 });
@@ -49,7 +49,7 @@ Deno.test("parseCiphers refuses a string that fits none of the versions", () => 
 
 Deno.test("parseCiphers names an unknown keyword if no suite remains", () => {
   const { message } = assertThrows(() => parseCiphers("HGIH:!aNULL"), SecurityError);
-  assertMatch(message, /can negotiate \("HGIH": unknown\): it has /);
+  assertMatch(message, /can negotiate \("HGIH": unknown\): Deno supports /);
   assertEquals(unknownCipherWords("HIGH:!aNULLL"), ["aNULLL"]);
 });
 

@@ -166,13 +166,13 @@ export class TlsContext implements TlsContextOptions {
       throw new SecurityError(
         `"requireEncryption" can't be ${
           this.requireEncryption ? "turned off" : "turned on"
-        } while a role runs: start it again`,
+        } while a role runs: restart the process`,
       );
     }
     if (this.trust.rules !== undefined && wanted.authorization === undefined) {
       throw new SecurityError(
         '"authorization" can\'t be removed while a role runs, because every certificate of the CA would get full rights: ' +
-          "start it again",
+          "restart the process",
       );
     }
     this.#loaded = await load(wanted, this.role, this.#source.files, this.#loaded);
@@ -384,7 +384,7 @@ function checkOwn(
     throw new SecurityError(`${certFile.label} is not valid now: ${validity(own)}`);
   }
   const problem = keyProblem(own);
-  if (problem !== undefined) throw new SecurityError(`${certFile.label} certifies ${problem}`);
+  if (problem !== undefined) throw new SecurityError(`${certFile.label} holds a certificate with ${problem}`);
   if (!keyBelongsTo(key, own)) {
     throw new SecurityError(
       `The private key of ${keyFile.label} does not belong to the certificate "${certificateName(own)}" of ` +
@@ -490,7 +490,7 @@ function loadCiphers(
   const preferred = forbiddenPreference({ ciphers, minVersion, maxVersion, rsa });
   if (preferred !== undefined && runtime.name === "Deno") { // Node and Bun offer only the allowed suites
     logger.warning(
-      `"tlsCiphers" leaves out ${preferred}, which Deno prefers and can't be told not to: a connection between two roles ` +
+      `"tlsCiphers" leaves out ${preferred}, which Deno always prefers: a connection between two roles ` +
         "of this package will be refused",
     );
   }

@@ -69,7 +69,9 @@ export class Credentials {
     if (context === undefined) {
       if (security === undefined || !asksForTls(security)) return Promise.resolve();
       return Promise.reject(
-        new SecurityError("A role without TLS can't get certificates while it runs: start it again"),
+        new SecurityError(
+          "TLS can't be turned on while a role runs: restart the process with the certificates",
+        ),
       );
     }
     return this.#queue(context, security, false);

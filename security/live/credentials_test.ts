@@ -126,7 +126,11 @@ Deno.test("Credentials of a role without TLS reports nothing, and can't load cer
   await credentials.reload();
   await credentials.check();
   assertEquals([credentials.facts(), credentials.metrics()], [undefined, {}]);
-  await assertRejects(() => credentials.reload({ tlsCaFile: "ca.pem" }), SecurityError, "start it again");
+  await assertRejects(
+    () => credentials.reload({ tlsCaFile: "ca.pem" }),
+    SecurityError,
+    "restart the process",
+  );
 });
 
 Deno.test({

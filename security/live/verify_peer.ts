@@ -64,7 +64,7 @@ export function admit(
     throw policyRefusal(
       peer,
       `by "authorization" its certificate "${tls.peer.name}" is ${grantText(grant)}, and ` +
-        (expect === undefined ? "clients are not dialled" : `a ${expect} was expected`),
+        (expect === undefined ? "a scheduler or worker was expected" : `a ${expect} was expected`),
       { kind: "unauthorized" },
     );
   }
@@ -88,7 +88,7 @@ export function encodingFault(
     const fault = derFault(one.raw);
     if (fault === undefined) continue;
     return `"${certificateName(one)}", a certificate that it sent, is not valid DER: ${fault}. ` +
-      "Deno's TLS might skip the proof of its key; have its CA issue a new one";
+      "Deno's TLS might not verify that the peer has the private key; have its CA issue a new one";
   }
   return undefined;
 }
@@ -102,7 +102,7 @@ function checkEncoding(chain: readonly Certificate[], context: TlsContext, peer:
     peer,
     `its certificate "${
       certificateName(leaf)
-    }" can't be read by Deno's TLS, which would then skip the proof of its key`,
+    }" can't be read by Deno's TLS, which would then not verify that the peer has the private key`,
   );
 }
 

@@ -96,7 +96,7 @@ export class Authority {
       throw new SecurityError(
         last + DAY_MS <= now
           ? `The CA has expired on ${end}: make a new one`
-          : `The CA expires on ${end}, too soon for another certificate: make a new one`,
+          : `The CA expires on ${end}, too soon to sign another certificate: make a new CA`,
       );
     }
     const issuer: Issuer = {
@@ -139,7 +139,7 @@ function readCa(text: string, key: string): Certificate {
   if (certificate === undefined) throw new SecurityError("The CA's key does not belong to its certificate");
   const { isCa, signsCertificates } = certificate.extensions;
   if (!isCa || !signsCertificates) {
-    throw new SecurityError("The CA's certificate may not sign others (CA:FALSE)");
+    throw new SecurityError("The CA's certificate may not sign other certificates (CA:FALSE)");
   }
   return certificate;
 }
@@ -167,7 +167,7 @@ async function caKeys(certificate: Certificate, key: string): Promise<CryptoKeyP
   } catch {
     // Omit the cause, because it might quote the key.
     throw new SecurityError(
-      "The CA's key is not an EC P-256 one, as this command makes: sign with the program that made the CA, such as openssl",
+      "The CA's key is not an EC P-256 key, the only type that this command supports: sign with the program that made the CA, such as openssl",
     );
   }
 }

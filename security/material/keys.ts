@@ -31,7 +31,7 @@ const FORMS: Readonly<Record<string, readonly ("pkcs8" | "pkcs1" | "sec1")[]>> =
  */
 export function privateKeyOf(
   source: Source,
-  hint: string = `: it must be the PEM text of one${source.hint}`,
+  hint: string = `: it must contain a private key in PEM format${source.hint}`,
 ): string {
   const blocks = source.blocks.filter(({ kind }) => kind.endsWith("PRIVATE KEY"));
   for (const block of blocks) {

@@ -56,7 +56,7 @@ export async function readPems(option: string, value: string): Promise<Source> {
   const label = `"${option}" (PEM text)`;
   if (!value.includes("\n") && !value.includes("\r")) {
     throw new SecurityError(
-      `${label} has no line breaks, which PEM needs: an environment variable or a form may have taken them out`,
+      `${label} has no line breaks, which PEM needs: an environment variable or a web form may have removed them`,
     );
   }
   return sourceOf(label, value);

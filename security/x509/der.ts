@@ -77,7 +77,7 @@ export class DerReader {
 
   #byte(): number {
     const byte = this.#bytes[this.#at++];
-    if (byte === undefined) throw new SyntaxError("DER: unexpected end");
+    if (byte === undefined) throw new SyntaxError("DER: unexpected end of data");
     return byte;
   }
 
@@ -85,7 +85,9 @@ export class DerReader {
     const first = this.#byte();
     if (first < 0x80) return first;
     const count = first & 0x7f;
-    if (count === 0 || count > 4) throw new SyntaxError(`DER: length of ${count} bytes is not supported`);
+    if (count === 0 || count > 4) {
+      throw new SyntaxError(`DER: a length field of ${count} bytes is not supported`);
+    }
     let length = 0;
     for (let i = 0; i < count; i++) length = length * 256 + this.#byte();
     return length;
@@ -102,7 +104,7 @@ export function der(tag: number, ...parts: readonly Uint8Array[]): Uint8Array<Ar
     ? [tag, 0x81, length]
     : [tag, 0x82, length >> 8, length & 0xff];
   if (length > 0xffff) {
-    throw new RangeError(`DER: ${length} bytes are more than an element of a certificate has`);
+    throw new RangeError(`DER: cannot encode an element of ${length} bytes; the maximum is 65535`);
   }
   const element = new Uint8Array(head.length + length);
   element.set(head);

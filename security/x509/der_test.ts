@@ -26,12 +26,12 @@ Deno.test("DerReader reads lengths of one to five bytes", () => {
 
 Deno.test("DerReader says what is wrong, and where", () => {
   const wrong: readonly (readonly [hex: string, words: string])[] = [
-    ["", "DER: unexpected end"],
-    ["04", "DER: unexpected end"],
-    ["0481", "DER: unexpected end"],
+    ["", "DER: unexpected end of data"],
+    ["04", "DER: unexpected end of data"],
+    ["0481", "DER: unexpected end of data"],
     ["0402ff", "DER: element at byte 0 is cut off"],
-    ["0480", "DER: length of 0 bytes is not supported"],
-    ["04850000000000", "DER: length of 5 bytes is not supported"],
+    ["0480", "DER: a length field of 0 bytes is not supported"],
+    ["04850000000000", "DER: a length field of 5 bytes is not supported"],
     ["0500", "DER: expected tag 4 at byte 0, found 5"],
   ];
   for (const [hex, words] of wrong) {

@@ -79,7 +79,7 @@ function issuerChainFault(
     }
     if (roots.some((root) => isUncheckable(at.raw, root))) {
       return why(
-        `is signed by "${issuer}", whose key is a P-521 one: only with SHA-512 can that be checked here`,
+        `is signed by "${issuer}", which has a P-521 key: this runtime can verify P-521 signatures only if they use SHA-512`,
       );
     }
     const next = between.find((one) =>
@@ -117,12 +117,12 @@ function withoutIssuer(
   isRoot: boolean,
 ): string {
   if (isNameTrusted) {
-    return `says that "${issuer}" signed it, but not the one in "tlsCaFile": it is of another CA with the same name`;
+    return `names "${issuer}" as its issuer, but the CA in "tlsCaFile" did not sign it: it comes from another CA with the same name`;
   }
   if (nameText(certificate.subject) === issuer) {
-    return `is self-signed, and not in "tlsCaFile": a role's must be signed by the CA that all trust`;
+    return `is self-signed, and not in "tlsCaFile": each certificate must be signed by the CA that the whole cluster trusts`;
   }
-  if (isRoot) return `is signed by "${issuer}", which is not in "tlsCaFile": it is of another CA`;
-  return `is signed by "${issuer}", which is not in "tlsCaFile" and was not sent along: it is of another CA, or its file ` +
+  if (isRoot) return `is signed by "${issuer}", which is not in "tlsCaFile": it comes from another CA`;
+  return `is signed by "${issuer}", which is not in "tlsCaFile" and was not sent along: it comes from another CA, or its file ` +
     "lacks the intermediate CAs";
 }

@@ -59,7 +59,7 @@ Deno.test("diagnose says what is wrong, with the names that matter", async () =>
     [
       [parseCertificate((await namesake.issue("role")).cert)],
       "server",
-      /says that "CN=root" signed it, but not the one in "tlsCaFile": it is of another CA with the same name/,
+      /names "CN=root" as its issuer, but the CA in "tlsCaFile" did not sign it: it comes from another CA with the same name/,
     ],
     [[middle], "server", /is a CA certificate \(CA:TRUE\)/],
     [
@@ -73,7 +73,7 @@ Deno.test("diagnose says what is wrong, with the names that matter", async () =>
     [
       await chained(v1),
       "client",
-      /is signed by "CN=v1-ca", which is X\.509 v1, which does not say that it may sign/,
+      /is signed by "CN=v1-ca", which is X\.509 v1, which cannot be marked as a CA/,
     ],
     [
       [...await chained(sub), saying(middle, { pathLength: 0 })],
@@ -181,7 +181,7 @@ Deno.test("diagnose says so where a signature can't be checked, which is OpenSSL
     if (usual === undefined || checkable === undefined) throw new Error("none");
     assertMatch(
       diagnose([usual], [big], new Date(), "client") ?? "",
-      /"CN=usual" is signed by "CN=big", whose key is a P-521 one: only with SHA-512 can that be checked here$/,
+      /"CN=usual" is signed by "CN=big", which has a P-521 key: this runtime can verify P-521 signatures only if they use SHA-512$/,
     );
     assertEquals(diagnose([checkable], [big], new Date(), "client"), undefined);
   } finally {
@@ -225,7 +225,7 @@ Deno.test("diagnose names the intermediate if that is the faulty certificate", a
   const loose = { ...root, raw: below.raw, subject: [["CN", "loose"]], issuer: [["CN", "loose"]] } as const;
   assertMatch(
     of([{ ...good, issuer: loose.subject }, loose]),
-    /is signed by "CN=loose", which is not in "tlsCaFile": it is of another CA$/,
+    /is signed by "CN=loose", which is not in "tlsCaFile": it comes from another CA$/,
   );
 });
 

@@ -117,7 +117,7 @@ export function issuerFault(
   demands: PathRequirements,
 ): string | undefined {
   if (certificate.version !== 3) {
-    return `is X.509 v${certificate.version}, which does not say that it may sign for others`;
+    return `is X.509 v${certificate.version}, which cannot be marked as a CA, so it may not sign certificates`;
   }
   return caFault(certificate, below, demands);
 }

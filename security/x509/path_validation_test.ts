@@ -222,7 +222,10 @@ Deno.test("leafFault, issuerFault and rootFault give actionable reasons", () => 
   }
   assertEquals(issuerFault(saying(ca, { usages: [] }), 0, { now }), undefined);
   const v1 = saying({ ...ca, version: 1 }, { isCa: false });
-  assertEquals(issuerFault(v1, 0, demands), "is X.509 v1, which does not say that it may sign for others");
+  assertEquals(
+    issuerFault(v1, 0, demands),
+    "is X.509 v1, which cannot be marked as a CA, so it may not sign certificates",
+  );
   assertEquals(rootFault(v1, 0, demands), undefined);
   for (const fault of [issuerFault, rootFault]) {
     assertEquals(

@@ -140,7 +140,7 @@ function elementEnd(bytes: Uint8Array, from: number, limit: number, depth: numbe
   const tag = bytes[from] ?? 0;
   const first = bytes[from + 1];
   expect(from + 2 <= limit && first !== undefined, "an element of it is cut off");
-  expect((tag & 0x1f) !== 0x1f, "a tag of it has more than one byte");
+  expect((tag & 0x1f) !== 0x1f, "a tag in it has more than one byte");
   let at = from + 2;
   let length = first;
   if (first >= 0x80) {

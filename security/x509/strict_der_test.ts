@@ -40,7 +40,7 @@ Deno.test("derFault refuses what is nested too deeply, longer than webpki reads,
   const long = new Uint8Array(4 + 0xffff);
   long.set([Tag.sequence, 0x82, 0xff, 0xff]);
   assertEquals(derFault(long), "an element of it has more than 65534 bytes");
-  assertEquals(derFault(Uint8Array.of(0x3f, 0)), "a tag of it has more than one byte");
+  assertEquals(derFault(Uint8Array.of(0x3f, 0)), "a tag in it has more than one byte");
   assertEquals(
     derFault(Uint8Array.of(Tag.sequence, 0x85, 0, 0, 0, 0, 1)),
     "a length in it is malformed",
@@ -174,7 +174,7 @@ Deno.test("derFault is exact about lengths and depths", () => {
     return element;
   };
   assertEquals(derFault(nested(17)), "it is nested too deeply");
-  assertEquals(derFault(nested(16)), "unexpected end");
+  assertEquals(derFault(nested(16)), "unexpected end of data");
   const said = (hex: string): string => derFault(Uint8Array.fromHex(hex)) ?? "nothing";
   assertEquals(said("3080"), "a length in it is malformed");
   assertEquals(said("30"), "an element of it is cut off");

@@ -327,13 +327,13 @@ test("The dashboard reports a rejected certificate", async () => {
   const worker = await browser.open(url, [security.tlsWorkerCert ?? "", security.tlsWorkerKey ?? ""]);
   assertMatch(
     await worker.page.locator("body").innerText(),
-    /The certificate "CN=worker,.*" may not observe here/,
+    /The certificate "CN=worker,.*" lacks the access level "observe"/,
   );
 
   const { page } = await browser.open(url, pairOf(security));
   await shows(page, "#link", ["Live"]);
   await page.getByRole("link", { name: "Log" }).click();
-  await page.getByText("may not administer here").waitFor({ timeout: PATIENCE });
+  await page.getByText('lacks the access level "administer"').waitFor({ timeout: PATIENCE });
   await scheduler.reloadSecurity({ ...security, authorization: { rules: rules.slice(0, 2) } });
   await page.getByText(/Refused|no longer accepts this browser's certificate/).waitFor({ timeout: PATIENCE });
 });

@@ -42,7 +42,7 @@ Deno.test("checkEncryption names the certificate that a server presents without 
   assertMatch(shown, /^CN=scheduler; signed by CN=our-ca; /);
   assertMatch(
     failure ?? "",
-    /did not prove that it has the private key: its key is another certificate's, or/,
+    /did not prove that it has the private key: its key belongs to another certificate, or/,
   );
 });
 
@@ -74,7 +74,7 @@ Deno.test("client.ts check explains why a connection works or fails", async (t) 
       assertMatch(stdout, /peer's certificate +CN=scheduler,/);
       assertMatch(
         stderr,
-        /This client refuses "tls:.*": its certificate "CN=scheduler,.*" says that "CN=dask-internal-ca,O=dask-internal" signed it, but not the one in --tls-ca-file/,
+        /This client refuses "tls:.*": its certificate "CN=scheduler,.*" names "CN=dask-internal-ca,O=dask-internal" as its issuer, but the CA in --tls-ca-file did not sign it/,
       );
     });
     await t.step("TLS to a plain-text port", async () => {

@@ -401,7 +401,7 @@ Deno.test("conflicting --listen-address and --contact-address are rejected with 
   const scheduler = "tcp://127.0.0.1:1";
   const cases: readonly [args: readonly string[], message: RegExp][] = [
     [["--contact-address", "tcp://h:1"], /--contact-address needs --listen-address/],
-    [["--listen-address", "tcp://h:1", "--nworkers", "2"], /is for one worker/],
+    [["--listen-address", "tcp://h:1", "--nworkers", "2"], /can't be used with more than one worker/],
     [["--listen-address", "tcp://h:1", "--host", "h"], /leave --host out/],
     [["--listen-address", "tcp://h:1", "--worker-port", "1"], /leave --worker-port out/],
     [["--scheduler-file", "s.json"], /both specify the scheduler/],

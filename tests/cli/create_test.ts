@@ -311,14 +311,24 @@ Deno.test("security/create --pair rejects invalid requests, with the reason", as
       "--pair",
       "worker",
     );
-    await attempt(2, /--role must be scheduler, worker or client: what is "x" for\?/, "--pair", "x");
+    await attempt(
+      2,
+      /--role must be scheduler, worker or client: give the role that will use the certificate "x"/,
+      "--pair",
+      "x",
+    );
     await attempt(2, /--role must be .*, not "nanny"/, "--pair", "x", "--role", "nanny");
-    await attempt(2, /--pair must be a name for files/, "--pair", "../x", "--role", "worker");
-    await attempt(2, /--uri is for one pair: add --pair NAME/, "--uri", "spiffe://a/b");
-    await attempt(2, /--shared is for a new CA/, "--shared", "--pair", "worker");
+    await attempt(2, /--pair must be a file name/, "--pair", "../x", "--role", "worker");
+    await attempt(
+      2,
+      /--uri applies only when creating a single certificate: add --pair NAME/,
+      "--uri",
+      "spiffe://a/b",
+    );
+    await attempt(2, /--shared applies only when creating a new CA/, "--shared", "--pair", "worker");
     const rsa = ["-newkey", "rsa:2048", "-nodes", "-subj", "/CN=rsa"];
     await openssl("req", "-x509", ...rsa, "-keyout", `${folder}/ca.key`, "-out", `${folder}/ca.pem`);
-    await attempt(1, /The CA's key is not an EC P-256 one/, "--pair", "worker");
+    await attempt(1, /The CA's key is not an EC P-256 key/, "--pair", "worker");
     const ec = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=ec"];
     await openssl("req", "-x509", ...ec, "-keyout", `${folder}/ca.key`, "-out", `${folder}/other.pem`);
     await attempt(1, /The CA's key does not belong to its certificate/, "--pair", "worker");

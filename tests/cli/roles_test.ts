@@ -227,7 +227,7 @@ Deno.test("An invalid command line causes exit code 2 and a message that names t
       "--tls-min-version 1.3 is above --tls-max-version 1.2",
     ],
     ["scheduler.ts", [...tls, "--protocol", "tcp"], "encryption is required"],
-    ["scheduler.ts", ["tls://127.0.0.1:9"], "only modules of --preload take arguments"],
+    ["scheduler.ts", ["tls://127.0.0.1:9"], "extra arguments are passed to preload modules"],
   ];
   await Promise.all(wrong.map(async ([module, args, text]) => {
     await using process = startRole(module, args);

@@ -73,8 +73,9 @@ const PYTHON = { python: [3, 12, 1], javascript: undefined } as never;
 Deno.test("Scheduler and Worker refuse peers with a different wire protocol version, and name both versions", async () => {
   await using scheduler = await Scheduler.start(LOCAL);
   await using worker = await Worker.start(scheduler.address, { nthreads: 1 });
-  const why = `the other end speaks version 1 of the wire protocol, and this one version ${WIRE_VERSION}: ` +
-    "run the same release of @dask/distributed at both";
+  const why =
+    `the other end speaks version 1 of the wire protocol, but this end speaks version ${WIRE_VERSION}: ` +
+    "run the same release of @dask/distributed at both ends";
   const client = await ask(scheduler.address, registerClient({}), FIRST_RELEASE);
   assertEquals(client, [{ op: "stream-start", error: `The scheduler refuses "register-client": ${why}` }]);
   const old = await ask(scheduler.address, registration("old", "tcp://127.0.0.1:9"), FIRST_RELEASE);
@@ -91,7 +92,9 @@ Deno.test("Client and Worker name both wire protocol versions if the scheduler's
   const onComm = (comm: Comm) => void stack.use(comm);
   const other = stack.use(await listen("tcp://127.0.0.1:0", { onComm, handshake: { javascript } }));
   const address = other.contactAddress;
-  const why = `speaks version ${WIRE_VERSION + 1} of the wire protocol, and this one version ${WIRE_VERSION}`;
+  const why = `speaks version ${
+    WIRE_VERSION + 1
+  } of the wire protocol, but this end speaks version ${WIRE_VERSION}`;
   await assertRejects(() => Client.connect(address, { timeout: "20s" }), CommClosed, why);
   await assertRejects(() => Worker.start(address, { nthreads: 1, deathTimeout: 20_000 }), CommClosed, why);
 });

@@ -108,7 +108,7 @@ Deno.test("A scheduler does not start with a probe token that is guessable or wo
     await assertRejects(
       () => Scheduler.start({ ...plain, probeAddress: "127.0.0.1:0", probeTokenFile: file }),
       Error,
-      "it has 6 characters, and needs 16: openssl rand -hex 32 makes a good one",
+      'it has 6 characters, but needs at least 16; generate a token with "openssl rand -hex 32"',
     );
     await assertRejects(
       () => Scheduler.start({ ...plain, probeTokenFile: file }),

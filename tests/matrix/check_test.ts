@@ -60,7 +60,7 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
   },
   "v1 intermediate": {
     listener:
-      /refuses .*: .* is signed by "O=matrix,CN=v1-middle.*", which is X\.509 v1, which does not say that it may sign/,
+      /refuses .*: .* is signed by "O=matrix,CN=v1-middle.*", which is X\.509 v1, which cannot be marked as a CA/,
   },
   "path length": {
     listener:
@@ -82,9 +82,9 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
   },
   "other CA of the same name": {
     listener:
-      /refuses .*: its certificate "O=matrix,CN=by-namesake" says that "O=matrix,CN=root" signed it, but not the one in "tlsCaFile"/,
+      /refuses .*: its certificate "O=matrix,CN=by-namesake" names "O=matrix,CN=root" as its issuer, but the CA in "tlsCaFile" did not sign it/,
     dialler:
-      /Check this client's own .* "O=matrix,CN=by-namesake" says that "O=matrix,CN=root" signed it, but not the one in "tlsCaFile"/,
+      /Check this client's own .* "O=matrix,CN=by-namesake" names "O=matrix,CN=root" as its issuer, but the CA in "tlsCaFile" did not sign it/,
   },
   "expired CA in the chain": {
     listener: /refuses .*: .* is signed by "O=matrix,CN=old-middle", which has expired on/,

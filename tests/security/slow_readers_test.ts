@@ -53,7 +53,7 @@ Deno.test("a client that never reads is disconnected, uses little memory, and do
   await using hostile = await register(cluster, "hostile");
   const asking = askOn(hostile, done.key);
   const dropped = scheduler.line(
-    /Stream to "tls:\S+ dropped: the peer does not read, and (\d+) bytes are queued/,
+    /Stream to "tls:\S+ dropped: the peer is not reading fast enough, and (\d+) bytes are queued/,
     {
       stream: "stderr",
     },
@@ -85,7 +85,9 @@ Deno.test("many clients from one host that never read are disconnected before th
   for (const link of links) stack.use(link);
   const asking = links.map((link) => askOn(link, done.key));
   const first = await Promise.race(asking);
-  await scheduler.line(/peers on 127\.0\.0\.1 do not read, and \d+ bytes are queued for them/);
+  await scheduler.line(
+    /peers on 127\.0\.0\.1 are not reading fast enough, and \d+ bytes are queued for them/,
+  );
   assert(first > 10_000, `${first} questions`);
   assertEquals(await client.submit((x: number) => x + 1, 41).result({ timeout: "60s" }), 42);
   await Promise.all(asking);

@@ -90,7 +90,7 @@ for (
     const start = async (security: Security) =>
       (await assertRejects(() => loadTlsContext(security, "scheduler"), SecurityError)).message;
     const own = await start({ ...odd, tlsCaFile: good.tlsCaFile ?? "" });
-    assertStringIncludes(own, `"tlsSchedulerCert" (PEM text) certifies ${said}; `);
+    assertStringIncludes(own, `"tlsSchedulerCert" (PEM text) holds a certificate with ${said}; `);
     assertMatch(own, USABLE);
     const name = certificateName(parseCertificate(odd.tlsCaFile ?? ""));
     const trusted = await start({ ...good, tlsCaFile: odd.tlsCaFile ?? "" });

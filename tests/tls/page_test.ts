@@ -161,7 +161,7 @@ Deno.test("--tls-ciphers and --tls-min-version apply to every peer of a schedule
   await using old = openssl("-tls1_2");
   assertEquals((await old.ended).success, false);
   await scheduler.line(
-    /Refused a connection .* refused: no TLS version or cipher suite suits both: compare --tls-min-version/,
+    /Refused a connection .* refused: the two sides have no TLS version or cipher suite in common: compare --tls-min-version/,
   );
   const only12 = { ...certificates.security, tlsMaxVersion: "1.2" } as const;
   const error = await assertRejects(() => Client.connect(address, { security: only12 }), CommAuthError);

@@ -157,14 +157,17 @@ for (
     const { reason } = await listener.refusals.next();
     assertMatch(
       reason.message,
-      /refused: no TLS version or cipher suite suits both: compare "tlsMinVersion"/,
+      /refused: the two sides have no TLS version or cipher suite in common: compare "tlsMinVersion"/,
     );
     assertEquals([reason.side, reason.final], ["here", true]);
     assertEquals(listener.streams.left, []);
     const { process, port } = await opensslServer(...pair, ...flags);
     await using _ = process;
     const error = await assertRejects(() => dialAs(security, port), TlsRefusedError);
-    assertMatch(error.message, /no TLS version suits both: compare "tlsMinVersion" and "tlsMaxVersion"$/);
+    assertMatch(
+      error.message,
+      /the two sides have no TLS version in common: compare "tlsMinVersion" and "tlsMaxVersion"$/,
+    );
     assertEquals(error.final, true);
   });
 }

@@ -52,12 +52,14 @@ export class Backlogs {
     const entry = this.#count(host, stream, bytes);
     if (entry === undefined) return;
     const { queuedBytes, queuedBytesPerHost } = this.#limits;
-    if (behind > queuedBytes) stream.drop(`the peer does not read, and ${behind} bytes are queued`);
+    if (behind > queuedBytes) {
+      stream.drop(`the peer is not reading fast enough, and ${behind} bytes are queued`);
+    }
     while (entry.sum > queuedBytesPerHost) {
       const { sum } = entry;
       const largest = largestOf(entry.streams);
       this.#count(host, largest, 0);
-      largest.drop(`peers on ${host} do not read, and ${sum} bytes are queued for them`);
+      largest.drop(`peers on ${host} are not reading fast enough, and ${sum} bytes are queued for them`);
     }
   }
 

@@ -31,7 +31,7 @@ Deno.test("Backlogs drops a stream when too many bytes are queued behind the cur
   stream.holds(2000 * KIB, 1000 * KIB);
   assertEquals(stream.reasons, []);
   stream.holds(2001 * KIB, 1001 * KIB);
-  assertEquals(stream.reasons, [`the peer does not read, and ${1001 * KIB} bytes are queued`]);
+  assertEquals(stream.reasons, [`the peer is not reading fast enough, and ${1001 * KIB} bytes are queued`]);
 });
 
 Deno.test("Backlogs drops a host's largest backlogs when the host exceeds its limit", () => {
@@ -44,7 +44,10 @@ Deno.test("Backlogs drops a host's largest backlogs when the host exceeds its li
   assertEquals(streams.map(({ reasons }) => reasons.length).filter((count) => count > 0), []);
   streams[7]?.holds(80 * KIB);
   assertEquals([streams[0]?.reasons.length, streams[7]?.reasons.length], [1, 0]);
-  assertEquals(streams[0]?.reasons[0], `peers on a do not read, and ${3010 * KIB} bytes are queued for them`);
+  assertEquals(
+    streams[0]?.reasons[0],
+    `peers on a are not reading fast enough, and ${3010 * KIB} bytes are queued for them`,
+  );
   for (const stream of streams) stream.holds(0);
   streams[1]?.holds(3000 * KIB); // dropped streams do not count
   assertEquals([streams[1]?.reasons, elsewhere.reasons], [[], []]);
@@ -53,5 +56,7 @@ Deno.test("Backlogs drops a host's largest backlogs when the host exceeds its li
 Deno.test("Backlogs drops the updated stream itself if it has the largest backlog", () => {
   const stream = new Stream(new Backlogs(limits), "a");
   stream.holds(3001 * KIB);
-  assertEquals(stream.reasons, [`peers on a do not read, and ${3001 * KIB} bytes are queued for them`]);
+  assertEquals(stream.reasons, [
+    `peers on a are not reading fast enough, and ${3001 * KIB} bytes are queued for them`,
+  ]);
 });

@@ -154,7 +154,7 @@ async function forbidden(): Promise<readonly (readonly [what: string, chain: Cha
     ],
     ["a CA that has expired", await two({ validity: validity(-30, -1) }), /"CN=sub", which has expired/],
     ["a CA of tomorrow", await two({ validity: validity(1, 30) }), /"CN=sub", which is not valid before/],
-    ["a CA of X.509 v1", await two(V1), /"CN=sub", which is X\.509 v1, which does not say that it may sign/],
+    ["a CA of X.509 v1", await two(V1), /"CN=sub", which is X\.509 v1, which cannot be marked as a CA/],
     [
       "a CA with two words on being one",
       await two({ extensions: [basicConstraints(false), keyUsage(0x06, 1), basicConstraints(true)] }),
@@ -189,7 +189,7 @@ async function forbidden(): Promise<readonly (readonly [what: string, chain: Cha
       await below(stranger, [await cross(new OddCa(root.cert, stranger.keys, root.name), stranger, V1)]),
       /"CN=stranger", which is X\.509 v1/,
     ],
-    ["another CA of our CA's name", await below(twin, [twin]), /is of another CA with the same name/],
+    ["another CA of our CA's name", await below(twin, [twin]), /comes from another CA with the same name/],
     [
       "two CAs that sign each other",
       await below(a, [await cross(b, a), await cross(a, b)]),

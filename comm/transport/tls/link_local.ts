@@ -7,8 +7,8 @@
 
 /** Error message for TLS on a link-local address. */
 export const NO_LINK_LOCAL =
-  "Deno has no TLS on a link-local address (fe80::…): use another address of the " +
-  "machine, such as one of IPv4, or a unique local one (fd00::…)";
+  "Deno does not support TLS on a link-local address (fe80::…): use another address of the " +
+  "machine, such as an IPv4 address or a unique local IPv6 address (fd00::…)";
 
 /** Whether a host, which may have brackets and a port, is in fe80::/10. */
 export function isLinkLocal(host: string): boolean {

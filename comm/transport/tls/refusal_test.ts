@@ -30,7 +30,7 @@ async function refusalOf(dialling: Promise<unknown>): Promise<TlsRefusedError> {
 }
 
 const UNVERIFIED =
-  /refused: its certificate can't be verified: it is not of the CA in "tlsCaFile", has expired, /;
+  /refused: its certificate can't be verified: it was not issued by the CA in "tlsCaFile", has expired, /;
 
 const badClients: readonly (readonly [what: string, pair: () => Promise<Partial<TestPair>>, said: RegExp])[] =
   [
@@ -43,7 +43,7 @@ const badClients: readonly (readonly [what: string, pair: () => Promise<Partial<
     [
       "of another CA with the same name",
       async () => await (await TestCa.make("test-ca")).issue("client"),
-      /"CN=client,O=test" says that "CN=test-ca" signed it, but not the one in "tlsCaFile": it is of another CA/,
+      /"CN=client,O=test" names "CN=test-ca" as its issuer, but the CA in "tlsCaFile" did not sign it: it comes from another CA/,
     ],
     [
       "with a self-signed certificate",
@@ -104,7 +104,7 @@ const badServers: readonly (readonly [what: string, pair: () => Promise<TestPair
   [
     "of another CA",
     () => other.issue("scheduler"),
-    /does not lead to the CA in "tlsCaFile"$|it is not of the CA/,
+    /does not lead to the CA in "tlsCaFile"$|it was not issued by the CA/,
   ],
   ["with an expired certificate", () => ca.issue("scheduler", expired()), UNVERIFIED],
   ["with a certificate of tomorrow", () => ca.issue("scheduler", notYetValid()), UNVERIFIED],
@@ -124,7 +124,7 @@ const badServers: readonly (readonly [what: string, pair: () => Promise<TestPair
     },
     IS_TLS_STRICT
       ? UNVERIFIED_SERVER
-      : /refused: its certificate "CN=scheduler,O=test" is signed by "CN=worker-7", which is X\.509 v1, which does not say that it/,
+      : /refused: its certificate "CN=scheduler,O=test" is signed by "CN=worker-7", which is X\.509 v1, which cannot be marked as a CA/,
   ],
 ];
 
@@ -264,7 +264,7 @@ Deno.test("nodeTls enforces tlsMinVersion and tlsMaxVersion on both sides", asyn
   const low = await refusalOf(between({ tlsMinVersion: "1.3" }, { tlsMaxVersion: "1.2" }));
   assertMatch(
     low.message,
-    /^TLS connection was refused by .*: no TLS version suits both: compare "tlsMinVersion"/,
+    /^TLS connection was refused by .*: the two sides have no TLS version in common: compare "tlsMinVersion"/,
   );
   assertEquals(low.final, true);
   const high = await refusalOf(between({ tlsMaxVersion: "1.2" }, { tlsMinVersion: "1.3" }));
@@ -337,7 +337,7 @@ Deno.test("nodeTls.dial refuses a port that speaks plain TCP", async () => {
     return conn;
   });
   const error = await refusalOf(dialAs(security, server.addr.port));
-  assertMatch(error.message, /refused: it does not speak TLS: a plain tcp:\/\/ port\?$/);
+  assertMatch(error.message, /refused: it does not speak TLS: the port may be a plain tcp:\/\/ port$/);
   assertEquals(error.final, true);
   (await serving).close();
 });

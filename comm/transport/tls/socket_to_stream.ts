@@ -144,7 +144,7 @@ function checkCompleted(socket: TLSSocket, peer: TlsPeer): void {
   throw policyRefusal(
     peer,
     `the TLS handshake failed, and ${runtime.name} does not say why: the peer did not prove that it has the key of ` +
-      "its certificate, refused ours, or no TLS version, cipher suite or kind of key suits both",
+      "its certificate, or it refused our certificate, or the two sides have no TLS version, cipher suite or key type in common",
     { cause },
   );
 }

@@ -24,7 +24,7 @@ function shown(words: string): RegExp {
 const TOLD = [
   'it does not trust the issuer of our certificate "O=matrix,CN=[\\w-]+"$',
   '(?:it refused )?our certificate "O=matrix,CN=[\\w-]+"(?:: its log has the reason| has expired or is not valid yet, by its clock)$',
-  'it found a signature wrong: the one that proves our private key of certificate "O=matrix,CN=[\\w-]+", or the',
+  'it could not verify a signature: either our private key does not match our certificate "O=matrix,CN=[\\w-]+", or it',
   'it closed the connection during the TLS handshake: it is going down, or refuses our certificate "O=matrix,CN=[\\w-]+"; its log has the reason',
   "it closed the connection during the TLS handshake: it went away, or refuses our certificate; its log has the reason$",
 ].join("|");
@@ -35,8 +35,8 @@ const TOLD = [
 const UNTRUSTED = new RegExp(
   `TLS connection was refused by (?:the peer at )?"127\\.0\\.0\\.1:\\d+": (?:${TOLD})|` +
     "the peer closed the connection (?:3 times )?between TLS and its first message .* refuses the certificate of this side|" +
-    'after TLS, before its first message: it went away, or refuses our certificate "O=matrix,CN=[\\w-]+"; its log has|' +
-    "the TLS handshake failed, and Bun does not say why: the peer .* refused ours,",
+    'after the TLS handshake, before sending its first message: either it shut down, or it refuses our certificate "O=matrix,CN=[\\w-]+"; its log has|' +
+    "the TLS handshake failed, and Bun does not say why: the peer .* refused our certificate,",
 );
 
 const NO_ISSUER =
@@ -74,7 +74,8 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     holds: {},
     trusts: "root",
     start: /^Security for a (?:client|worker|scheduler) has no "tls\w+Cert"/,
-    usage: /^TLS needs "tls\w+Cert" too: a role trusts one CA and shows a certificate of it$/,
+    usage:
+      /^TLS needs "tls\w+Cert" too: each process needs the certificate of the CA, and its own certificate signed by that CA$/,
     refused: {
       ours: /refused: it showed no certificate$/,
       openssl: /peer did not return a certificate/,
@@ -107,7 +108,7 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     refused: {
       ours: {
         dialler: shown(
-          `by-namesake" says that "O=matrix,CN=root" signed it, but not the one in "tlsCaFile": it is of another CA`,
+          `by-namesake" names "O=matrix,CN=root" as its issuer, but the CA in "tlsCaFile" did not sign it: it comes from another CA`,
         ),
         listener: UNVERIFIED,
       },
@@ -285,7 +286,7 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     refused: {
       ours: {
         dialler: shown(
-          `by-v1-middle" is signed by "O=matrix,CN=v1-middle", which is X\\.509 v1, which does not say that it may sign`,
+          `by-v1-middle" is signed by "O=matrix,CN=v1-middle", which is X\\.509 v1, which cannot be marked as a CA`,
         ),
         listener: IS_TLS_STRICT
           ? UNVERIFIED

@@ -78,7 +78,7 @@ export const FILE_KINDS: readonly Kind[] = [
   fails(
     "empty key",
     { key: "empty" },
-    /^"tls\w+Key" file ".*" holds no private key: it must be the PEM text of one$/,
+    /^"tls\w+Key" file ".*" holds no private key: it must contain a private key in PEM format$/,
   ),
   fails(
     "empty CA",
