@@ -129,12 +129,12 @@ Deno.test("LocalCluster refuses options that contradict each other, and numbers 
   await assertRejects(
     () => LocalCluster.start({ protocol: "tcp", security: true }),
     TypeError,
-    "no security",
+    'can\'t have "security: true"',
   );
   await assertRejects(
     () => LocalCluster.start({ protocol: "inproc", security: true }),
     TypeError,
-    "no security",
+    'can\'t have "security: true"',
   );
   await assertRejects(() => LocalCluster.start({ nWorkers: -1 }), RangeError, "nWorkers");
   await assertRejects(() => LocalCluster.start({ threadsPerWorker: 0 }), RangeError, "threadsPerWorker");
@@ -180,7 +180,7 @@ Deno.test("LocalCluster.scale closes workers with actors last, and says so", asy
     console.log(await young.add(1).catch((error) => error instanceof ActorLostError));`;
   const { code, stdout, stderr } = await runToEnd({ command: programCommand(program, ...rolePermissions) });
   assertEquals([code, stdout], [0, "2 2\ntrue\n"], stderr);
-  assertStringIncludes(stderr, 'Closing "2" with an actor');
+  assertStringIncludes(stderr, 'no other worker is left to close: "2"');
 });
 
 Deno.test("LocalCluster.scale closes a worker whose task waits for others before one with an actor", async () => {
@@ -332,7 +332,7 @@ Deno.test("LocalCluster.adapt starts workers for tasks and closes them after, un
 Deno.test("LocalCluster.adapt refuses limits that contradict each other, and wrong times", async () => {
   const cluster = await LocalCluster.start({ nWorkers: 0, protocol: "inproc" });
   assertThrows(() => cluster.adapt({ minimum: 3, maximum: 2 }), RangeError, "at least 3 and at most 2");
-  assertThrows(() => cluster.adapt({ interval: 0 }), RangeError, "interval of at least 10 ms");
+  assertThrows(() => cluster.adapt({ interval: 0 }), RangeError, "at least 10 ms");
   assertThrows(() => cluster.adapt({ targetDuration: "0s" }), RangeError, "target duration");
   assertThrows(() => cluster.adapt({ maximum: 1.5 }), RangeError, "maximum");
   await cluster.close();

@@ -19,7 +19,7 @@ export function toHex(bytes: Uint8Array): string {
  * @throws {SyntaxError} If `text` is anything but pairs of hexadecimal digits.
  */
 export function fromHex(text: string): Uint8Array<ArrayBuffer> {
-  if (!/^(?:[0-9a-fA-F]{2})*$/.test(text)) throw new SyntaxError("Not hexadecimal");
+  if (!/^(?:[0-9a-fA-F]{2})*$/.test(text)) throw new SyntaxError("The string is not valid hexadecimal");
   return Uint8Array.from(
     { length: text.length / 2 },
     (_, at) => parseInt(text.slice(2 * at, 2 * at + 2), 16),
@@ -46,7 +46,7 @@ export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
     for (let i = 0; i < bytes.length; i++) bytes[i] = characters.charCodeAt(i);
     return bytes;
   } catch (cause) {
-    throw new SyntaxError("Not base64", { cause });
+    throw new SyntaxError("The string is not valid base64", { cause });
   }
 }
 

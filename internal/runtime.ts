@@ -331,7 +331,7 @@ export function refuseOtherRealm(): void {
   if (runtime.name === "Deno" || process.getBuiltinModule("node:buffer").Buffer instanceof Object) return;
   throw new DistributedError(
     "OTHER_REALM",
-    `@dask/distributed was loaded into a context of node:vm, whose classes are not those of ${runtime.name}. ` +
+    `@dask/distributed was loaded into a node:vm context, whose built-in classes differ from ${runtime.name}'s own. ` +
       "Run Jest with --runner=jest-light-runner, and Vitest with --pool=forks",
   );
 }

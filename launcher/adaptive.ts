@@ -87,16 +87,17 @@ export function adaptiveSettings(options: AdaptOptions, config: Config, maximum:
   };
   if (!(settings.intervalMs >= INTERVAL_MIN_MS && settings.intervalMs < Infinity)) {
     throw outOfRange(
-      `Cannot adapt a cluster every ${settings.intervalMs} ms: give an interval of at least ${INTERVAL_MIN_MS} ms`,
+      `The interval of adaptive scaling must be finite and at least ${INTERVAL_MIN_MS} ms, ` +
+        `not ${settings.intervalMs} ms`,
     );
   }
   if (!(settings.targetDuration > 0)) {
-    throw outOfRange("Cannot adapt a cluster so that tasks take no time: give a target duration above 0");
+    throw outOfRange("The target duration of adaptive scaling must be above 0");
   }
   if (settings.minimum > settings.maximum) {
     throw outOfRange(
       `Cannot adapt a cluster to at least ${settings.minimum} and at most ${settings.maximum} workers` +
-        (options.maximum === undefined ? ', which is its default: give "maximum", too' : ""),
+        (options.maximum === undefined ? '. That maximum is the default: set "maximum" too' : ""),
     );
   }
   return settings;

@@ -149,7 +149,7 @@ export class ClusterRoles {
 
   /** Aborts the current scaling operation, and prevents further ones. Idempotent. */
   async stopScaling(): Promise<void> {
-    this.#closed.abort(this.#closedError("go on"));
+    this.#closed.abort(this.#closedError("continue"));
     this.#adaptive?.stop();
     await this.#scaling.catch(() => {}); // the caller of that operation gets its error
   }
@@ -253,8 +253,8 @@ export class ClusterRoles {
     const lossy = leaving.filter((member) => !canLeave(member)).map(({ name }) => `"${name}"`);
     if (lossy.length > 0) {
       logger.warning(
-        `Closing ${lossy.join(", ")} with an actor, which is lost, or a task that waits for others, ` +
-          `which runs again: no other worker is left to close`,
+        `Closing workers that have actors or seceded tasks, because no other worker is left to close: ` +
+          `${lossy.join(", ")}. Their actors are lost, and their seceded tasks will run again`,
       );
     }
     return leaving;

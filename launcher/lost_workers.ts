@@ -69,14 +69,16 @@ export async function endLostWorkers(
         missing.set(member.name, since);
         if (now - since < timeoutMs) continue;
         missing.delete(member.name);
-        logger.warning(`Ending worker "${member.name}": its scheduler lost it ${timeoutMs / 1000} s ago`);
+        logger.warning(
+          `Ending worker "${member.name}": the scheduler has not listed it for ${timeoutMs / 1000} s`,
+        );
         member.close().catch((error) => {
-          logger.warning(`Worker "${member.name}" could not be ended: ${messageOf(error)}`);
+          logger.warning(`Cannot close the lost worker "${member.name}": ${messageOf(error)}`);
         });
       }
     } catch (error) {
       if (signal.aborted) return;
-      logger.debug(`Cannot look for lost workers: ${messageOf(error)}`);
+      logger.debug(`Cannot check for lost workers: ${messageOf(error)}`);
     }
   }
 }

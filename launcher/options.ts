@@ -139,22 +139,24 @@ export function planOf(options: LocalClusterOptions): LocalPlan {
   const protocol = options.protocol ??
     (security === false || (record !== undefined && !asksForTls(record)) ? "tcp" : "tls");
   if (protocol === "tls" && security === false) {
-    throw wrongArgument('A LocalCluster over "tls" needs security: leave it out for temporary certificates');
+    throw wrongArgument(
+      'A LocalCluster over "tls" needs security: omit "security: false" to get temporary certificates',
+    );
   }
   if (protocol !== "tls" && security === true) {
     throw wrongArgument(
-      `A LocalCluster over "${protocol}" has no security: leave the protocol out, or say "tls"`,
+      `A LocalCluster over "${protocol}" can't have "security: true": omit "protocol", or set it to "tls"`,
     );
   }
   if (protocol === "inproc" && processes) {
     throw wrongArgument(
-      'Processes of a LocalCluster can\'t be reached over "inproc": leave the protocol out',
+      'The worker processes of a LocalCluster can\'t be reached over "inproc": omit "protocol"',
     );
   }
   if (dashboard && protocol === "tls" && record === undefined) {
     throw wrongArgument(
       "A browser can't present the temporary certificates that the dashboard would require: add security: false, " +
-        "or certificates of yours",
+        "or use your own certificates",
     );
   }
   return {

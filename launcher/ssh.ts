@@ -70,7 +70,10 @@ export async function hostnameOf(host: string, options: SSHConnectOptions): Prom
   const { stdout, stderr } = await command.output();
   const [, name] = /^hostname (\S+)$/m.exec(new TextDecoder().decode(stdout)) ?? [];
   if (name !== undefined) return name;
-  throw new DistributedError("PROCESS", `ssh knows no host "${host}": ${new TextDecoder().decode(stderr)}`);
+  throw new DistributedError(
+    "PROCESS",
+    `"ssh -G" reported no host name for "${host}": ${new TextDecoder().decode(stderr)}`,
+  );
 }
 
 function settingsOf(options: SSHConnectOptions): string[] {

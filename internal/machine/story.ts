@@ -78,7 +78,7 @@ export class Story<StateName extends string> {
    * @param length Number of entries that are kept; Dask's `distributed.admin.low-level-log-length`.
    */
   constructor(names: readonly StateName[], length: number) {
-    assert(length >= 1, () => `A story needs room for one entry, got ${length}`);
+    assert(length >= 1, () => `The length of a transition log must be at least 1, got ${length}`);
     this.#names = names;
     this.#length = length;
     this.#numbers = new Uint32Array(FIELDS * length);

@@ -26,7 +26,7 @@ Deno.test("Story keeps the latest entries", () => {
   assertEquals(story.of().map((entry) => entry.time), [1, 1.5]);
   assertEquals(story.since(0).length, 2);
   assertEquals(story.count, 3);
-  assertThrows(() => new Story(NAMES, 0), AssertionError, "room for one entry");
+  assertThrows(() => new Story(NAMES, 0), AssertionError, "must be at least 1");
 });
 
 Deno.test("Story records both the requested and the resulting state", () => {

@@ -27,9 +27,9 @@ export class TransitionTable<State extends number, Step> {
     for (const [start, finish, step] of rows) {
       assert(
         start < width && finish < width,
-        () => `Transition ${start} → ${finish} is outside ${width} states`,
+        () => `Transition ${start} → ${finish} has a state code that is not below ${width}`,
       );
-      assert(!this.has(start, finish), () => `Two steps lead from state ${start} to ${finish}`);
+      assert(!this.has(start, finish), () => `Transition ${start} → ${finish} is defined twice`);
       this.#steps[start * width + finish] = step;
     }
   }

@@ -14,6 +14,10 @@ Deno.test("TransitionTable knows the rows that it was given, and no others", () 
 });
 
 Deno.test("TransitionTable rejects duplicate transitions and out-of-range states", () => {
-  assertThrows(() => new TransitionTable(3, [[1, 2, "grow"], [1, 2, "again"]]), AssertionError, "Two steps");
-  assertThrows(() => new TransitionTable(3, [[1, 3, "grow"]]), AssertionError, "1 → 3 is outside");
+  assertThrows(
+    () => new TransitionTable(3, [[1, 2, "grow"], [1, 2, "again"]]),
+    AssertionError,
+    "defined twice",
+  );
+  assertThrows(() => new TransitionTable(3, [[1, 3, "grow"]]), AssertionError, "1 → 3 has a state code");
 });

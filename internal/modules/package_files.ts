@@ -43,8 +43,8 @@ export function needsPackageFiles(what: string): void {
   if (!IS_BUNDLED) return;
   throw new DistributedError(
     "BUNDLED",
-    `${what} needs the modules of @dask/distributed as files, and they were bundled into ${import.meta.url}. ` +
-      `Leave it out of the bundle (--external, with its name as you import it), ` +
+    `${what} needs the modules of @dask/distributed as files, but they were bundled into ${import.meta.url}. ` +
+      `Leave the package out of the bundle (--external, with the name that you import it by), ` +
       `or connect to a running cluster by Client.connect(address)`,
   );
 }

@@ -72,7 +72,7 @@ function peakOf(inputs: Edges, order: Uint32Array, widest: number, dependents?: 
     peak = Math.max(peak, held);
     if (isUsed[task] === 1) held--;
   }
-  assert(held === 0, "A result is used before it is made");
+  assert(held === 0, "The task order has a task before one of its inputs");
   return peak;
 }
 

@@ -140,7 +140,7 @@ for (const [name, guess] of TLS_SLIPS) {
     assertMatch(error.message, new RegExp(`in environment variable ${variable}: `));
     assertMatch(
       error.message,
-      guess === "" ? /known are/ : new RegExp(`did you mean "distributed.comm.tls.${guess}"`),
+      guess === "" ? /the known settings are/ : new RegExp(`did you mean "distributed.comm.tls.${guess}"`),
     );
   });
 }
@@ -158,7 +158,7 @@ Deno.test("loadConfig refuses misplaced TLS settings, which would mean plain tex
     ] as const
   ) {
     const env = { DASK_INTERNAL_INHERIT_CONFIG: btoa(JSON.stringify(settings)) };
-    assertThrows(() => loadConfig({ env }), ConfigError, `TLS is set below "${wanted}"`);
+    assertThrows(() => loadConfig({ env }), ConfigError, `this TLS setting belongs under "${wanted}"`);
   }
   // Other packages have their own sections.
   const env = { DASK_INTERNAL_INHERIT_CONFIG: btoa(JSON.stringify({ gateway: { tls: ca } })) };
@@ -170,7 +170,11 @@ Deno.test("loadConfig refuses an unknown limit, naming the source and the neares
     loadConfig({ env: { [`DASK_DISTRIBUTED__COMM__LIMITS__${name}`]: "1" } });
   const error = assertThrows(of("LINK"), ConfigError, 'did you mean "distributed.comm.limits.links"');
   assertMatch(error.message, /"distributed\.comm\.limits\.link" in environment variable DASK_/);
-  assertThrows(of("MAX_OPEN_FILES"), ConfigError, "known are distributed.comm.limits.handshake-timeout, ");
+  assertThrows(
+    of("MAX_OPEN_FILES"),
+    ConfigError,
+    "known settings are distributed.comm.limits.handshake-timeout, ",
+  );
   assertEquals(
     loadConfig({ env: { DASK_DISTRIBUTED__COMM__LIMITS: "None" } }).get("distributed.x"),
     undefined,

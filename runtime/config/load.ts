@@ -134,7 +134,7 @@ function withRevokedOf(fresh: Config, kept: Config): Config {
   const origin = fresh.origin(REVOKED);
   if (origin === kept.origin(REVOKED)) return kept;
   const revoked = new Set([kept, fresh].flatMap((config) => config.get(REVOKED) ?? []));
-  return kept.with({ [REVOKED]: [...revoked] }, `${origin}, and a file that is gone`);
+  return kept.with({ [REVOKED]: [...revoked] }, `${origin}, and a deleted file`);
 }
 
 /** Plain data from which another process rebuilds the same configuration. It may contain private keys. */

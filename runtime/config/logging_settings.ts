@@ -40,7 +40,8 @@ export function applyLogLevels(config: Config): void {
     : "logging";
   if (config.get(`${section}.version`) !== undefined) {
     throw new ConfigError(
-      `"${section}" is a dictConfig of Python's logging, which can't be used here: name levels by logger, such as ` +
+      `"${section}" is a dictConfig of Python's logging, which is not supported: ` +
+        `give a level for each logger, such as ` +
         `"distributed.scheduler: debug" (${config.origin(section)})`,
     );
   }
@@ -55,7 +56,7 @@ export function applyLogFormat(config: Config): void {
   const format = config.text(key) ?? "text";
   if (format === "text" || format === "json") return setLogFormat(format);
   getLogger("distributed.config").warning(
-    `"${key}" is text or json here, so that "${format}" has no effect (${config.origin(key)})`,
+    `"${key}" must be "text" or "json", so "${format}" is ignored (${config.origin(key)})`,
   );
 }
 

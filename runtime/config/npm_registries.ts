@@ -42,8 +42,8 @@ export function warnOfUnknownRegistries(
     const path = fileURLToPath(file);
     const names = unknown.map(([name]) => `"${name}"`).join(", "); // a URL may hold a password
     logger.warning(
-      `Processes don't read "${path}", which sets ${names}. Unless ~/.npmrc does the same, their tasks get ` +
-        "packages of those names from the public registry, where anybody can publish them",
+      `Child processes don't read "${path}", which sets ${names}. Unless ~/.npmrc sets the same registries, tasks get ` +
+        "those packages from the public registry, where anybody can publish under their names",
     );
   }
 }

@@ -26,7 +26,7 @@ Deno.test("warnOfUnknownRegistries warns once about a project-only registry, wit
   const [line = "", ...more] = warningsFor(`${PRIVATE}registry = https://mirror.example\r\n`, "");
   assertMatch(
     line,
-    /WARNING - Processes don't read ".*project.\.npmrc", which sets "@corp:registry", "registry"/,
+    /WARNING - Child processes don't read ".*project.\.npmrc", which sets "@corp:registry", "registry"/,
   );
   assertEquals([line.includes("secret"), more], [false, []]);
 });

@@ -153,7 +153,7 @@ function readFile(path: string): ConfigLayer[] {
   if (value === null) return [];
   if (!isSection(value)) {
     throw new ConfigError(
-      `Configuration "${path}" is malformed: it must be sections such as "distributed:" at the top, not ${
+      `Configuration "${path}" is malformed: its top level must be sections such as "distributed:", not ${
         shown(value)
       }`,
     );
@@ -236,7 +236,7 @@ function inheritedSettings(text: string): ConfigSection {
   } catch {
     // Fall through to the error below.
   }
-  throw new ConfigError(`${INHERITED} does not hold what Dask puts there: JSON in base64`);
+  throw new ConfigError(`The environment variable ${INHERITED} must be a JSON object in base64`);
 }
 
 /** Whether `path` may be read without a prompt. */

@@ -43,7 +43,7 @@ function checkMisplaced(source: string, given: string): void {
     ? "distributed.comm.require-encryption"
     : "distributed.comm.tls";
   throw new ConfigError(
-    `Unknown setting "${given}" in ${source}, which would have no effect: TLS is set below "${wanted}"`,
+    `Unknown setting "${given}" in ${source}, which would have no effect: this TLS setting belongs under "${wanted}"`,
   );
 }
 
@@ -63,7 +63,7 @@ function checkStrictKey(
   const guess = nearestPath(path, known);
   throw new ConfigError(
     `Unknown setting "${given}" in ${source}: ${
-      guess === undefined ? `known are ${known.join(", ")}` : `did you mean "${guess}"?`
+      guess === undefined ? `the known settings are ${known.join(", ")}` : `did you mean "${guess}"?`
     }`,
   );
 }

@@ -220,7 +220,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     const tearDown = () => Promise.race([member.plugin.teardown?.(this.#host), limit.promise]);
     const done = this.#try(name, "tear down", tearDown);
     const text =
-      `It did not end within ${TEARDOWN_SECONDS} s: the ${this.#role} goes on without waiting for it`;
+      `The plugin's teardown did not end within ${TEARDOWN_SECONDS} s, so the ${this.#role} stopped waiting for it`;
     this.#leaving.set(name, { done, giveUp: () => limit.reject(new Error(text)) });
     const error = await done;
     this.#leaving.delete(name);
@@ -272,7 +272,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     this.#logger.error(
       `${this.#role} plugin ${name} failed at "${hook}": ${
         textOf(error)
-      } (further failures there are not logged)`,
+      } (further failures of this hook are not logged)`,
     );
   }
 

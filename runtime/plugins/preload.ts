@@ -50,7 +50,7 @@ export async function preloadPlugins<Host>(
   const modules = preloadsOf(options, config, section);
   const argv = options.preloadArgv ?? stringsOf(config, `${section}.preload-argv`);
   if (modules.length === 0 && (options.preloadArgv ?? []).length > 0) {
-    throw wrongArgument("There are preload arguments but no modules: leave them out, or add preload");
+    throw wrongArgument("There are preload arguments but no modules: omit the arguments, or add preload");
   }
   const plugins: AnyPlugin<Host>[] = [];
   for (const module of modules) { // in order: a module may depend on an earlier one
@@ -85,7 +85,7 @@ function pluginOf<Host>(
   const { daskSetup, daskTeardown } = exports;
   if ("dask_setup" in exports || "dask_teardown" in exports) {
     logger.warning(
-      `"${module}" exports "dask_setup" or "dask_teardown": here they are daskSetup and daskTeardown`,
+      `"${module}" exports "dask_setup" or "dask_teardown", which are ignored: name them daskSetup and daskTeardown`,
     );
   }
   type Hook = (host: Host, argv: readonly string[]) => void | Promise<void>;

@@ -79,7 +79,7 @@ Deno.test("preloadPlugins warns about dask_setup and dask_teardown, and gives th
   for (const name of ["dask_setup", "dask_teardown"]) {
     log.length = 0;
     await load({ preload: [moduleOf(`export const ${name} = 1;`)] });
-    assertStringIncludes(log[0] ?? "", "here they are daskSetup and daskTeardown");
+    assertStringIncludes(log[0] ?? "", "name them daskSetup and daskTeardown");
   }
 });
 

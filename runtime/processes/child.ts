@@ -171,7 +171,10 @@ export class Child implements AsyncDisposable {
       for await (const line of text.pipeThrough(new TextLineStream())) this.#take(line, name);
     } catch (error) {
       if (!signal.aborted) {
-        this.#options.onLine({ text: `(output is lost: ${messageOf(error)})`, stream: name });
+        this.#options.onLine({
+          text: `(cannot read the child process's output: ${messageOf(error)})`,
+          stream: name,
+        });
       }
     }
   }

@@ -89,7 +89,7 @@ Deno.test("Parent.meet refuses a process that was started by hand", async () => 
     ],
   });
   assertEquals((await byHand.ended).code, 1);
-  assert(byHand.stderr.includes("started by its package as a child process, not by hand"), byHand.stderr);
+  assert(byHand.stderr.includes("This module can't be run directly"), byHand.stderr);
 });
 
 Deno.test("Child keeps reading after a message that other output was interleaved with", async () => {

@@ -43,7 +43,7 @@ export class Parent {
     } catch (cause) {
       throw new DistributedError(
         "PROCESS",
-        "This module is started by its package as a child process, not by hand",
+        "This module can't be run directly: @dask/distributed starts it as a child process",
         {
           cause,
         },

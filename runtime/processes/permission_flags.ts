@@ -54,8 +54,8 @@ export async function childFlags(
     const list = missing.map((kind) => `--allow-${kind}`).join(" and ");
     throw new DistributedError(
       "PERMISSION",
-      `A process of its own needs ${list}, which this process lacks or has only in part: it can't pass on limits ` +
-        `that it can't see. Repeat them in "denoFlags" (--deno-flags) of a nanny. A LocalCluster has no such ` +
+      `A child process needs ${list}, which this process lacks or has only in part. A partial permission ` +
+        `can't be passed on: repeat it in "denoFlags" (--deno-flags) of a nanny. A LocalCluster has no such ` +
         `option: start it without "processes"`,
     );
   }

@@ -57,8 +57,8 @@ Deno.test("childFlags passes on unrestricted permissions, and those that the use
     assertEquals(await passedOn(permissions, options), flags);
   }
   const refusal = await passedOn(limited, wanted);
-  assert(refusal.startsWith("A process of its own needs --allow-read, which"), refusal);
+  assert(refusal.startsWith("A child process needs --allow-read, which"), refusal);
   const denied = await passedOn(["--allow-net", "--allow-read", "--deny-read=/etc"], wanted);
-  assert(denied.startsWith("A process of its own needs --allow-read, which"), denied);
+  assert(denied.startsWith("A child process needs --allow-read, which"), denied);
   assert(denied.includes('"denoFlags"'), denied);
 });

@@ -267,7 +267,7 @@ Deno.test("A task that corrupts its actor calls by modifying built-ins fails, an
     Reflect.set(Array.prototype, "toJSON", () => 1);
     return notes.add(1);
   };
-  await assertRejects(() => cluster.client.submit(garble, notes).result(), Error, "can't be read");
+  await assertRejects(() => cluster.client.submit(garble, notes).result(), Error, "unreadable");
   assertEquals(await cluster.client.submit(addOne, notes).result(), 1);
 });
 

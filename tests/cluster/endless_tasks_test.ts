@@ -65,8 +65,8 @@ Deno.test("Status, log and thread count report a cancelled task that can't be st
 
   assertMatch(await log.line(/WARNING.*replacing thread/), /Task "spins-\w+" was cancelled \d+\.\d s ago/);
   assertMatch(
-    await log.line(/ERROR.*does not end/),
-    /Thread \d does not end: task "spins-\w+" .* 1 of 2 threads/,
+    await log.line(/ERROR.*did not exit/),
+    /Thread \d did not exit: task "spins-\w+" .* 1 of 2 threads/,
   );
   const tls = undefined;
   // It comes with a heartbeat.

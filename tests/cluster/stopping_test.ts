@@ -69,7 +69,7 @@ Deno.test("Future.cancel interrupts a loop, and the thread runs the next task", 
   const future = await endless.start(cluster.client, loops);
   await future.cancel();
   assertEquals(await cluster.client.submit((x: number) => x + 1, 1).result(PATIENCE), 2);
-  assertEquals(log.lines.filter((line) => /replacing thread|does not end/.test(line)), []);
+  assertEquals(log.lines.filter((line) => /replacing thread|did not exit/.test(line)), []);
 });
 
 Deno.test("A single-threaded worker runs up to tasksPerThread asynchronous tasks concurrently", async () => {

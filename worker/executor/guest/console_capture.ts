@@ -79,13 +79,15 @@ class Limit {
   dropIfFull(): boolean {
     const second = Math.floor(performance.now() / 1000);
     if (second !== this.#second) {
-      if (this.#refused > 0) this.#write("warning", `(${this.#refused} more lines)`);
+      if (this.#refused > 0) {
+        this.#write("warning", `(${this.#refused} more lines of console output were dropped)`);
+      }
       this.#second = second;
       this.#taken = this.#refused = 0;
     }
     if (this.#taken < LINES_PER_SECOND) return false;
     if (this.#refused++ === 0) {
-      this.#write("warning", `(lines beyond ${LINES_PER_SECOND} a second are left out)`);
+      this.#write("warning", `(console output beyond ${LINES_PER_SECOND} lines per second is dropped)`);
     }
     return true;
   }

@@ -90,7 +90,11 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     try {
       exit();
     } catch { // fails if a task has frozen `globalThis`, for example
-      post({ op: "unusable", reason: "it failed to exit", functionHash: undefined });
+      post({
+        op: "unusable",
+        reason: "its thread or process failed to exit when asked to",
+        functionHash: undefined,
+      });
     }
   };
   setErrorLength(settings.errorLength);

@@ -214,7 +214,9 @@ export class TaskLoop<Large> {
   /** See `TaskServices.noteClient`. */
   noteClient(): ClientTask {
     const job = this.caller();
-    if (job === undefined) throw new DistributedError("NO_TASK", "The task that asks for a client has ended");
+    if (job === undefined) {
+      throw new DistributedError("NO_TASK", "Cannot create a client for a task that has already ended");
+    }
     job.clientEnd ??= { isSpared: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
     this.#notifyIfDue(job);
     const { stopped: { promise: stopped }, ended: { promise: ended } } = job.clientEnd;

@@ -224,12 +224,15 @@ export async function cacheEntry(command: string, entry: string): Promise<void> 
  */
 export async function denoCommand(): Promise<string> {
   if ((Deno.build as { readonly standalone?: boolean }).standalone === true) {
-    throw refusal("this program was made by `deno compile`, and has no Deno to run them with");
+    throw refusal("this program was made by `deno compile`, so it has no Deno executable to start");
   }
   for (const command of [Deno.execPath(), "deno"]) {
     if ((await Deno.permissions.query({ name: "run", command })).state === "granted") return command;
   }
-  throw refusal(`add --allow-run=deno, or, if no "deno" is in the PATH, --allow-run=${Deno.execPath()}`);
+  throw refusal(
+    `this process may not start Deno; add --allow-run=deno, ` +
+      `or, if no "deno" is in the PATH, --allow-run=${Deno.execPath()}`,
+  );
 }
 
 function refusal(reason: string): DistributedError {

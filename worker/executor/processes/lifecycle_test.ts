@@ -66,7 +66,7 @@ Deno.test("ProcessExecutor runs from a remote URL, with the permissions that it 
       env: { DENO_DIR: cache },
     });
   const refused = await run("--allow-run=sh");
-  assertMatch(refused.stderr, /Cannot run tasks in processes: add --allow-run=deno/);
+  assertMatch(refused.stderr, /Cannot run tasks in processes: .*add --allow-run=deno/);
   for (const [args, expected] of [[[], "42\n"], [["import"], "TypeError\n"]] as const) {
     const { code, stdout, stderr } = await run(`--allow-run=${Deno.execPath()}`, ...args);
     assertEquals([code, stdout], [0, expected], stderr);

@@ -528,8 +528,8 @@ function describeEnd(end: ProcessEnd, { heapMib, memoryBytes }: ProcessOptions):
   if (end.reason !== undefined) return end.reason;
   if (end.tooManyBytes > 0) {
     const [used, most] = [end.tooManyBytes, memoryBytes].map(bytesText);
-    return `its process used ${used} of memory, and may use ${most}: raise the memory limit of the worker, or let ` +
-      `the task hold less data at a time`;
+    return `its process used ${used} of memory, but its limit is ${most}: raise the memory limit of the worker, ` +
+      `or let the task hold less data at a time`;
   }
   if (/out of memory|heap limit/i.test(end.stderrTail)) {
     return `its process ran out of memory: "distributed.worker.thread-heap" is ${heapMib} MiB. Hold less data at ` +
@@ -542,7 +542,7 @@ function describeEnd(end: ProcessEnd, { heapMib, memoryBytes }: ProcessOptions):
   if (end.signal !== null) return `its process was ended by ${end.signal}`;
   const unstable = /Unstable API '([^']+)'/.exec(end.stderrTail)?.[1]; // Deno exits instead of throwing
   if (unstable !== undefined) {
-    return `its process ended: Deno lets no task use "${unstable}", which is unstable`;
+    return `its process ended: a task used the unstable API "${unstable}", which is not enabled`;
   }
   return `its process ended (code ${end.code}): a task must not call Deno.exit, process.exit or close`;
 }

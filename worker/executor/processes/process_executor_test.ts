@@ -182,10 +182,10 @@ Deno.test("ProcessExecutor fails the task that ended its process, and runs the o
     ],
     "an unstable API of Deno": [
       () => new Worker("data:text/javascript,", { type: "module", deno: { permissions: "none" } } as object),
-      /its process ended: Deno lets no task use "Worker.deno.permissions", which is unstable/,
+      /its process ended: a task used the unstable API "Worker.deno.permissions"/,
     ],
     "a full heap": [hog, /ran out of memory: "distributed.worker.thread-heap" is 32 MiB/],
-    "memory outside of the heap": [grow, /used .* of memory, and may use 256/],
+    "memory outside of the heap": [grow, /used .* of memory, but its limit is 256/],
   } as const;
   for (const [name, [end, expected]] of Object.entries(ends)) {
     await t.step(name, async () => {
@@ -252,7 +252,10 @@ Deno.test("ProcessExecutor goes on after a timer that a task left behind blocks 
   while (!log.lines.some((line) => line.includes("Process 1 ended"))) {
     assertEquals(await harness.run(() => "ran"), "ran");
   }
-  assertMatch(await log.line(/Process 1 ended/), /it started no task, perhaps because of a timer/);
+  assertMatch(
+    await log.line(/Process 1 ended/),
+    /its process is blocked and starts no task, perhaps because of a timer/,
+  );
 });
 
 Deno.test("ProcessExecutor runs other tasks as usual after one that modified built-ins", async () => {
@@ -290,7 +293,11 @@ Deno.test("ProcessExecutor keeps tasks away from its IPC pipes", async () => {
   };
   for (const text of ["junk that is long enough to be taken for a message", "result: 42\n", "2^52: 3C"]) {
     const { exceptionText } = await harness.fail(junk, [text]);
-    assertMatch(exceptionText, /what it reported can't be read.*a task wrote to file descriptor 1/, text);
+    assertMatch(
+      exceptionText,
+      /its process sent an unreadable report.*a task wrote to file descriptor 1/,
+      text,
+    );
   }
   assertEquals(await harness.run(() => 1), 1);
 });

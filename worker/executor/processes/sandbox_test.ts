@@ -74,7 +74,7 @@ Deno.test("ProcessExecutor runs a task with fewer permissions if it asks for tha
   assertEquals(await run(`read=${folder}/file`), "success");
   assertMatch(
     await run("none"),
-    /NotCapable.*its client did not ask for: add read=.*file to its permissions/,
+    /NotCapable.*the task's client did not ask for: add read=.*file to its permissions/,
   );
   assertMatch(
     await run("read"),

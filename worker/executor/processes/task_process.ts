@@ -240,7 +240,9 @@ export class TaskProcess {
       read: (given) => this.#read(reportFrom(given)),
       onUnreadable: (error) =>
         this.kill(
-          `what it reported can't be read (${String(error)}): a task wrote to file descriptor 1, which ` +
+          `its process sent an unreadable report (${
+            String(error)
+          }): a task wrote to file descriptor 1, which ` +
             `belongs to the worker. Use console.log or Deno.stdout`,
         ),
       onText: (bytes) => this.#isReady && writeAll(bytes), // output that bypasses the tasks' console
@@ -397,7 +399,9 @@ export class TaskProcess {
     if (!this.#isReady && ++this.#startPolls === START_POLLS) this.kill("its process hung during start-up");
     this.#unresponsivePolls = this.isIdle && this.#isBlocked ? this.#unresponsivePolls + 1 : 0;
     if (this.#unresponsivePolls !== UNRESPONSIVE_POLLS) return;
-    this.kill("it started no task, perhaps because of a timer that a task left behind");
+    this.kill(
+      "its process is blocked and starts no task, perhaps because of a timer that a task left behind",
+    );
   }
 
   /** Forgets functions. Tasks that were handed over before still have them. */

@@ -72,7 +72,8 @@ export class AbandonedThreads {
   /** Asks an unresponsive thread, which starts none of its tasks, to exit. */
   addUnresponsive(thread: ExecutorThread): void {
     logger.warning(
-      `Thread ${thread.number} starts no task, perhaps because of a timer that a task left behind: replacing it`,
+      `Thread ${thread.number} is blocked and starts no task, ` +
+        `perhaps because of a timer that a task left behind: replacing it`,
     );
     this.#add(thread, "code left by a task", "(left behind by a task)", 0);
   }
@@ -99,7 +100,7 @@ export class AbandonedThreads {
       logger.info(
         `Thread ${thread.number} has ended after all, ${
           seconds.toFixed(1)
-        } s after ${abandoned.task} was given up`,
+        } s after ${abandoned.task} was abandoned`,
       );
     }
     return true;

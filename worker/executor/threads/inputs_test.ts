@@ -204,7 +204,7 @@ Deno.test("With validation, a task that modifies a read-only input fails", async
   harness.executor.execute([{ ...request, functionHash: "wrong" as FunctionHash }]);
   assertStringIncludes(
     failure(await harness.outcome(request.key)).exceptionText,
-    "has changed the result",
+    "has changed its input",
   );
 });
 

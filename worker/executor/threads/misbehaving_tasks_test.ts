@@ -290,7 +290,7 @@ Deno.test("ThreadExecutor bounds what a task prints", async () => {
   const last = await log.line(/xxx/);
   assert(last.length < 10_000, `${last.length} characters`);
   assert(log.lines.length < 10_000, `${log.lines.length} lines`);
-  assertMatch(await log.line(/more lines/), /WARNING - .*\(\d+ more lines\)/);
+  assertMatch(await log.line(/more lines/), /WARNING - .*\(\d+ more lines of console output were dropped\)/);
 });
 
 Deno.test("ThreadExecutor still logs an error after a flood of lines, and formats no dropped line", async () => {
@@ -305,7 +305,7 @@ Deno.test("ThreadExecutor still logs an error after a flood of lines, and format
     return calls - formatted;
   };
   assertEquals(await harness.run(print, []), 1);
-  await log.line(/WARNING - .*left out/);
+  await log.line(/WARNING - .*is dropped/);
   await log.line(/ERROR - .*fatal/);
 });
 

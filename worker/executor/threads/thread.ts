@@ -440,7 +440,9 @@ export class ExecutorThread {
     try {
       this.#calls.handle(message);
     } catch (error) {
-      this.#reason ??= `its calls of an actor can't be read (${String(error)}); did a task change built-ins?`;
+      this.#reason ??= `its thread sent unreadable actor calls (${
+        String(error)
+      }); did a task change built-ins?`;
       void this.terminate();
     }
   }
@@ -474,7 +476,7 @@ export class ExecutorThread {
       const zeroTime = timeOrigin() + this.#zeroAt;
       for (let i = 0; i < rows.length; i++) this.#addOutcome(rows[i] as PackedOutcome, report, zeroTime);
     } catch (error) {
-      this.#reason ??= `its report can't be read: ${messageOf(error)}`;
+      this.#reason ??= `its thread sent an unreadable report: ${messageOf(error)}`;
       void this.terminate();
     }
   }

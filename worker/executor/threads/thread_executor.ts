@@ -282,8 +282,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     thread.closeConnections();
     const left = this.#replaceAbandoned(this.#endStopped(thread));
     logger.error(
-      `Thread ${thread.number} does not end: ${task} is in a synchronous call, which Deno can't stop. It keeps a ` +
-        `core busy until that returns. This worker has ${left} of ${this.nthreads} threads now`,
+      `Thread ${thread.number} did not exit: ${task} is in a synchronous call, which Deno can't stop. It keeps a ` +
+        `core busy until the call returns. This worker has ${left} of ${this.nthreads} threads now`,
     );
   }
 
@@ -420,8 +420,9 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     clearTimeout(timer);
     if (end !== "stuck") return;
     logger.warning(
-      `Executor thread ${thread.number} did not end within ${this.#closeGraceMs} ms: the machine is very busy, ` +
-        `or it runs a synchronous call, which Deno can't stop, and keeps a core busy until that returns`,
+      `Executor thread ${thread.number} did not end within ${this.#closeGraceMs} ms: either the machine is very busy, ` +
+        `or the thread is in a synchronous call. Deno can't stop such a call, ` +
+        `which keeps a core busy until it returns`,
     );
     await thread.terminate();
   }

@@ -27,7 +27,7 @@ import type { TaskCalls } from "../../executor.ts";
 const ERRORS = new ErrorBuilder();
 
 /** The cause given for a lost actor if the worker reports none. */
-const WHY_LOST = "it failed, or its client disposed of it before the calling tasks had finished";
+const WHY_LOST = "the actor failed, or its client disposed of it before the calling tasks had finished";
 
 /** Dependencies of {@linkcode TaskActors}. */
 export interface TaskActorsParts {

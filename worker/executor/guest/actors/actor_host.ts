@@ -60,7 +60,7 @@ export class ActorHost {
       const hosted = this.#actors.get(id);
       if (name === null) return hosted?.object !== undefined;
       if (hosted === undefined) {
-        throw new Error("its thread ended between two calls; the worker's log says why");
+        throw new Error("the actor's thread ended between two calls; the worker's log says why");
       }
       const call = () => callMethod(hosted, String(name), args);
       const value = hosted.last === undefined ? call() : hosted.last.then(call, call);

@@ -58,7 +58,9 @@ export class LoadedFunction {
    */
   get(): TaskFunction {
     if (this.#fn === undefined) {
-      if (this.#body === undefined) throw new FunctionLoadError("Cannot load a function: its body is gone");
+      if (this.#body === undefined) {
+        throw new FunctionLoadError("Cannot load a function: its serialized body was already released");
+      }
       this.#fn = loadFunction(this.#body, this.#checks, undefined, this.#hash);
       this.onlyReads = inputUseOfFunction(this.#fn).sharing !== "none";
       this.outlivesRelease = this.onlyReads && this.#body.length <= RELEASED_BYTES_MAX;

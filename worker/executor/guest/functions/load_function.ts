@@ -93,7 +93,7 @@ export function loadFunction(
     );
   }
   if (typeof name !== "string" || typeof source !== "string") {
-    throw new FunctionLoadError(`Cannot load a function: "name" and "source" of its body must be strings`);
+    throw new FunctionLoadError(`Cannot load a function: its fields "name" and "source" must be strings`);
   }
   const digest = hash ?? createHash("sha256").update(body).digest("hex");
   const url = `task:${encodeURIComponent(name)}/${digest.slice(0, 16)}`;
@@ -115,7 +115,7 @@ export function loadFunction(
 function loadFused(bodies: unknown, checks: CheckSnippets | undefined): TaskFunction {
   if (!Array.isArray(bodies) || bodies.length === 0 || !bodies.every((body) => body instanceof Uint8Array)) {
     throw new FunctionLoadError(
-      `Cannot load a fused function: "bodies" of its body must be a list of bodies`,
+      `Cannot load a fused function: its field "bodies" must be a non-empty list of byte arrays`,
     );
   }
   const steps = bodies.map((body) => loadFunction(body, checks));
@@ -152,12 +152,12 @@ export function callImportedBy(later: typeof callLater): void {
 function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
   const { url, export: name, files, imports, scopes, texts, web } = body;
   if (typeof url !== "string" || typeof name !== "string") {
-    throw new FunctionLoadError(`Cannot load a function: "url" and "export" of its body must be strings`);
+    throw new FunctionLoadError(`Cannot load a function: its fields "url" and "export" must be strings`);
   }
   const hasVersions = isRecord(files) && isRecord(imports);
   if (web !== undefined && !(hasVersions && isWebPins(web))) {
     throw new FunctionLoadError(
-      `Cannot load "${name}" of "${url}": "web" of its body must have the maps "remote", "redirects" and ` +
+      `Cannot load "${name}" of "${url}": the function's field "web" must have the maps "remote", "redirects" and ` +
         `"specifiers" and the list "roots", and come with "files" and "imports"; use the same version on ` +
         "client and worker",
     );
@@ -270,7 +270,8 @@ async function loadWorkerClient(...args: readonly unknown[]): Promise<unknown> {
     const [why] = String(cause).split(/\n|, run again/, 1);
     throw new FunctionLoadError(
       `This task can't have a client, as its process could not load this package (${why}). ` +
-        `Tasks can in threads of a worker with --allow-read, and in processes with --task-permissions ${NEEDED}`,
+        `Start the worker with --allow-read if tasks run in threads, ` +
+        `or with --task-permissions ${NEEDED} if they run in processes`,
       { cause },
     );
   }

@@ -35,12 +35,12 @@ Deno.test("loadFunction refuses damaged and unknown bodies", async (t) => {
   const refused: readonly (readonly [unknown, string])[] = [
     [[1], "its body is not a map"],
     [{ kind: "pickle" }, `Cannot load a function of kind "pickle"`],
-    [{ kind: "module", url: "data:," }, `"url" and "export" of its body must be strings`],
+    [{ kind: "module", url: "data:," }, `fields "url" and "export" must be strings`],
     [
       { kind: "module", url: "data:,", export: "f", files: {}, imports: {}, web: {} },
-      `"web" of its body must`,
+      `field "web" must`,
     ],
-    [{ kind: "source", name: 1, source: "x" }, `"name" and "source" of its body must be strings`],
+    [{ kind: "source", name: 1, source: "x" }, `fields "name" and "source" must be strings`],
     [{ kind: "source", name: "f", source: "nope(" }, `Cannot load function "f": SyntaxError`],
     [{ kind: "source", name: "f", source: "missing" }, `Cannot load function "f": ReferenceError`],
     [{ kind: "source", name: "f", source: "1" }, "its source evaluates to type number, not to a function"],

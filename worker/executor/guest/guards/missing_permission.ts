@@ -43,7 +43,7 @@ export function explainPermissionError(error: unknown, given: GivenPermissions |
         "if it has a nanny";
     }
     if (given.byClient) {
-      return `${access}, which its client did not ask for: add ${wanted} to its permissions`;
+      return `${access}, which the task's client did not ask for: add ${wanted} to its permissions`;
     }
     const all = given.text === "none" ? wanted : `${given.text},${wanted}`;
     return `${access}, which tasks of this worker lack: start it with --task-permissions ${all}`;

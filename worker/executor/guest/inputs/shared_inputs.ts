@@ -172,10 +172,10 @@ function keysOfInputs({ task, batch }: Job): (key: number) => boolean {
 
 function warningFor({ isReadOnly }: InputUse): string {
   const advice = isReadOnly
-    ? "The thread could not keep these: submit the tasks of one input together, or raise --memory-limit and " +
-      "--thread-heap"
-    : "If it changes none of its inputs, submit readOnly(fn): then its tasks share them";
-  return `Tasks of this function spend much of their time on copies of the same inputs. ${advice}`;
+    ? "These inputs did not stay in the thread's cache: submit tasks that share an input together, or raise " +
+      "--memory-limit and --thread-heap"
+    : "If the function changes none of its inputs, submit readOnly(fn), so that its tasks can share them";
+  return `Tasks of this function spend much of their time copying the same inputs. ${advice}`;
 }
 
 function checkUnchanged({ key }: Job, use: InputUse, value: unknown, payload: Serialized): void {
@@ -184,5 +184,7 @@ function checkUnchanged({ key }: Job, use: InputUse, value: unknown, payload: Se
   const advice = use.isReadOnly
     ? "use readOnly() only for functions that change no input"
     : "please report this bug";
-  throw new Error(`Task "${key}" would get a result that another task has changed: ${advice}`);
+  throw new Error(
+    `Task "${key}" cannot run, because another task has changed one of its shared inputs: ${advice}`,
+  );
 }

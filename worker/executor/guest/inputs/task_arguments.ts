@@ -164,7 +164,8 @@ export function checkViewed({ key, viewed, task }: Job): void {
     if (checksumOf(buffer) === checksum) continue;
     const [, argument] = task[5].find((reference) => reference[0] === position) ?? [];
     throw new Error(
-      `Task "${key}" has changed the result in args[${argument}], which others use: please report this bug`,
+      `Task "${key}" has changed its input in args[${argument}], which is shared with other tasks: ` +
+        `please report this bug`,
     );
   }
 }

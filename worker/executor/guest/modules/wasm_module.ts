@@ -17,7 +17,7 @@ const NO_SOURCE = new RegExp(`(?:${DENO_ERRORS.join("|")})(?![.] In)`, "g");
 export function explainImportSource(text: string): string {
   return text.replace(
     NO_SOURCE,
-    "$&. In and after a remoteModule, Deno can't import the source of WebAssembly: use " +
+    "$&. In a thread that has loaded a remoteModule, Deno can't import the source of WebAssembly: use " +
       "WebAssembly.compile(await Deno.readFile(path)), or import the module itself",
   );
 }
