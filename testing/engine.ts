@@ -323,7 +323,8 @@ export class Engine {
     const text =
       `The program is waiting, but nothing has made progress for ${this.#options.limit} s of the cluster's time` +
       (named.length === 0 ? "" : `: ${named.join(", ")}`) +
-      `. Workers: ${[...this.workers.keys()].join(", ") || "none"}. The option "patience" allows more`;
+      `. Workers: ${[...this.workers.keys()].join(", ") || "none"}. ` +
+      `To wait longer, raise the option "patience"`;
     this.#stalled.reject(new DistributedError("STALLED", text));
     for (const { session } of this.#clients.values()) void session.close(text);
   }

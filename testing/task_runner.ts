@@ -265,7 +265,9 @@ function argumentsOf(
   placeInputs(values, references, (name) => {
     const result = results.get(name);
     if (result !== undefined) return deserializeValue(isolated(result));
-    throw new ReferenceError(`Cannot run task "${key}": the result of task "${name}" was not given`);
+    throw new ReferenceError(
+      `Cannot run task "${key}": the executor was not given the result of its dependency "${name}"`,
+    );
   });
   return values;
 }

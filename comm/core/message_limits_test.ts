@@ -78,7 +78,7 @@ Deno.test("Comm.read accepts references to repeated strings only on a stream", a
   const batch = [{ op: "update-graph", keys: ["k".repeat(40), "k".repeat(40)] }];
   client.becomeStream();
   await client.write(batch);
-  await assertRejects(() => server.read(), Error, "repeated strings");
+  await assertRejects(() => server.read(), Error, "string table expand to");
   server.becomeStream();
   await client.write(batch);
   assertEquals(await server.read(), batch);

@@ -29,7 +29,7 @@ export function compressionSetting(setting: unknown): Compression {
   if (setting === null || setting === undefined || setting === false) return null;
   if (setting === "auto" || setting === "lz4") return "lz4";
   throw new TypeError(
-    `Invalid compression setting "${String(setting)}": valid are null, false, "auto" and "lz4"`,
+    `Invalid compression setting "${String(setting)}": the valid values are null, false, "auto" and "lz4"`,
   );
 }
 
@@ -77,6 +77,6 @@ export function decompress(frame: Uint8Array, compression: unknown, most = Infin
   if (compression === "lz4") return lz4Decompress(frame, most);
   throw new SerializationError(
     `Cannot read a payload compressed with "${String(compression)}": only "lz4" is supported; ` +
-      `set distributed.comm.compression to "lz4" or null where it was sent`,
+      `set distributed.comm.compression to "lz4" or null in the sending process`,
   );
 }

@@ -141,15 +141,19 @@ function writeLength(out: Uint8Array, start: number, value: number): number {
  */
 export function lz4Decompress(packed: Uint8Array, most = Infinity): Uint8Array<ArrayBuffer> {
   const size = sizeOf(packed);
-  if (size > packed.length * RATIO_MAX) throw damaged(`${packed.length} bytes can't hold ${size}`);
-  if (size > most) throw damaged(`it holds ${size} bytes, and at most ${most} are read here`);
+  if (size > packed.length * RATIO_MAX) {
+    throw damaged(
+      `its header declares ${size} bytes, which is more than ${packed.length} bytes can expand to`,
+    );
+  }
+  if (size > most) throw damaged(`the block expands to ${size} bytes, but the limit is ${most}`);
   const out = new Uint8Array(size);
   lz4DecompressInto(packed, out);
   return out;
 }
 
 function sizeOf(packed: Uint8Array): number {
-  if (packed.length < 5) throw damaged("too short");
+  if (packed.length < 5) throw damaged("the block is too short to have a header and data");
   return new DataView(packed.buffer, packed.byteOffset, 4).getUint32(0, true);
 }
 
@@ -160,7 +164,9 @@ function sizeOf(packed: Uint8Array): number {
  */
 export function lz4DecompressInto(packed: Uint8Array, out: Uint8Array): void {
   const size = sizeOf(packed);
-  if (size !== out.length) throw damaged(`it holds ${size} bytes, not ${out.length}`);
+  if (size !== out.length) {
+    throw damaged(`the block expands to ${size} bytes, but ${out.length} were expected`);
+  }
   let from = 4;
   let to = 0;
   while (from < packed.length) {
@@ -168,30 +174,34 @@ export function lz4DecompressInto(packed: Uint8Array, out: Uint8Array): void {
     let literals = token >> 4;
     if (literals === 15) {
       for (let byte = 255; byte === 255; literals += byte) {
-        if (from >= packed.length) throw damaged("it ends inside a length");
+        if (from >= packed.length) throw damaged("the block ends in the middle of a length field");
         byte = packed[from++] as number;
       }
     }
-    if (to + literals > size || from + literals > packed.length) throw damaged("literals beyond the end");
+    if (to + literals > size || from + literals > packed.length) {
+      throw damaged("a run of literals extends past the end of the input or output");
+    }
     copy(packed, from, out, to, literals);
     from += literals;
     to += literals;
     if (from >= packed.length) break;
     const offset = (packed[from] as number) | ((packed[from + 1] ?? 0) << 8);
     from += 2;
-    if (offset === 0 || offset > to) throw damaged("a match before the start");
+    if (offset === 0 || offset > to) {
+      throw damaged("a match has an offset outside the data decompressed so far");
+    }
     let length = (token & 15) + MIN_MATCH;
     if ((token & 15) === 15) {
       for (let byte = 255; byte === 255; length += byte) {
-        if (from >= packed.length) throw damaged("it ends inside a length");
+        if (from >= packed.length) throw damaged("the block ends in the middle of a length field");
         byte = packed[from++] as number;
       }
     }
-    if (to + length > size) throw damaged("a match beyond the end");
+    if (to + length > size) throw damaged("a match extends past the end of the output");
     repeat(out, to, offset, length);
     to += length;
   }
-  if (to !== size) throw damaged(`holds ${to} bytes and announces ${size}`);
+  if (to !== size) throw damaged(`the block expands to ${to} bytes, but its header declares ${size}`);
 }
 
 function damaged(reason: string): SerializationError {

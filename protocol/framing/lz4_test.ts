@@ -49,7 +49,11 @@ Deno.test("lz4Decompress refuses damaged blocks, and never fails otherwise", () 
     }),
     { seed, numRuns: 3000 },
   );
-  assertThrows(() => lz4Decompress(Uint8Array.of(255, 255, 255, 255, 0)), SerializationError, "can't hold");
+  assertThrows(
+    () => lz4Decompress(Uint8Array.of(255, 255, 255, 255, 0)),
+    SerializationError,
+    "can expand to",
+  );
 });
 
 Deno.test("maybeCompress skips frames that don't shrink enough, or whose sample doesn't", () => {
@@ -119,18 +123,18 @@ Deno.test("lz4Decompress copies both overlapping and non-overlapping matches", (
 
 Deno.test("lz4Decompress says what is wrong with a block", () => {
   const damaged: readonly (readonly [block: Uint8Array, words: string])[] = [
-    [block(1), "too short"],
-    [Uint8Array.of(0xff, 0xff, 0, 0, 0x10, 1), "6 bytes can't hold 65535"],
-    [block(5, 0x50, 1), "literals beyond the end"],
-    [block(1, 0x20, 1, 2), "literals beyond the end"],
-    [block(20, 0xf0), "it ends inside a length"],
-    [block(20, 0xf0, 255), "it ends inside a length"],
-    [block(20, 0x1f, 1, 1, 0), "it ends inside a length"],
-    [block(9, 0x14, 1, 0, 0), "a match before the start"],
-    [block(9, 0x14, 1, 2, 0), "a match before the start"],
-    [block(9, 0x14, 1, 1, 1), "a match before the start"],
-    [block(8, 0x14, 1, 1, 0), "a match beyond the end"],
-    [block(10, 0x10, 1), "holds 1 bytes and announces 10"],
+    [block(1), "the block is too short to have a header and data"],
+    [Uint8Array.of(0xff, 0xff, 0, 0, 0x10, 1), "declares 65535 bytes, which is more than 6 bytes"],
+    [block(5, 0x50, 1), "a run of literals extends past the end of the input or output"],
+    [block(1, 0x20, 1, 2), "a run of literals extends past the end of the input or output"],
+    [block(20, 0xf0), "the block ends in the middle of a length field"],
+    [block(20, 0xf0, 255), "the block ends in the middle of a length field"],
+    [block(20, 0x1f, 1, 1, 0), "the block ends in the middle of a length field"],
+    [block(9, 0x14, 1, 0, 0), "a match has an offset outside the data decompressed so far"],
+    [block(9, 0x14, 1, 2, 0), "a match has an offset outside the data decompressed so far"],
+    [block(9, 0x14, 1, 1, 1), "a match has an offset outside the data decompressed so far"],
+    [block(8, 0x14, 1, 1, 0), "a match extends past the end of the output"],
+    [block(10, 0x10, 1), "expands to 1 bytes, but its header declares 10"],
   ];
   for (const [bytes, words] of damaged) assertThrows(() => lz4Decompress(bytes), SerializationError, words);
 });
@@ -148,7 +152,7 @@ Deno.test("maybeCompress tries frames of 10,000 bytes and more, and samples all 
 Deno.test("lz4Decompress enforces its size limit to the byte", () => {
   const packed = lz4Compress(new Uint8Array(100));
   assertEquals(lz4Decompress(packed, 100), new Uint8Array(100));
-  assertThrows(() => lz4Decompress(packed, 99), SerializationError, "at most 99");
+  assertThrows(() => lz4Decompress(packed, 99), SerializationError, "the limit is 99");
 });
 
 Deno.test("lz4DecompressInto restores repetitions of any period and length, and writes nowhere else", () => {
@@ -161,7 +165,11 @@ Deno.test("lz4DecompressInto restores repetitions of any period and length, and 
     }
   }
   const packed = lz4Compress(new Uint8Array(50));
-  assertThrows(() => lz4DecompressInto(packed, new Uint8Array(49)), SerializationError, "50 bytes, not 49");
+  assertThrows(
+    () => lz4DecompressInto(packed, new Uint8Array(49)),
+    SerializationError,
+    "50 bytes, but 49 were expected",
+  );
 });
 
 Deno.test("lz4Sequences counts the matches, and the literals at the end, however long they are", () => {

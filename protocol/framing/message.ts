@@ -192,7 +192,7 @@ class FramePayloads implements PayloadSource {
     const encoded = this.#frames[index];
     if (encoded === undefined) {
       throw new MsgpackError(
-        `Cannot decode a message: a payload refers to frame ${index} of ${this.#frames.length}`,
+        `Cannot decode a message: a payload refers to frame ${index}, but there are only ${this.#frames.length} frames`,
       );
     }
     if (index < this.#next) {
@@ -213,7 +213,8 @@ class FramePayloads implements PayloadSource {
       start + count > this.#frames.length
     ) {
       throw new MsgpackError(
-        `Cannot decode a message: a payload of ${String(count)} frames begins at ${start}`,
+        `Cannot decode a message: a payload declares ${String(count)} frames from index ${start} on, ` +
+          `but the message has ${this.#frames.length} frames`,
       );
     }
     this.#next = start + count;

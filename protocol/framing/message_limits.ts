@@ -62,10 +62,10 @@ export function tooLarge(what: keyof MessageLimits, has: number, most: number): 
  */
 function adviceOn(what: keyof MessageLimits, most: number): string {
   if (what === "values" && most === REQUEST_VALUES) {
-    return "Send less at a time: this limit of requests is not configurable";
+    return "Send less at a time: this limit on the size of requests is not configurable";
   }
-  const unless = most === OBSERVER[what] ? ", unless this client may only observe" : "";
-  return `Send less at a time, or raise distributed.comm.limits.message-${what} there${unless}`;
+  const unless = most === OBSERVER[what] ? " (the limit is fixed for clients with only observe access)" : "";
+  return `Send less at a time, or raise distributed.comm.limits.message-${what} on the peer${unless}`;
 }
 
 /** Throws {@linkcode MessageTooLarge} if a message exceeds `limits`. */

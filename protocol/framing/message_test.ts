@@ -87,7 +87,7 @@ Deno.test("decodeMessage uses little memory for many distinct short strings", ()
 
 Deno.test("decodeMessage refuses many numbers as keys, which can be chosen to collide", () => {
   const keys = Array.from({ length: 1001 }, (_, i) => i);
-  const refused = "more than 1000 numbers are keys of a map, or in a set";
+  const refused = "a map or set has more than 1000 numeric keys";
   bothRefuse(encodeMessage(new Map(keys.map((key) => [key, 0]))), refused);
   bothRefuse(
     encodeMessage(new Map<unknown, number>([["a", 0], ...keys.map((key) => [key, 0] as const)])),
@@ -219,9 +219,12 @@ Deno.test("checkMessageSize names the exceeded limit and its setting", () => {
 Deno.test("MessageTooLarge advises to raise a setting only if that helps", () => {
   const said = (values: number) =>
     assertThrows(() => checkMessageSize([], 300_000, { ...UNLIMITED, values }), MessageTooLarge).message;
-  assertMatch(said(100_000), /Send less at a time, or raise distributed.comm.limits.message-values there$/);
-  assertMatch(said(250_000), /Send less at a time: this limit of requests is not configurable$/);
-  assertMatch(said(10_000), /unless this client may only observe$/);
+  assertMatch(
+    said(100_000),
+    /Send less at a time, or raise distributed.comm.limits.message-values on the peer$/,
+  );
+  assertMatch(said(250_000), /Send less at a time: this limit on the size of requests is not configurable$/);
+  assertMatch(said(10_000), /fixed for clients with only observe access\)$/);
 });
 
 Deno.test("decodeMessage refuses a payload whose header is no map", () => {
@@ -247,7 +250,7 @@ Deno.test("decodeMessage rejects many long string keys, which collide if they ha
   const texts = (count: number, length = 16_384) =>
     Array.from({ length: count }, (_, i) => `${i}`.padStart(length, "k"));
   const record = (keys: readonly string[]) => Object.fromEntries(keys.map((key) => [key, 0]));
-  const refused = "more than 32 keys of maps, or members of sets, have more than 16383 characters";
+  const refused = "more than 32 map or set keys longer than 16383 characters";
   const keys = texts(33);
   bothRefuse(encodeMessage(record(keys)), refused);
   bothRefuse(encodeMessage(keys.map((key) => record([key]))), refused); // names of all objects share a table

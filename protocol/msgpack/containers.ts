@@ -113,7 +113,7 @@ export class NumericKeys {
     }
     if (this.#count < this.#most) this.#count++;
     else if (typeof key !== "string" || this.#collides(key)) {
-      throw new MsgpackError(`Cannot decode: more than ${this.#most} numbers are keys of a map, or in a set`);
+      throw new MsgpackError(`Cannot decode: a map or set has more than ${this.#most} numeric keys`);
     }
   }
 
@@ -142,7 +142,7 @@ export class LongKeys {
   add(key: unknown): void { // hot: per key
     if (typeof key !== "string" || key.length <= HASHED_MAX || ++this.#count <= this.#most) return;
     throw new MsgpackError(
-      `Cannot decode: more than ${this.#most} keys of maps, or members of sets, have more than ${HASHED_MAX} characters`,
+      `Cannot decode: the message has more than ${this.#most} map or set keys longer than ${HASHED_MAX} characters`,
     );
   }
 }

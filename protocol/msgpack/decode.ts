@@ -216,7 +216,7 @@ export class Decoder implements ValueReader {
 
   #checkAtEnd(): void {
     const rest = this.#bytes.byteLength - this.#at;
-    if (rest > 0) throw new MsgpackError(`Cannot decode: ${rest} bytes follow the value`);
+    if (rest > 0) throw new MsgpackError(`Cannot decode: ${rest} unexpected bytes follow the value`);
   }
 
   /**
@@ -525,12 +525,12 @@ export class Decoder implements ValueReader {
   #descend(values: number): void {
     const limits = this.#limits;
     if (++this.#depth > limits.depth) {
-      throw new MsgpackError(`Cannot decode: nested deeper than ${limits.depth}`);
+      throw new MsgpackError(`Cannot decode: the value is nested deeper than ${limits.depth}`);
     }
     if ((this.#values += values) > this.#valuesMax) {
       const isCompact = this.#valuesMax < limits.values;
       const most = isCompact ? `${COMPACT_FORM_VALUES} values in a compact form` : `${limits.values} values`;
-      throw new MsgpackError(`Cannot decode: more than ${most}`);
+      throw new MsgpackError(`Cannot decode: the message has more than ${most}`);
     }
   }
 
@@ -555,7 +555,7 @@ export class Decoder implements ValueReader {
     try {
       return readShortUtf8(this.#bytes, at, at + count) ?? decodeUtf8(this.#bytes.subarray(at, at + count));
     } catch (cause) {
-      throw new MsgpackError(`Cannot decode: the string at ${at} is not UTF-8`, { cause });
+      throw new MsgpackError(`Cannot decode: the string at byte ${at} is not UTF-8`, { cause });
     }
   }
 
@@ -580,7 +580,9 @@ export class Decoder implements ValueReader {
   }
 
   #truncated(): never {
-    throw new MsgpackError(`Cannot decode: a value is longer than the ${this.#bytes.length} bytes given`);
+    throw new MsgpackError(
+      `Cannot decode: the input of ${this.#bytes.length} bytes ends in the middle of a value`,
+    );
   }
 }
 

@@ -422,7 +422,7 @@ export class Encoder implements ValueWriter {
         }
       }
       if (open.length >= DEPTH_MAX) {
-        throw new MsgpackError(`Cannot encode a message: nested deeper than ${DEPTH_MAX}`);
+        throw new MsgpackError(`Cannot encode a message: it is nested deeper than ${DEPTH_MAX}`);
       }
     }
     open.push(container);
@@ -523,7 +523,11 @@ export class Encoder implements ValueWriter {
       this.#view.setUint16(at + 1, count);
       head = 3;
     } else {
-      if (count > 0xffffffff) throw new MsgpackError(`Cannot encode a message: ${count} bytes in one value`);
+      if (count > 0xffffffff) {
+        throw new MsgpackError(
+          `Cannot encode a message: a binary value has ${count} bytes, but must be below 4 GiB`,
+        );
+      }
       this.#bytes[at] = 0xc6;
       this.#view.setUint32(at + 1, count);
       head = 5;

@@ -102,7 +102,11 @@ Deno.test("decodeMsgpack rejects lengths that exceed the input before it allocat
     255,
   ]];
   for (const bytes of hostile) {
-    assertThrows(() => decodeMsgpack(Uint8Array.from([...bytes, 1, 2])), MsgpackError, "longer than");
+    assertThrows(
+      () => decodeMsgpack(Uint8Array.from([...bytes, 1, 2])),
+      MsgpackError,
+      "in the middle of a value",
+    );
   }
 });
 
@@ -124,7 +128,7 @@ Deno.test("decodeMsgpack refuses extension types, the unused byte, bad UTF-8 and
   assertThrows(() => decodeMsgpack(Uint8Array.of(0xc1)), MsgpackError, "is not a MessagePack tag");
   assertThrows(() => decodeMsgpack(Uint8Array.of(0xa2, 0xc3, 0x28)), MsgpackError, "UTF-8");
   assertThrows(() => decodeMsgpack(Uint8Array.of(0x81, 0xa2, 0xc3, 0x28, 1)), MsgpackError, "UTF-8");
-  assertThrows(() => decodeMsgpack(Uint8Array.of(1, 2)), MsgpackError, "1 bytes follow");
+  assertThrows(() => decodeMsgpack(Uint8Array.of(1, 2)), MsgpackError, "1 unexpected bytes");
 });
 
 Deno.test("decodeMsgpack keeps a byte order mark", () => {

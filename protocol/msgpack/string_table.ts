@@ -128,7 +128,9 @@ export class StringTableReader {
     if (text === undefined) throw new MsgpackError(`Cannot decode: the string table has no entry ${number}`);
     this.#repeatedBytes += text.length;
     if (this.#repeatedBytes <= most) return text;
-    throw new MsgpackError(`Cannot decode: repeated strings have more than ${most} bytes`);
+    throw new MsgpackError(
+      `Cannot decode: the references to the string table expand to more than ${most} bytes`,
+    );
   }
 
   /** Empties the table. */

@@ -88,7 +88,7 @@ Deno.test("Repeated strings count with their whole length towards the limits of 
   const bytes = 100 * KEY.length;
   assertThrows(() => encodeMessage(batch, { forms, limits: { ...UNLIMITED, bytes } }), MessageTooLarge);
   const read = (repeatedBytes: number) => decodeMessage(framesOf(...batch), { ...LIMITS, repeatedBytes });
-  assertThrows(() => read(bytes - 1), MsgpackError, "repeated strings have more than");
+  assertThrows(() => read(bytes - 1), MsgpackError, "string table expand to more than");
   assertEquals(read(bytes), batch);
 });
 

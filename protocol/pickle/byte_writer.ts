@@ -77,7 +77,7 @@ export class ByteWriter {
     let count = 1;
     while (count < 0xff && BigInt.asIntN(8 * count, value) !== value) count++;
     if (BigInt.asIntN(8 * count, value) !== value) {
-      throw new SerializationError("Cannot write a pickle: integer too large");
+      throw new SerializationError("Cannot write a pickle: an integer needs more than 255 bytes");
     }
     this.byte(0x8a); // LONG1
     this.byte(count);

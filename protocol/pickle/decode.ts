@@ -326,12 +326,14 @@ class PickleReader {
   }
 
   #toMark(): unknown[] {
-    return this.#stack.splice(this.#marks.pop() ?? fail("a mark is missing"));
+    return this.#stack.splice(
+      this.#marks.pop() ?? fail("an opcode needs a MARK on the stack, but there is none"),
+    );
   }
 
   #put(index: number): true {
     // Python numbers memo entries from 0. Unbounded indexes would let a peer cause hash collisions.
-    if (index > Math.max(this.#bytes.length, 0xffff)) fail(`its memo has no index ${index}`);
+    if (index > Math.max(this.#bytes.length, 0xffff)) fail(`the memo index ${index} is too large`);
     const isNext = index === this.#memo.length && this.#scattered.size === 0;
     if (isNext || index < this.#memo.length) this.#memo[index] = this.#top();
     else this.#scattered.set(index, this.#top());
@@ -403,14 +405,14 @@ class PickleReader {
 
   #line(): string {
     const end = this.#bytes.indexOf(0x0a, this.#at);
-    if (end < 0) fail("a line does not end");
+    if (end < 0) fail("the name of a module or member has no closing newline");
     const text = this.#text(end - this.#at);
     this.#at = end + 1;
     return text;
   }
 
   #long(count: number): number | bigint {
-    if (count > LONG_BYTES_MAX) fail(`an integer has ${count} bytes`);
+    if (count > LONG_BYTES_MAX) fail(`an integer has ${count} bytes, but the limit is ${LONG_BYTES_MAX}`);
     if (count === 0) return 0;
     if (count <= SAFE_LONG_BYTES) {
       const at = this.#take(count);
@@ -429,8 +431,10 @@ function itemsOf(args: unknown): readonly unknown[] {
 }
 
 function textOf(name: unknown): string {
-  if (typeof name !== "string") fail("a name is not a string");
-  return name.length > NAME_MAX ? fail(`a name has ${name.length} characters`) : name;
+  if (typeof name !== "string") fail("the name of a module or member is not a string");
+  return name.length > NAME_MAX
+    ? fail(`the name of a module or member has ${name.length} characters, but the limit is ${NAME_MAX}`)
+    : name;
 }
 
 function fail(reason: string): never {

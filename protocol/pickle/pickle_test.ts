@@ -123,7 +123,7 @@ Deno.test("encodePickle rejects unsupported types", () => {
   const cycle: unknown[] = [];
   cycle.push(cycle);
   assertThrows(() => encodePickle(cycle), SerializationError, "deeper");
-  assertThrows(() => encodePickle(2n ** 3000n), SerializationError, "too large");
+  assertThrows(() => encodePickle(2n ** 3000n), SerializationError, "more than 255 bytes");
 });
 
 /** Returns the bytes of a pickle from numbers and ASCII texts. */
@@ -234,11 +234,11 @@ Deno.test("decodePickle refuses damaged pickles, and says what is wrong with the
     [["K", 1, 0x86, "."], "its stack is empty"],
     [["2."], "its stack is empty"],
     [["K", 1, "(."], "its stack is empty"],
-    [["t."], "a mark is missing"],
+    [["t."], "an opcode needs a MARK on the stack, but there is none"],
     [["h", 0, "."], "its memo has no entry 0"],
     [["K", 1, "K", 2, "a."], "an item is appended to a non-list"],
     [["]K", 1, "K", 2, "s."], "an entry is set on a non-dict"],
-    [["cm.n"], "a line does not end"],
+    [["cm.n"], "the name of a module or member has no closing newline"],
     [[0x97, "."], "an out-of-band buffer is missing"],
     [["\xff"], "unknown opcode 0xff at 0"],
     [["N", "\xff"], "unknown opcode 0xff at 1"],
@@ -274,7 +274,7 @@ Deno.test("encodePickle writes numbers as Python does", () => {
   }
   const widest = 2n ** (8n * 255n - 1n);
   assertEquals(decodePickle(encodePickle(-widest)), -widest);
-  assertThrows(() => encodePickle(widest), SerializationError, "too large");
+  assertThrows(() => encodePickle(widest), SerializationError, "more than 255 bytes");
 });
 
 Deno.test("encodePickle writes strings of any length, tuples, calls with state, and no more than 100 levels", () => {

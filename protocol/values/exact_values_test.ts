@@ -160,7 +160,7 @@ const REFUSED: Readonly<Record<string, readonly [value: unknown, path: string, r
   "shared memory itself": [[new SharedArrayBuffer(8)], "value[0]", /SharedArrayBuffer/],
   "memory that was transferred": [[moved], "value[0]", /transferred/],
   "a view of memory that was transferred": [view, "value", /transferred/],
-  "memory that can be resized": [[new ArrayBuffer(4, { maxByteLength: 8 })], "value[0]", /resized/],
+  "memory that can be resized": [[new ArrayBuffer(4, { maxByteLength: 8 })], "value[0]", /resizable/],
   "a URL": [[new URL("file:///a")], "value[0]", /"URL"/],
   "a WeakMap": [new WeakMap(), "value", /"WeakMap"/],
   "an iterator": [[[1].values()], "value[0]", /would lose/],

@@ -67,11 +67,11 @@ Deno.test("deserializeValue rejects values that expand through repeated referenc
   const buffer = new Uint8Array(100).subarray(1);
   const long = "x".repeat(2000);
   const cases: readonly (readonly [payload: Serialized, reason: string])[] = [
-    [clone([1], [[0, 0], []], buffer), "a buffer that occurs twice"],
-    [clone(slot("Object", null, 1, ...slot("SameObject", 0), 1)), "in the wrong place"],
-    [clone(slot("Map", 1, long, ...slot("SameString", signatureOf(long)))), "in the wrong place"],
-    [clone(slot("Object", [long], 1)), "an invalid shape"],
-    [clone(slot("Array", 0, 1, "1000", 1)), "an element as a property"],
+    [clone([1], [[0, 0], []], buffer), "refers to a frame twice"],
+    [clone(slot("Object", null, 1, ...slot("SameObject", 0), 1)), "not allowed at this position"],
+    [clone(slot("Map", 1, long, ...slot("SameString", signatureOf(long)))), "not allowed at this position"],
+    [clone(slot("Object", [long], 1)), "invalid list of field names"],
+    [clone(slot("Array", 0, 1, "1000", 1)), "encoded as a property"],
     [collection([1, -1, 1]), "its header does not match"],
     [collection([1, 0.5]), "its header does not match"],
     [collection([2]), "its header does not match"],
@@ -134,7 +134,7 @@ Deno.test("deserializeValue takes only a number for the length of an array of nu
 
 Deno.test("decodePickle accepts only text for names", () => {
   const endless = pickle(ENDLESS, "h\0", "\x93"); // STACK_GLOBAL
-  assertThrows(() => decodePickle(endless), SerializationError, "a name is not a string");
+  assertThrows(() => decodePickle(endless), SerializationError, "member is not a string");
 });
 
 Deno.test("decodeError limits the length of its text, whatever an error consists of", () => {
@@ -150,7 +150,7 @@ Deno.test("decodeError limits the length of its text, whatever an error consists
   assert(compressed.nbytes < 20_000);
   for (const payload of [large, compressed]) {
     assert(
-      /can't be read: .* at most 1048576 /.test(decodeError(payload).message),
+      /can't be read: .* limit is 1048576/.test(decodeError(payload).message),
       decodeError(payload).message,
     );
   }
@@ -198,7 +198,7 @@ Deno.test("decodeClone does not take quadratic time for a long bigint", () => {
     assertThrows(
       () => decodeClone(cloneBody(slot("BigInt", text)), []),
       SerializationError,
-      "invalid bigint",
+      "bigint has invalid digits",
     );
   }
 });

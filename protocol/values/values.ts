@@ -156,7 +156,9 @@ function fromFrames(
       );
     default:
       throw new SerializationError(
-        `Cannot read a value of the family "${String(header["serializer"])}": known are "msgpack", "dask", ` +
+        `Cannot read a value of the family "${
+          String(header["serializer"])
+        }": the known families are "msgpack", "dask", ` +
           `"javascript" and "pickle"`,
       );
   }

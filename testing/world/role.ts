@@ -128,15 +128,15 @@ export class Role {
   checkEnded(): void {
     check(
       this.#clock.pending === 0,
-      () => `${this.name} ended, and ${this.#clock.pending} of its timers run`,
+      () => `${this.name} has ended, but ${this.#clock.pending} of its timers are still pending`,
     );
     check(this.comms.size === 0, () => {
       const peers = Array.from(this.comms, (comm) => comm.peerAddress);
-      return `${this.name} ended, and its connections to ${peers.join(", ")} are open`;
+      return `${this.name} has ended, but its connections to ${peers.join(", ")} are still open`;
     });
     check(
       this.listening.size === 0,
-      () => `${this.name} ended, and listens at ${[...this.listening].join(", ")}`,
+      () => `${this.name} has ended, but still listens at ${[...this.listening].join(", ")}`,
     );
   }
 }

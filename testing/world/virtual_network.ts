@@ -121,7 +121,9 @@ export class VirtualNetwork {
         : this.#faults.dial(role, listening.role);
       if (what === "is not answered") return;
       if (listening === undefined || what === "is refused") {
-        later(() => reject(new Deno.errors.ConnectionRefused(`Nobody listens at ${address}`)));
+        later(() =>
+          reject(new Deno.errors.ConnectionRefused(`Connection refused: nothing is listening at ${address}`))
+        );
         return;
       }
       listening.role.whenAwake(() => {
@@ -146,7 +148,9 @@ export class VirtualNetwork {
     const { scheme, host, port = 0 } = parseAddress(address);
     const at = formatAddress(scheme, host === "" ? role.host : host, port === 0 ? this.#port++ : port);
     if (this.#listeners.has(at)) {
-      return Promise.reject(new Deno.errors.AddrInUse(`Cannot listen on "${at}": somebody else does`));
+      return Promise.reject(
+        new Deno.errors.AddrInUse(`Cannot listen on "${at}": the address is already in use`),
+      );
     }
     this.#listeners.set(at, { role, onComm });
     this.#gone.delete(at);

@@ -160,7 +160,7 @@ Deno.test("a client whose messages are too large is disconnected, and the log na
   using wordy = await registerRaw("wordy");
   await wordy.write([{ op: "client-desires-keys", keys: Array(100_000).fill("x") }]);
   await cluster.scheduler.line(
-    /Dropped client wordy: Cannot decode: more than 100000 values \(limits are set in distributed\.comm\.limits\)/,
+    /Dropped client wordy: Cannot decode: the message has more than 100000 values \(limits are set in distributed\.comm\.limits\)/,
   );
   using large = await registerRaw("large");
   await large.write([{ op: "client-desires-keys", keys: ["x".repeat(2 * MIB)] }]).catch(() => {});

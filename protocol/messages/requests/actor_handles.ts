@@ -102,8 +102,8 @@ class Actor {
 showAs(Actor.prototype, ({ key }) => ({ key }));
 adviseAgainstSending(
   Actor.prototype,
-  "an actor can only be an argument of a task in TypeScript, or of an actor; others find it by getActor(key), " +
-    "if client.with({ key }) made it",
+  "an actor handle can only be an argument of a TypeScript task or of an actor. Other code can " +
+    "find the actor with getActor(key), if it was created with client.with({ key })",
 );
 
 /** Creates an actor handle: a proxy that forwards a call of any method to the actor. */

@@ -13,7 +13,7 @@ Deno.test("Futures in variables and queues have canonical keys, also those of Da
     taken,
     data,
   ]]);
-  assertThrows(() => variable.reply(future(null)), MessageError, "it must be data or a Future");
+  assertThrows(() => variable.reply(future(null)), MessageError, "the reply must be data or a Future");
 });
 
 Deno.test("publish_put needs data and a list of keys for each name", () => {

@@ -105,7 +105,9 @@ function pickledSource(pickle: Uint8Array): FeedSource {
   const setup = decodePickle(pickle, [], (key) => {
     if (typeof key === "string" && isLongNumber(key)) return new Digits(key);
     if (typeof key === "object" || isSafeStringKey(key) || ++colliding <= COLLIDING_MAX) return key;
-    throw new MessageError(`Cannot handle "feed": more than ${COLLIDING_MAX} keys are numbers, or very long`);
+    throw new MessageError(
+      `Cannot handle "feed": its pickle has more than ${COLLIDING_MAX} keys that are numbers or very long strings`,
+    );
   });
   return sourceOf(setup, CHARACTERS_PER_BYTE * pickle.length);
 }
@@ -153,7 +155,9 @@ function closureOf(pickled: unknown): { name?: string; variables: ReadonlyMap<un
 function progressOf(variables: ReadonlyMap<unknown, unknown>, by: Grouping | null, room: number): FeedSource {
   const given = variables.get("keys");
   const keys = given instanceof Set ? keysFromWire(plainKeys(given, room)) : undefined;
-  if (keys === undefined) throw new MessageError(`Cannot handle "feed": a progress bar needs keys of tasks`);
+  if (keys === undefined) {
+    throw new MessageError(`Cannot handle "feed": the progress bar has no valid set of task keys`);
+  }
   return { kind: "progress", keys, complete: variables.get("complete") === true, by };
 }
 
@@ -167,7 +171,9 @@ function plainKeys(keys: ReadonlySet<unknown>, room: number): unknown[] {
     const bytes = key instanceof Uint8Array ? key.length : 0;
     left -= typeof key === "object" ? PART_CHARACTERS * (1 + bytes) : PART_CHARACTERS + String(key).length;
     if (left < 0 || depth > DEPTH_MAX) {
-      throw new MessageError(`Cannot handle "feed": the keys of a progress bar are too long, or too deep`);
+      throw new MessageError(
+        `Cannot handle "feed": the task keys of the progress bar are too long or too deeply nested`,
+      );
     }
     if (Array.isArray(key)) return undefined; // a list is not a valid key
     return key instanceof PyTuple ? key.items.map((item) => plain(item, depth + 1)) : key;

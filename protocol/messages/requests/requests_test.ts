@@ -569,7 +569,7 @@ for (const [role, table, rows] of ROLES) {
     Deno.test(`${op} of a ${role} has a reply that its caller can rely on`, () => {
       for (const [sent, read] of reply.read) assertEquals(row.reply(sent), read);
       for (const sent of reply.refused) {
-        assertMatch(assertThrows(() => row.reply(sent), MessageError).message, /^it must be ./);
+        assertMatch(assertThrows(() => row.reply(sent), MessageError).message, /^the reply must be ./);
       }
     });
   }

@@ -299,7 +299,8 @@ function checkVariants(message: RawMessage, { priority }: RawMessage): readonly 
   for (const variant of variants) {
     if (variants.length > VARIANTS_MAX || !isRecord(variant) || variant["priority"] !== priority) {
       throw new MessageError(
-        `Cannot handle "update-graph": "variants" must be at most ${VARIANTS_MAX} maps with the graph's priority`,
+        `Cannot handle "update-graph": "variants" must be a list of at most ${VARIANTS_MAX} maps, ` +
+          `each with the same priority as the graph`,
       );
     }
     checkAnnotations(variant);

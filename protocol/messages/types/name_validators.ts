@@ -68,11 +68,11 @@ export const RESOURCES: Validator = {
   parts: AMOUNT,
   fault: (value) => {
     const names = isPlainRecord(value) ? Object.keys(value) : [];
-    if (names.length > RESOURCES_MAX) return `one of ${names.length} names`;
+    if (names.length > RESOURCES_MAX) return `an object with ${names.length} names`;
     const odd = names.find((name) => !NAME.accepts(name));
     return odd === undefined
       ? undefined
-      : `one with a name of ${odd.length} characters: each is ${NAME.wanted}`;
+      : `an object with a name of ${odd.length} characters: each name must be ${NAME.wanted}`;
   },
 };
 
@@ -114,10 +114,11 @@ export const OWN_ANNOTATIONS: Validator = {
   fault: (value) => {
     if (!isPlainRecord(value)) return undefined;
     const meant = RESERVED_ANNOTATIONS.find((name) => Object.hasOwn(value, name));
-    if (meant !== undefined) return `one with ${JSON.stringify(meant)}`;
+    if (meant !== undefined) return `an object with the reserved name ${JSON.stringify(meant)}`;
     return isJson(value, 0)
-      ? `one of ${JSON.stringify(value).length} characters`
-      : "one that is too deep, that JSON would change, or with U+0001 at the start of a string, or a name like __Set__";
+      ? `an object whose JSON has ${JSON.stringify(value).length} characters`
+      : "an object that is nested too deeply, has a value that JSON can't represent, " +
+        "has a string that starts with U+0001, or has a name like __Set__";
   },
 };
 

@@ -71,9 +71,10 @@ Deno.test("Name validators enforce their limits, and describe what they accept",
 Deno.test("OWN_ANNOTATIONS explains why it rejects an object", () => {
   const values = [{ retries: 1 }, { a: "x".repeat(10_000) }, { a: NaN }, 5];
   assertEquals(values.map((value) => OWN_ANNOTATIONS.fault?.(value)), [
-    'one with "retries"',
-    "one of 10008 characters",
-    "one that is too deep, that JSON would change, or with U+0001 at the start of a string, or a name like __Set__",
+    'an object with the reserved name "retries"',
+    "an object whose JSON has 10008 characters",
+    "an object that is nested too deeply, has a value that JSON can't represent, " +
+    "has a string that starts with U+0001, or has a name like __Set__",
     undefined,
   ]);
 });

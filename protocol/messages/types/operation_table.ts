@@ -266,7 +266,7 @@ export function expecting<Reply>(
 ): (value: unknown) => Reply {
   return (value) => {
     if (isReply(value)) return value;
-    throw new MessageError(`it must be ${wanted}`);
+    throw new MessageError(`the reply must be ${wanted}`);
   };
 }
 
@@ -281,7 +281,7 @@ export function converted<Reply>(
   return (value) => {
     const reply = convert(value);
     if (reply !== undefined) return reply;
-    throw new MessageError(`it must be ${wanted}`);
+    throw new MessageError(`the reply must be ${wanted}`);
   };
 }
 

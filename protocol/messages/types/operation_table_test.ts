@@ -249,7 +249,7 @@ Deno.test("Parsers of replies say what was expected", () => {
   const reply = ["a"];
   assertStrictEquals(parse(reply), reply);
   for (const wrong of [null, "a", [1], { 0: "a" }]) {
-    assertThrows(() => parse(wrong), MessageError, "it must be a list of texts");
+    assertThrows(() => parse(wrong), MessageError, "the reply must be a list of texts");
   }
   assertEquals(nothing(), null);
 });

@@ -43,7 +43,9 @@ export function bodyOfSource(source: string): Uint8Array {
 export function referencesOf(references: readonly (readonly unknown[])[]): Reference[] {
   return references.map(([raw, ...path]) => {
     const key: Key | undefined = keyFromWire(raw);
-    if (key === undefined) throw new MessageError("Cannot read a task: it refers to something without a key");
+    if (key === undefined) {
+      throw new MessageError("Cannot read a task: one of its references to other tasks has no valid key");
+    }
     return [key, ...path as (string | number)[]];
   });
 }
@@ -67,7 +69,7 @@ export function unpackTask(bytes: Uint8Array): PackedTask {
   if (isString(error)) throw new MessageError(error);
   const found = isString(source) ? bodyOfSource(source) : body;
   if (!(found instanceof Uint8Array) || !Array.isArray(references)) {
-    throw new MessageError("Cannot read a task: it has no function, or no references");
+    throw new MessageError("Cannot read a task: its function body or its list of references is missing");
   }
   return { body: found, args: argumentsOf(args), references: referencesOf(references as unknown[][]) };
 }
@@ -83,5 +85,5 @@ export function argumentsOf(args: unknown): TaskArguments {
   if (isRecord(header) && Array.isArray(frames) && frames.every((frame) => frame instanceof Uint8Array)) {
     return new Serialized(header as SerializedHeader, frames);
   }
-  throw new MessageError("Cannot read a task: its arguments are not a payload");
+  throw new MessageError("Cannot read a task: its arguments are neither bytes nor a header with frames");
 }

@@ -159,5 +159,7 @@ function parseRunReply(value: unknown): RunReply {
     if (status === "OK" && result instanceof Serialized) return { status, result };
     if (status === "error") return { status, exception_text: String(text) };
   }
-  throw new MessageError("it must be a result, or an error");
+  throw new MessageError(
+    'the reply must have the status "OK" and a serialized result, or the status "error"',
+  );
 }

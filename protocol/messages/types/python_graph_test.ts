@@ -87,7 +87,11 @@ Deno.test("RUN reads what a Python worker answers", () => {
   for (
     const value of [null, { status: "OK", result: 1 }, { status: "busy" }, "OK", { status: "error?", result }]
   ) {
-    assertThrows(() => RUN.reply(value), MessageError, "it must be a result, or an error");
+    assertThrows(
+      () => RUN.reply(value),
+      MessageError,
+      'the reply must have the status "OK" and a serialized result, or the status "error"',
+    );
   }
   const asked = { op: "run", function: Uint8Array.of(1), args: Uint8Array.of(2), kwargs: null, wait: true };
   assertEquals([RUN.op, RUN.answer, RUN.request(asked) as unknown], ["run", "small", asked]);

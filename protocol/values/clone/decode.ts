@@ -144,7 +144,7 @@ class CloneReader {
 
   #value(): unknown { // hot: per value
     const value = this.#slot(false);
-    if (value === NOTHING) throw damaged("a missing value");
+    if (value === NOTHING) throw damaged("a required value is missing");
     return value;
   }
 
@@ -164,7 +164,9 @@ class CloneReader {
       if (kind === CloneKind.SameObject) return this.#sameObject();
       if (kind === CloneKind.SameString && !isKey) return this.#sameString();
       value = this.#primitiveOf(kind);
-    } else if (typeof value === "object") throw damaged("an invalid slot");
+    } else if (typeof value === "object") {
+      throw damaged("an array, map or binary value appears without a type tag");
+    }
     if (typeof value === "string" && value.length >= LONG_STRING_LENGTH && !isKey) {
       (this.#texts ??= new LongStrings()).note(value);
     }
@@ -175,7 +177,7 @@ class CloneReader {
   #primitive(): unknown {
     const value = this.#input.next();
     if (value === null) return this.#primitiveOf(indexOf(this.#input.next()));
-    if (typeof value === "object") throw damaged("an invalid slot");
+    if (typeof value === "object") throw damaged("an array, map or binary value appears without a type tag");
     return value;
   }
 
@@ -184,7 +186,7 @@ class CloneReader {
     if (kind === CloneKind.Undefined) return undefined;
     if (kind === CloneKind.BigInt) return bigintOf(textOf(this.#input.next()));
     if (kind === CloneKind.Utf16) return fromUtf16(this.#input.next());
-    throw damaged(`kind ${kind} in the wrong place`);
+    throw damaged(`the type tag ${kind} is not allowed at this position`);
   }
 
   #sameObject(): object {
@@ -194,7 +196,7 @@ class CloneReader {
 
   #sameString(): string {
     const signature = indexOf(this.#input.next());
-    return this.#texts?.get(signature) ?? missing(`text ${signature}`);
+    return this.#texts?.get(signature) ?? missing(`string ${signature}`);
   }
 
   #add(kind: number, object: object): object {
@@ -236,15 +238,17 @@ class CloneReader {
       case CloneKind.View:
         return this.#newView(textOf(this.#input.next()), this.#buffer(), indexOf(this.#input.next()));
       case CloneKind.Actor:
-        if (this.#actorAt === undefined) throw damaged("an actor outside of the arguments of a task");
+        if (this.#actorAt === undefined) {
+          throw damaged("an actor handle is only allowed in the arguments of a task");
+        }
         return this.#actorAt({ key: textOf(this.#primitive()), worker: textOf(this.#primitive()) });
       default:
-        return missing(`kind ${kind}`);
+        return missing(`type tag ${kind}`);
     }
   }
 
   #newArray(length: number): unknown[] {
-    if ((this.#elementsLeft -= length) < 0) throw damaged("an array that is too long");
+    if ((this.#elementsLeft -= length) < 0) throw damaged("the declared length of an array is too large");
     return new Array<unknown>(length);
   }
 
@@ -259,9 +263,9 @@ class CloneReader {
     try {
       view = makeView(name, buffer, offset, length);
     } catch (cause) {
-      throw damaged("a view beyond its buffer", cause);
+      throw damaged("a typed array or DataView does not fit in its buffer", cause);
     }
-    if (view === undefined) throw damaged(`the unknown view class "${name}"`);
+    if (view === undefined) throw damaged(`"${name}" is not a known class of typed array`);
     if (buffer instanceof ArrayBuffer) return view;
     if (name !== "Buffer" && name !== "DataView") return markStored(view);
     this.exposesShared = true;
@@ -290,8 +294,8 @@ class CloneReader {
   #arrayProperties(array: object, isSparse: boolean): void {
     for (let left = indexOf(this.#input.next()); left > 0; left--) {
       const name = textOf(this.#primitive());
-      if (name === "length") throw damaged("a length as a property");
-      if (!isSparse && isIndex(name)) throw damaged("an element as a property");
+      if (name === "length") throw damaged('an array has an extra property named "length"');
+      if (!isSparse && isIndex(name)) throw damaged("an element of a dense array is encoded as a property");
       put(array, name, this.#value());
     }
   }
@@ -325,7 +329,7 @@ class CloneReader {
   }
 
   #newShape(names: readonly unknown[]): Shape {
-    if (!isShape(names)) throw damaged("an invalid shape");
+    if (!isShape(names)) throw damaged("an object has an invalid list of field names");
     const hasInherited = names.some((name) => name in Object.prototype);
     const shape = { names, hasIndex: names.some(isIndex), hasInherited, recordShape: undefined };
     this.#shapes.push(shape);
@@ -356,7 +360,9 @@ class CloneReader {
   #errorFields(error: Error): void {
     for (let left = indexOf(this.#input.next()); left > 0; left--) {
       const name = this.#primitive();
-      if (typeof name !== "string" || name === "name") throw damaged("an invalid error field");
+      if (typeof name !== "string" || name === "name") {
+        throw damaged("an error has a field with an invalid name");
+      }
       if (ERROR_FIELDS.includes(name)) hide(error, name, this.#value());
       else define(error, name, this.#value());
     }
@@ -375,7 +381,7 @@ function buffersOf(
     if (entry instanceof Uint8Array) return ownBytes(entry).buffer;
     const index = indexOf(entry);
     // Each frame may be used only once, because every use could cost a copy.
-    if (index < taken) throw damaged("a buffer that occurs twice");
+    if (index < taken) throw damaged("the buffer table refers to a frame twice, or out of order");
     taken = index + 1;
     return take(frames[index] ?? missing(`frame ${index}`)).buffer;
   });
@@ -388,7 +394,7 @@ function put(object: object, name: string, value: unknown): void {
 }
 
 function sparseArray(length: number): unknown[] {
-  if (length > LENGTH_MAX) throw damaged("an array that is too long");
+  if (length > LENGTH_MAX) throw damaged("the declared length of an array is too large");
   const array: unknown[] = [];
   expectElements(array); // so that setting the length allocates nothing
   array.length = length;
@@ -399,14 +405,14 @@ function makeRegExp(source: string, flags: string, lastIndex: number): RegExp {
   try {
     return Object.assign(new RegExp(source, flags), { lastIndex });
   } catch (cause) {
-    throw damaged("a RegExp that this runtime rejects", cause);
+    throw damaged("a RegExp is not valid in this runtime", cause);
   }
 }
 
 function bigintOf(text: string): bigint {
   const digits = text.startsWith("-") ? text.slice(1) : text;
   const isDecimal = digits.length <= DECIMALS_MAX && /^\d+$/.test(digits);
-  if (!isDecimal && !/^0x[0-9a-f]+$/.test(digits)) throw damaged("an invalid bigint");
+  if (!isDecimal && !/^0x[0-9a-f]+$/.test(digits)) throw damaged("a bigint has invalid digits");
   const value = BigInt(digits);
   return digits === text ? value : -value;
 }
@@ -437,7 +443,7 @@ function hide(error: Error, key: string, value: unknown): void {
 }
 
 function fromUtf16(bytes: unknown): string {
-  if (!(bytes instanceof Uint8Array)) throw damaged("a UTF-16 string without bytes");
+  if (!(bytes instanceof Uint8Array)) throw damaged("the data of a UTF-16 string is not binary");
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const parts: string[] = [];
   for (let at = 0; at + 1 < bytes.byteLength;) {
@@ -452,30 +458,30 @@ function fromUtf16(bytes: unknown): string {
 
 /** Asserts that a value is a string. It is never coerced: nested arrays can stringify to a huge size. */
 function textOf(value: unknown): string {
-  if (typeof value !== "string") throw damaged("a name that is not a string");
+  if (typeof value !== "string") throw damaged("a string was expected, but another type was found");
   return value;
 }
 
 function listOf(value: unknown): readonly unknown[] {
-  if (!Array.isArray(value)) throw damaged("an invalid list");
+  if (!Array.isArray(value)) throw damaged("a list was expected, but another type was found");
   return value;
 }
 
 function numbersOf(value: unknown): readonly unknown[] {
   if (Array.isArray(value) && isNumberList(value)) return value;
-  throw damaged("an invalid list of numbers");
+  throw damaged("a list of numbers was expected, but another type was found");
 }
 
 function numberOf(value: unknown): number {
-  if (typeof value !== "number") throw damaged("a time that is not a number");
+  if (typeof value !== "number") throw damaged("the time of a Date is not a number");
   return value;
 }
 
 function indexOf(value: unknown): number {
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
-  throw damaged("an invalid index");
+  throw damaged("an index or length is not a non-negative integer");
 }
 
 function missing(what: string): never {
-  throw damaged(`no ${what}`);
+  throw damaged(`it refers to ${what}, which does not exist`);
 }

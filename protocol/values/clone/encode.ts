@@ -300,7 +300,10 @@ class CloneWriter {
   #newBuffer(buffer: ArrayBuffer, id: number): CloneKind {
     if (buffer.detached) throw this.#refusedAt(TRANSFERRED, id);
     if (buffer.resizable) {
-      throw this.#refusedAt("it would lose that it can be resized; send a copy, made by slice()", id);
+      throw this.#refusedAt(
+        "a resizable ArrayBuffer would arrive with a fixed length; send a copy made by slice()",
+        id,
+      );
     }
     return this.#begin(CloneKind.Buffer, (this.#buffers ??= new CloneBuffers()).addWhole(buffer));
   }

@@ -40,12 +40,12 @@ export function decodeColumns(body: Uint8Array): unknown {
 
 /** @param first The column's first MessagePack value, if the caller has already read it. */
 function readColumn(input: SeriesReader, count: number, depth: number, first = input.next()): unknown[] {
-  if (depth > COLUMNS_DEPTH_MAX) throw damaged("columns that are nested too deeply");
+  if (depth > COLUMNS_DEPTH_MAX) throw damaged("its columns are nested too deeply");
   return first instanceof Uint8Array ? readParts(input, first, count, depth) : numbersOf(first, count);
 }
 
 function readParts(input: SeriesReader, kinds: Uint8Array, count: number, depth: number): unknown[] {
-  if (kinds.length !== count) throw damaged("a column of the wrong length");
+  if (kinds.length !== count) throw damaged("a column has the wrong number of items");
   const counts = countsOf(kinds);
   const parts: unknown[][] = [];
   for (let kind: number = ItemKind.Number; kind < KINDS; kind++) {
@@ -63,7 +63,7 @@ function countsOf(kinds: Uint8Array): number[] {
   const counts = new Array<number>(KINDS).fill(0);
   for (let i = 0; i < kinds.length; i++) { // hot: per value
     const kind = kinds[i] as number;
-    if (kind >= KINDS) throw damaged(`an item of kind ${kind}`);
+    if (kind >= KINDS) throw damaged(`an item of a column has the unknown type tag ${kind}`);
     (counts[kind] as number)++;
   }
   return counts;
@@ -124,7 +124,9 @@ function joined(pieces: readonly unknown[][]): unknown[] {
 
 function readRecords(input: SeriesReader, count: number, depth: number): object[] {
   const names = input.next();
-  if (!Array.isArray(names) || !areColumnNames(names)) throw damaged("invalid names of fields");
+  if (!Array.isArray(names) || !areColumnNames(names)) {
+    throw damaged("the records of a column have invalid field names");
+  }
   const columns = names.map(() => readField(input, count, depth + 1));
   return joinRecords(columns, names, count);
 }
@@ -134,7 +136,7 @@ function readField(input: SeriesReader, count: number, depth: number): FieldColu
   if (typeof first !== "number") return readColumn(input, count, depth, first);
   const [TypedArray, bytes] = [TYPED_ARRAYS.get(first), input.next()];
   if (TypedArray === undefined || !(bytes instanceof Uint8Array) || bytes.length !== first * count) {
-    throw damaged("numbers are missing");
+    throw damaged("a column of numbers has the wrong type or length");
   }
   // copy the bytes, because a typed array must be aligned
   return new TypedArray(new Uint8Array(bytes).buffer);
@@ -142,7 +144,7 @@ function readField(input: SeriesReader, count: number, depth: number): FieldColu
 
 function numbersOf(value: unknown, count?: number): number[] {
   if (Array.isArray(value) && value.length === (count ?? value.length) && value.every(isNumber)) return value;
-  throw damaged("numbers are missing");
+  throw damaged("a column of numbers has the wrong type or length");
 }
 
 /**

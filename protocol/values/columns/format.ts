@@ -72,7 +72,7 @@ export function areColumnNames(names: readonly unknown[]): names is readonly str
 /** Validates a decoded length. Throws `SerializationError` if it is not a 32-bit unsigned integer. */
 export function lengthOf(value: unknown): number { // hot: per text
   if (typeof value === "number" && value >>> 0 === value) return value;
-  throw damaged("an invalid length");
+  throw damaged("the length of a string or array is not a 32-bit unsigned integer");
 }
 
 /** Whether a body of the family `javascript` has this format. */

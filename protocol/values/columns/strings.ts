@@ -115,39 +115,41 @@ export function readStrings(input: SeriesReader, count: number): string[] {
   const distinct = cutRuns(input, input.next());
   if (codes === null && distinct.length === count) return distinct;
   if (!Array.isArray(codes) || codes.length !== count || !isNumberList(codes)) {
-    throw damaged("strings are missing");
+    throw damaged("a column of strings has the wrong length or invalid dictionary indexes");
   }
   // Repeated long strings would expand enormously if the value were serialized again.
   if (distinct.some(({ length }) => length > HASHED_LENGTH_MAX)) {
-    throw damaged("a long string in a dictionary");
+    throw damaged("a string in the dictionary of a column is too long");
   }
   const texts: string[] = [];
   for (let i = 0; i < count; i++) { // hot: per text
     const text = distinct[codes[i] as number];
-    if (text === undefined) throw damaged("a string is missing");
+    if (text === undefined) throw damaged("a column refers to a string that is not in its dictionary");
     texts.push(text);
   }
   return texts;
 }
 
 function cutRuns(input: SeriesReader, lengths: unknown): string[] {
-  if (!Array.isArray(lengths)) throw damaged("strings without lengths");
+  if (!Array.isArray(lengths)) throw damaged("a column of strings has no list of their lengths");
   const texts: string[] = [];
   let run = "";
   let at = 0;
   for (let i = 0; i < lengths.length; i++) { // hot: per text
     const length = lengthOf(lengths[i]);
     if (at === run.length && length > 0) [run, at] = [runOf(input.next()), 0];
-    if (length > run.length - at) throw damaged("a string beyond its run");
+    if (length > run.length - at) throw damaged("a string extends past the end of the text that contains it");
     const text = run.slice(at, at += length);
     texts.push(length < SLICED_LENGTH_MIN || length === run.length ? text : copyOf(text));
   }
-  if (at < run.length) throw damaged("a run that is longer than its strings");
+  if (at < run.length) {
+    throw damaged("the text of a column is longer than the declared lengths of its strings");
+  }
   return texts;
 }
 
 function runOf(value: unknown): string {
-  if (typeof value !== "string") throw damaged("a run that is not a string");
+  if (typeof value !== "string") throw damaged("the text of a column of strings is not a string");
   return value;
 }
 

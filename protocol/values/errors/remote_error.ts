@@ -359,7 +359,7 @@ function fromPayload(payload: unknown): RemoteErrorInfo {
 
 function checkSize(bytes: number): void {
   if (bytes > pickleMax) {
-    throw new SerializationError(`it has ${bytes} bytes, and at most ${pickleMax} are read`);
+    throw new SerializationError(`the serialized error has ${bytes} bytes, but the limit is ${pickleMax}`);
   }
 }
 

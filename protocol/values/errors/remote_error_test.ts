@@ -386,7 +386,10 @@ Deno.test("decodeError reads pickles of at most 1 MiB", () => {
   const text = "x".repeat(2 ** 20 - 9);
   assertEquals(decodeError(encodePickle(text)).message.length, text.length);
   const { message } = decodeError(encodePickle(`${text}x`));
-  assertEquals(message, "The remote error can't be read: it has 1048577 bytes, and at most 1048576 are read");
+  assertEquals(
+    message,
+    "The remote error can't be read: the serialized error has 1048577 bytes, but the limit is 1048576",
+  );
 });
 
 Deno.test("decodeError follows at most eight causes", () => {

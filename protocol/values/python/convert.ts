@@ -228,7 +228,7 @@ class ForPython {
   #object(value: object): unknown {
     if (ArrayBuffer.isView(value)) return this.#view(value);
     if (hasExtraProperties(value)) {
-      throw this.#refusal("has properties beside its elements, or names that are symbols");
+      throw this.#refusal("has properties besides its elements, or has symbols as property names");
     }
     const prototype = Object.getPrototypeOf(value) as object | null;
     if (Array.isArray(value)) {
@@ -268,7 +268,7 @@ class ForPython {
       converted = this.#tuple(value);
     } else if (value instanceof Date || value instanceof Uint8Array) converted = this.convert(value);
     else if (typeof value !== "object" || value === null) converted = this.convert(value);
-    else throw this.#refusal("is an object in a Set, or the key of a Map, which Python can't hash");
+    else throw this.#refusal("is an object that Python can't hash, so it can't be a Set member or a Map key");
     this.#steps.pop();
     return converted;
   }
@@ -280,7 +280,7 @@ class ForPython {
     if (known !== undefined) {
       this.#items += known.items;
       if ((this.#repeatedItems += known.items) > REPEATED_ITEMS_MAX) {
-        throw this.#refusal("occurs too often in keys");
+        throw this.#refusal("is repeated too often in Map keys or Set members");
       }
       return known.tuple;
     }
@@ -306,7 +306,9 @@ class ForPython {
     const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
     if (name === "Uint8Array") return bytes;
     const dtype = dtypeOf(name);
-    if (dtype === undefined) throw this.#refusal("is a view that numpy does not know");
+    if (dtype === undefined) {
+      throw this.#refusal("is a DataView or a kind of typed array that numpy has no type for");
+    }
     // Use a `bytearray`, because a numpy array that is created from `bytes` is read-only.
     return new PyObject(FROM_BUFFER, [new PyObject(BYTEARRAY, [bytes]), dtype]);
   }

@@ -133,8 +133,8 @@ function bufferClass(type: string, fields: Record<string, unknown>): string | un
 
 function unreadable(type: string, detail: string): SerializationError {
   return new SerializationError(
-    `Cannot read a value of Python's class "${type}" (${detail}): supported are bytes, and numpy arrays of numbers with ` +
-      `one dimension`,
+    `Cannot read a value of Python's class "${type}" (${detail}): only bytes and one-dimensional numpy arrays of numbers ` +
+      `are supported`,
   );
 }
 

@@ -545,7 +545,12 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     sign: /keeps functions/,
     make: () => new HoardingClients(),
   },
-  { name: "a timer is left on", seeds: 5, sign: /of its timers run/, make: () => new ShellBug(keepTimer) },
+  {
+    name: "a timer is left on",
+    seeds: 5,
+    sign: /of its timers are still pending/,
+    make: () => new ShellBug(keepTimer),
+  },
   {
     name: "a goodbye is lost",
     seeds: 5,
@@ -555,7 +560,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a transfer is counted twice",
     seeds: 5,
-    sign: /of its timers run/,
+    sign: /of its timers are still pending/,
     make: () => new ShellBug(countTwice),
   },
   {
