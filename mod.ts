@@ -136,7 +136,7 @@ export type {
 } from "./client/submit/types.ts";
 export type { PythonFunction, Submitter } from "./client/submitter.ts";
 export type { LinkLimits } from "./comm/core/limits/limits.ts";
-export type { PeerCertificate, TlsInfo } from "./security/peer.ts";
+export type { PeerCertificate, TlsInfo } from "./security/tls_session_info.ts";
 export type { ClientAccess, Grant } from "./protocol/messages/types/grant.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/core/errors.ts";
 export { MessageError } from "./protocol/messages/types/fields.ts";

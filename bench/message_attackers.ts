@@ -10,7 +10,7 @@ import { connect, type TLSSocket } from "node:tls";
 import { encodeFrames } from "../protocol/framing/frames.ts";
 import { encodeMessage } from "../protocol/framing/message.ts";
 import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
-import { loadTlsContext, type TlsContext } from "../security/live/context.ts";
+import { loadTlsContext, type TlsContext } from "../security/live/tls_context.ts";
 import { flat } from "../tests/support/fuzz/corpus.ts";
 import { PYTHON_HANDSHAKE, RawPeer } from "../tests/support/links.ts";
 import type { RawMessage } from "../protocol/messages/types/fields.ts";

@@ -17,7 +17,7 @@ import { type Grant, grantText } from "../protocol/messages/types/grant.ts";
 import { isRecord } from "../protocol/messages/types/fields.ts";
 import { untyped } from "../protocol/messages/types/operation_table.ts";
 import { encodingFault } from "../security/live/verify_peer.ts";
-import { ownFaults, type TlsContext } from "../security/live/context.ts";
+import { ownFaults, type TlsContext } from "../security/live/tls_context.ts";
 import { diagnose } from "../security/x509/diagnosis.ts";
 import { findPath } from "../security/x509/path_validation.ts";
 import { probe } from "../comm/transport/tls/certificate_probe.ts";

@@ -16,7 +16,7 @@ import {
 } from "../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../comm/rpc/call.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
-import type { TlsInfo } from "../security/peer.ts";
+import type { TlsInfo } from "../security/tls_session_info.ts";
 
 /** Status of a cluster. */
 export interface ClusterStatus {

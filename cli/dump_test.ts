@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { commOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/options_from_config.ts";
 import type { Address, Key } from "../protocol/messages/types/fields.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { LogWatch } from "../tests/support/logs.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { withConfigured } from "../comm/core/load_options.ts";
+import { withConfigured } from "../comm/core/options_from_config.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { asksForTls, type Security } from "../security/security.ts";
 import { choiceFrom, type Flags, type ParsedFlags, UsageError } from "./flags.ts";

@@ -7,7 +7,7 @@
 import { printable } from "../internal/printable.ts";
 import { bytesText, durationText } from "../internal/units.ts";
 import type { LinkFacts } from "../protocol/messages/types/cluster_info.ts";
-import type { TlsInfo } from "../security/peer.ts";
+import type { TlsInfo } from "../security/tls_session_info.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags, UsageError } from "./flags.ts";
 import { asciiJson } from "./json.ts";
@@ -184,7 +184,7 @@ function linkTable(links: readonly LinkFacts[], { workers }: SchedulerInfo): str
     tls?.cipher ?? "",
     tls === undefined ? "" : `${tls.peer.name}, signed by ${tls.peer.issuer}`,
   ]);
-  return listed(["", "peer", "TLS", "cipher", "certificate"], rows, links.length, "links");
+  return listed(["", "peer", "TLS", "cipher", "certificate"], rows, links.length, "connections");
 }
 
 function listed(

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { commOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/options_from_config.ts";
 import { CommAuthError, Scheduler, Security, Worker } from "../mod.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";

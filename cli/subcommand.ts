@@ -9,7 +9,7 @@ import type { CommOptions } from "../comm/core/connection_options.ts";
 import { defaultScheme } from "../comm/core/plaintext_policy.ts";
 import { systemPlatform } from "../comm/core/platform.ts";
 import { type SchedulerLocation, schedulerLocation, SchedulerSearch } from "../comm/core/scheduler_search.ts";
-import { commOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/options_from_config.ts";
 import { announceConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Address } from "../protocol/messages/types/fields.ts";

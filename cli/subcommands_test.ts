@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { commOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/options_from_config.ts";
 import type { Key } from "../protocol/messages/types/fields.ts";
 import { startCluster, type TestCluster } from "../tests/support/clusters/cluster.ts";
 import { fetchExplanation } from "./explain.ts";

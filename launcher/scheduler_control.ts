@@ -4,7 +4,7 @@
  * @module
  */
 
-import { commOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/options_from_config.ts";
 import type { Platform } from "../comm/core/platform.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { orAborted } from "../internal/async/deadline.ts";
@@ -13,7 +13,7 @@ import { CLOSES_ANYWAY } from "../protocol/messages/requests/membership.ts";
 import type { FieldsOf, Operation } from "../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
-import { Credentials } from "../security/live/credentials.ts";
+import { Credentials } from "../security/live/certificate_watcher.ts";
 import type { Security } from "../security/security.ts";
 
 /** Milliseconds between polls of Python's scheduler while waiting for a worker to register. */

@@ -14,10 +14,10 @@ import { asksForHttp } from "../comm/http/options.ts";
 import { metricsNamespace } from "../comm/http/settings.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
 import type { CommOptions } from "../comm/core/connection_options.ts";
-import { PeerLog } from "../comm/core/peer_log.ts";
+import { PeerLog } from "../comm/core/rate_limited_log.ts";
 import { plainTextNotice } from "../comm/core/plaintext_policy.ts";
 import { type Platform, systemPlatform } from "../comm/core/platform.ts";
-import { commOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/options_from_config.ts";
 import { applyErrorLength } from "../comm/core/settings.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { ConfigError } from "../runtime/config/errors.ts";
@@ -38,7 +38,7 @@ import { serve } from "../comm/rpc/handlers.ts";
 import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import { Server } from "../comm/rpc/server.ts";
-import { Credentials } from "../security/live/credentials.ts";
+import { Credentials } from "../security/live/certificate_watcher.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/api.ts";
 import { MetricsExporter } from "../runtime/telemetry/metrics_exporter.ts";
@@ -97,7 +97,7 @@ export class SchedulerShell {
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #platform: Platform;
   readonly #state: SchedulerState;
-  readonly #performer: Driver;
+  readonly #driver: Driver;
   readonly #peers = new Peers();
   readonly #server: Server;
   readonly #pool: ConnectionPool;
@@ -110,7 +110,7 @@ export class SchedulerShell {
   readonly #credentials: Credentials;
   readonly #started: number;
   readonly #plugins: SchedulerPlugins;
-  readonly #errands: FanOutRequests;
+  readonly #fanOutRequests: FanOutRequests;
   #listener: Listener | undefined;
   /** The advertised address, if it differs from the listener's. */
   #contact: Address | undefined;
@@ -118,9 +118,9 @@ export class SchedulerShell {
   #ticks: Ticks | undefined;
   readonly #exporting = new DisposableStack();
   #isStarted = false;
-  readonly #attendance = new ConnectionCounters();
+  readonly #connectionCounts = new ConnectionCounters();
   #file: SchedulerFile | undefined;
-  #journal: RecordingFile | undefined;
+  #recording: RecordingFile | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(settings: SchedulerSettings, links: CommOptions, parts: SchedulerParts) {
@@ -134,7 +134,7 @@ export class SchedulerShell {
     this.#state = makeState({ ...settings.state, encodeError: (error) => encodeError(error, withoutFrames) });
     this.#credentials = new Credentials(links.context);
     this.#pool = new ConnectionPool({ ...links, expect: "worker", platform });
-    this.#performer = new Driver({
+    this.#driver = new Driver({
       state: this.#state,
       clock,
       peers: this.#peers,
@@ -144,7 +144,7 @@ export class SchedulerShell {
       onFailure: (error) => this.#fail(error),
     });
     const { verifiesContact } = settings;
-    const [state, driver, peers, pool] = [this.#state, this.#performer, this.#peers, this.#pool];
+    const [state, driver, peers, pool] = [this.#state, this.#driver, this.#peers, this.#pool];
     this.#gatherer = new Gatherer({
       pool,
       state,
@@ -173,7 +173,15 @@ export class SchedulerShell {
     });
     const log = PeerLog.warnings(logger, clock);
     const describe = this.#observers.describe.bind(this.#observers);
-    const fanOut = this.#errands = new FanOutRequests({ pool, state, driver, peers, log, clock, describe });
+    const fanOut = this.#fanOutRequests = new FanOutRequests({
+      pool,
+      state,
+      driver,
+      peers,
+      log,
+      clock,
+      describe,
+    });
     const watch = new PeerLiveness(pool.liveness, peers);
     const countRefusal = () => this.#credentials.countRefusal();
     const shared = { state, driver, peers, graphs: this.#graphs, watch, countRefusal };
@@ -217,7 +225,7 @@ export class SchedulerShell {
       clock: platform.clock,
       address: () => this.address,
       close: () => this.#closeSoon(),
-    }, this.#performer);
+    }, this.#driver);
     this.#server = new Server({
       name: "Scheduler",
       platform,
@@ -247,7 +255,7 @@ export class SchedulerShell {
       ...parts,
       ...onRecord !== undefined && { onRecord },
     });
-    shell.#journal = journal;
+    shell.#recording = journal;
     try {
       const isAlone = parts.isAlone === true && preloads.length === 0;
       const { address } = settings.place;
@@ -269,7 +277,7 @@ export class SchedulerShell {
     if (settings.place.isPlainByDefault) logger.warning(plainTextNotice(listenAddress, config));
     announceAddress(listenAddress, shell.address, shell.#contact === undefined);
     shell.#http?.announce(logger, parseAddress(shell.address).host);
-    shell.#performer.handle([{ op: "tick" }]);
+    shell.#driver.handle([{ op: "tick" }]);
     shell.#isStarted = true;
     return shell;
   }
@@ -304,9 +312,9 @@ export class SchedulerShell {
     const scheduler: MetricsHost = {
       ticks,
       state: this.#state,
-      connectionCounters: this.#attendance,
+      connectionCounters: this.#connectionCounts,
       identity: () => this.identity(),
-      request: (request) => this.#performer.request(request, signal),
+      request: (request) => this.#driver.request(request, signal),
     };
     this.#exporting.use(MetricsExporter.open(() => metricsOf(scheduler, signal)));
   }
@@ -316,17 +324,17 @@ export class SchedulerShell {
     const { schedulerRoutes } = await import("./http/routes.ts");
     const { HttpServices } = await import("../comm/http/services.ts");
     const { clock } = this.#platform;
-    const driver = this.#performer;
+    const driver = this.#driver;
     const ticks = this.#ticks = new Ticks(clock);
     const routes = schedulerRoutes({
       clock,
       ticks,
       state: this.#state,
-      connectionCounters: this.#attendance,
+      connectionCounters: this.#connectionCounts,
       identity: (nWorkers) => this.identity(nWorkers),
       request: (request, signal) => driver.request(request, signal),
-      callStacks: (keys, signal) => this.#errands.callStacks(keys, signal),
-      workerLog: (worker, signal) => this.#errands.workerLog(worker, signal),
+      callStacks: (keys, signal) => this.#fanOutRequests.callStacks(keys, signal),
+      workerLog: (worker, signal) => this.#fanOutRequests.workerLog(worker, signal),
       id: this.id,
       metricsNamespace: metricsNamespace(config),
       links: () => this.links(),
@@ -353,7 +361,7 @@ export class SchedulerShell {
   ): Promise<Record<Address, WorkerDescription>> {
     checkRetireOptions(options);
     const stimulusId = options.stimulusId ?? `retire-workers-${this.#platform.clock.time()}`;
-    return (await this.#performer.askLater<"retire">({ op: "retire", options, stimulusId }, signal)).workers;
+    return (await this.#driver.askLater<"retire">({ op: "retire", options, stimulusId }, signal)).workers;
   }
 
   /** See `Scheduler.reloadSecurity`. */
@@ -367,7 +375,7 @@ export class SchedulerShell {
   }
 
   async #close(): Promise<void> {
-    this.#performer.stop();
+    this.#driver.stop();
     this.#stopping.abort(closingError());
     this.#file?.[Symbol.dispose](); // first, in case the process is killed during plugin teardown
     if (!this.#plugins.isEmpty) await this.#plugins.close();
@@ -383,10 +391,10 @@ export class SchedulerShell {
     await this.#peers.closeAll(deadline.signal);
     this.#graphs.close();
     await this.#server.close();
-    this.#performer.rejectWaits();
+    this.#driver.rejectWaits();
     await this.#pool.close();
     await this.#credentials.close();
-    this.#journal?.[Symbol.dispose]();
+    this.#recording?.[Symbol.dispose]();
     this.#finish.resolve();
   }
 
@@ -406,7 +414,7 @@ export class SchedulerShell {
 
   #onEvent(event: SchedulerEvent): void {
     logEvent(event);
-    this.#attendance.onEvent(event);
+    this.#connectionCounts.onEvent(event);
     this.#observers.onEvent(event);
     this.#plugins.onEvent(event);
     if (event.event === "worker-removed") {

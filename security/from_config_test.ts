@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { withConfigured } from "../comm/core/load_options.ts";
+import { withConfigured } from "../comm/core/options_from_config.ts";
 import { Config, type ConfigLayer } from "../runtime/config/config.ts";
 import { ConfigError } from "../runtime/config/errors.ts";
 import { loadConfig } from "../runtime/config/load.ts";

@@ -184,7 +184,7 @@ interface Vector {
 Deno.test("checkSecurity agrees with Dask on which keywords are refused", async () => {
   const url = new URL("../tests/vectors/security.json", import.meta.url);
   const { vectors }: { vectors: readonly Vector[] } = JSON.parse(await Deno.readTextFile(url));
-  // TLS versions are objects of Python's ssl module there, and files are looked at in context_test.ts.
+  // TLS versions are objects of Python's ssl module there, and files are looked at in tls_context_test.ts.
   const ids = ["unknown-kwarg", "full-client-connect", "key-in-cert", "require-false", "require-true-only"];
   for (const id of ids) {
     const vector = vectors.find((one) => one.id === id);

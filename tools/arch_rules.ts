@@ -65,10 +65,10 @@ export function wideText(files: readonly SourceFile[], most: number): string[] {
   return files.flatMap(({ path, text }) => {
     return text.split("\n").flatMap((line, i) => {
       if (line.length <= most) return [];
-      const isString = path.endsWith(".md")
+      const isProse = path.endsWith(".md")
         ? !line.startsWith("|")
         : /^\s*(\/?\*|\/\/)|\s\/\/ [^"'`]*$/.test(line);
-      return isString ? [`${path}:${i + 1}: text wider than ${most} columns`] : [];
+      return isProse ? [`${path}:${i + 1}: text wider than ${most} columns`] : [];
     });
   });
 }

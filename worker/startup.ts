@@ -7,7 +7,7 @@
 
 import { systemPlatform } from "../comm/core/platform.ts";
 import { SchedulerSearch } from "../comm/core/scheduler_search.ts";
-import { commSettings } from "../comm/core/load_options.ts";
+import { commSettings } from "../comm/core/options_from_config.ts";
 import { accessGuard } from "../comm/rpc/access_guard.ts";
 import { serve } from "../comm/rpc/handlers.ts";
 import { Server } from "../comm/rpc/server.ts";

@@ -12,7 +12,7 @@ import type { Clock } from "../../internal/async/clock.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { Latency } from "../../comm/rpc/latency.ts";
-import { UnansweredError } from "../../comm/rpc/min_rate.ts";
+import { UnansweredError } from "../../comm/rpc/min_transfer_rate.ts";
 import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
 
 const logger = getLogger("distributed.client");

@@ -11,7 +11,7 @@ import { mayLoadPackage } from "../../internal/modules/package_files.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { TlsContext } from "../../security/live/context.ts";
+import { TlsContext } from "../../security/live/tls_context.ts";
 import { HeartbeatThread } from "./shared_thread.ts";
 import type { HeartbeatSettings } from "./thread.ts";
 

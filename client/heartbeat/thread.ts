@@ -6,8 +6,8 @@
 
 import { connect } from "../../comm/core/connect.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";

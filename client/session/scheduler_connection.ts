@@ -22,10 +22,10 @@ import { BatchedSend } from "../../comm/rpc/batched.ts";
 import { sendClosingMessage } from "../../comm/rpc/graceful_close.ts";
 import { SCHEDULER_TIMEOUT_FACTOR } from "../../comm/rpc/liveness.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { lingerPolicyFor } from "../../comm/rpc/batch_linger.ts";
+import { lingerPolicyFor } from "../../comm/rpc/batch_delay_policy.ts";
 import { splitting } from "../../comm/rpc/split_messages.ts";
 import { handleStream, type OnMessages } from "../../comm/rpc/stream.ts";
-import type { TlsContext } from "../../security/live/context.ts";
+import type { TlsContext } from "../../security/live/tls_context.ts";
 import { BackgroundHeartbeats } from "../heartbeat/background_heartbeats.ts";
 import type { DaskMessages } from "../submit/dask_graph.ts";
 

@@ -29,7 +29,7 @@ import type { FieldsOf, Operation } from "../../protocol/messages/types/operatio
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
-import { Credentials } from "../../security/live/credentials.ts";
+import { Credentials } from "../../security/live/certificate_watcher.ts";
 import { CancelledError, SchedulerClosed } from "../futures/errors.ts";
 import { taskError } from "../futures/task_error.ts";
 import {

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { TlsInfo } from "../../security/peer.ts";
+import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { CommClosed } from "./errors.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";

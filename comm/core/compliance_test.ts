@@ -7,7 +7,7 @@ import type { Comm } from "./comm.ts";
 import { connect } from "./connect.ts";
 import { CommClosed } from "./errors.ts";
 import { listen } from "./listen.ts";
-import { commOptions } from "./load_options.ts";
+import { commOptions } from "./options_from_config.ts";
 
 Deno.test("Comm splits frames that exceed the configured shard size", async () => {
   const config = new Config().with({ "distributed.comm.shard": "1 kiB" });

@@ -6,12 +6,12 @@
  */
 
 import type { FrameMemory } from "../../protocol/framing/frames.ts";
-import type { TlsContext } from "../../security/live/context.ts";
+import type { TlsContext } from "../../security/live/tls_context.ts";
 import { ContradictionError } from "../../security/material/errors.ts";
 import type { ParsedAddress } from "./address.ts";
 import type { HandshakeInfo } from "./comm.ts";
 import type { FullLinkLimits } from "./limits/limits.ts";
-import type { SchedulerRoute } from "./scheduler_route.ts";
+import type { SchedulerRoute } from "./scheduler_ip_pinning.ts";
 
 /** Retry policy for data requests (`distributed.comm.retry`). */
 export interface RequestRetries {

@@ -19,7 +19,7 @@ import {
 import type { Comm } from "./comm.ts";
 import { checkEncryption, type CommOptions } from "./connection_options.ts";
 import type { Attempt } from "./retry.ts";
-import { dialKnownFirst } from "./scheduler_route.ts";
+import { dialKnownFirst } from "./scheduler_ip_pinning.ts";
 import { openStreamComm } from "./stream_comm.ts";
 
 /**

@@ -22,7 +22,7 @@ import { isLoopback } from "./host.ts";
 import { contactHost } from "./network_interfaces.ts";
 import { listenInproc } from "./inproc.ts";
 import { checkEncryption } from "./connection_options.ts";
-import { PeerLog } from "./peer_log.ts";
+import { PeerLog } from "./rate_limited_log.ts";
 import { unencryptedListenerWarning } from "./plaintext_policy.ts";
 import { listenTcp } from "../transport/tcp.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "../transport/tls/link_local.ts";

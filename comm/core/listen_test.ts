@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { FEATURES, WIRE_VERSION } from "./handshake.ts";
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { Security } from "../../security/security.ts";

@@ -25,7 +25,7 @@ import { TlsRefusedError } from "../../security/tls_errors.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { Multiplexer } from "../transport/multiplexer.ts";
 import type { Channels, Comm, HandshakeInfo } from "./comm.ts";
-import type { TlsInfo } from "../../security/peer.ts";
+import type { TlsInfo } from "../../security/tls_session_info.ts";
 import { CommClosed } from "./errors.ts";
 import { messageOf } from "../../internal/errors.ts";
 import {

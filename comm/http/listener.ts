@@ -17,7 +17,7 @@ import { systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { type ClientAccess, includes } from "../../protocol/messages/types/grant.ts";
-import type { TlsInfo } from "../../security/peer.ts";
+import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { type HttpRequest, serveHttp } from "./http1.ts";
 import { readHttpAddress } from "./options.ts";

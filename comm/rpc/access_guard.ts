@@ -6,10 +6,10 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Access, mayUse, whyDenied } from "../../protocol/messages/types/operation_table.ts";
-import type { TlsContext } from "../../security/live/context.ts";
+import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { Comm } from "../core/comm.ts";
 import { wireFault } from "../core/handshake.ts";
-import { PeerLog } from "../core/peer_log.ts";
+import { PeerLog } from "../core/rate_limited_log.ts";
 
 const peers = PeerLog.warnings(getLogger("distributed.comm"));
 

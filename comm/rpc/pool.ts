@@ -19,7 +19,7 @@ import { type Platform, systemPlatform } from "../core/platform.ts";
 import { CommClosed } from "../core/errors.ts";
 import { type Throttle, Throttles } from "./throttle.ts";
 import { LivenessMonitor } from "./liveness.ts";
-import { MinRateMonitor, UnansweredError } from "./min_rate.ts";
+import { MinRateMonitor, UnansweredError } from "./min_transfer_rate.ts";
 import { RpcError } from "./errors.ts";
 import { callWith, type OnPart } from "./call.ts";
 import { Dials } from "./pending_dials.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { CommAuthError, CommClosed } from "../core/errors.ts";
-import { commOptions } from "../core/load_options.ts";
+import { commOptions } from "../core/options_from_config.ts";
 import { Config } from "../../runtime/config/config.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";

@@ -36,7 +36,7 @@ import { KeepAlive } from "./keep_alive.ts";
 import { beatMs } from "./liveness.ts";
 import type { ListenOptions } from "../core/listen.ts";
 import { type Platform, systemPlatform } from "../core/platform.ts";
-import { PeerLog } from "../core/peer_log.ts";
+import { PeerLog } from "../core/rate_limited_log.ts";
 import { StallWatch } from "./fairness/stalled_readers.ts";
 
 /**

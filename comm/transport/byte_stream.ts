@@ -2,12 +2,12 @@
  * The `ByteStream` interface: a connection that carries raw bytes.
  *
  * Invariant: a stream is ready for use when a transport returns it. If it has `tls`, both certificates were
- * verified and the policy (`security/policy.ts`) passed before the first byte was read or written.
+ * verified and the policy (`security/handshake_policy.ts`) passed before the first byte was read or written.
  *
  * @module
  */
 
-import type { TlsInfo } from "../../security/peer.ts";
+import type { TlsInfo } from "../../security/tls_session_info.ts";
 
 /** Address of one end of a connection. */
 export interface SocketAddress {

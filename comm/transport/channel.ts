@@ -7,7 +7,7 @@
 
 import { Fifo } from "../../internal/collections/fifo.ts";
 import { FrameError } from "../../protocol/framing/frames.ts";
-import type { TlsInfo } from "../../security/peer.ts";
+import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { ByteStream, SocketAddress } from "./byte_stream.ts";
 import { SLICE_BYTES, Slices } from "./write_queue.ts";
 

@@ -5,7 +5,7 @@ import { freeDropped, freeIfIdle, noteDropped } from "./shared_memory.ts";
 const MIB = 2 ** 20;
 
 /** Calls `look` until too few dropped bytes remain to trigger a collection. */
-async function getDataWithRetries(look: () => void): Promise<void> {
+async function untilFree(look: () => void): Promise<void> {
   for (let looks = 0; freeDropped(false); looks++) {
     assert(looks < 3000, "nobody looks for garbage"); // cool-downs are longer on a busy machine
     look();
@@ -18,16 +18,16 @@ Deno.test("freeDropped collects when the thread is idle, and between tasks only 
   assertEquals(freeDropped(true), false, "it is not worth while");
   noteDropped(50 * MIB);
   assertEquals([freeDropped(false), freeDropped(false)], [true, true], "it is when the thread is idle");
-  await getDataWithRetries(() => freeDropped(true));
+  await untilFree(() => freeDropped(true));
   noteDropped(200 * MIB);
-  await getDataWithRetries(() => {});
+  await untilFree(() => {});
 });
 
 Deno.test("freeIfIdle treats a thread that drops little as idle", async () => {
   noteDropped(50 * MIB);
   freeIfIdle();
   assertEquals(freeDropped(false), true, "much came since the last call");
-  await getDataWithRetries(() => {
+  await untilFree(() => {
     noteDropped(1000);
     freeIfIdle();
   });

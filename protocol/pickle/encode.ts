@@ -57,7 +57,7 @@ class Pickler {
   /** The memo index of each object written so far. */
   readonly #memo = new Map<object, number>();
   /** Memo indexes of long strings, by their signatures. */
-  #texts: Map<number, { readonly text: string; readonly place: number }> | undefined = undefined;
+  #strings: Map<number, { readonly text: string; readonly place: number }> | undefined = undefined;
   /** Memo indexes of long field names. */
   #names: Map<string, number> | undefined = undefined;
   /** For each memo index, how deeply the memoized object is nested internally. */
@@ -124,9 +124,9 @@ class Pickler {
    */
   #longString(text: string): void {
     const signature = signatureOf(text);
-    this.#texts ??= new Map();
-    const known = this.#texts.get(signature);
-    this.#texts.set(signature, {
+    this.#strings ??= new Map();
+    const known = this.#strings.get(signature);
+    this.#strings.set(signature, {
       text,
       place: this.#stringOnce(text, known?.text === text ? known.place : undefined),
     });

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { PeerLog } from "../../comm/core/peer_log.ts";
+import type { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Address, RawMessage } from "../../protocol/messages/types/fields.ts";
 import type { ByWorker, OnError } from "../../protocol/messages/requests/fan_out.ts";

@@ -6,7 +6,7 @@
 
 import { defaultScheme, listenEndpoint, type Place } from "../../comm/core/plaintext_policy.ts";
 import { blockedHandlers } from "../../comm/core/settings.ts";
-import { withConfigured } from "../../comm/core/load_options.ts";
+import { withConfigured } from "../../comm/core/options_from_config.ts";
 import { CONFIG, type Config } from "../../runtime/config/config.ts";
 import { type FullLinkLimits, type LinkLimits, linkLimits } from "../../comm/core/limits/limits.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";

@@ -22,7 +22,7 @@ import {
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { BatchedSend, type LingerPolicy } from "../../comm/rpc/batched.ts";
 import type { Backlogs } from "../../comm/rpc/fairness/backlog.ts";
-import { lingerPolicyFor } from "../../comm/rpc/batch_linger.ts";
+import { lingerPolicyFor } from "../../comm/rpc/batch_delay_policy.ts";
 import { splitting } from "../../comm/rpc/split_messages.ts";
 import { reportForPython, runtimeOfPeer } from "../python/peer_adapter.ts";
 import { ReportBatching } from "../python/report_batching.ts";

@@ -18,7 +18,7 @@ import type { RegisterWorker } from "../../protocol/messages/requests/membership
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { call } from "../../comm/rpc/call.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import type { PeerCertificate } from "../../security/peer.ts";
+import type { PeerCertificate } from "../../security/tls_session_info.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 
 const logger = getLogger("distributed.scheduler");

@@ -6,7 +6,7 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import { PeerLog } from "../../comm/core/peer_log.ts";
+import { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { parseClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, ClientId, RawMessage } from "../../protocol/messages/types/fields.ts";

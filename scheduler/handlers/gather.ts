@@ -5,7 +5,7 @@
  */
 
 import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
-import { PeerLog } from "../../comm/core/peer_log.ts";
+import { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/rpc/gather_from_workers.ts";
 import { gatherFault } from "../../comm/rpc/gather_failure.ts";
 import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";

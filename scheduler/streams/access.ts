@@ -9,7 +9,7 @@ import { isWildcard, parseAddress } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { checkEncryption, type CommOptions } from "../../comm/core/connection_options.ts";
-import { PeerLog } from "../../comm/core/peer_log.ts";
+import { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { hostOf } from "../../protocol/messages/types/address.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { Platform } from "../../comm/core/platform.ts";
-import type { PeerLog } from "../../comm/core/peer_log.ts";
+import type { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import {
   awaitedKeys,
   CLIENT_STREAM,

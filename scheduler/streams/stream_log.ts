@@ -5,7 +5,7 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import type { PeerLog } from "../../comm/core/peer_log.ts";
+import type { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import { faultOf } from "../../comm/rpc/disconnect_reason.ts";
 import type { StreamEnd } from "../../comm/rpc/stream.ts";
 

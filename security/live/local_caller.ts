@@ -7,7 +7,7 @@
 import { type Access, mayUse } from "../../protocol/messages/types/operation_table.ts";
 import type { Admitted, Refused } from "../trust.ts";
 import { isSame } from "../x509/certificate.ts";
-import type { TlsContext } from "./context.ts";
+import type { TlsContext } from "./tls_context.ts";
 
 /** The certificates that the caller would present in a handshake. */
 type Shown = Pick<TlsContext, "certificate" | "chain">;

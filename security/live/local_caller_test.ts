@@ -2,7 +2,7 @@ import { assert } from "@std/assert";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { parseCertificate } from "../x509/certificate.ts";
-import { loadTlsContext } from "./context.ts";
+import { loadTlsContext } from "./tls_context.ts";
 import { LocalCaller } from "./local_caller.ts";
 
 Deno.test("LocalCaller.admit accepts an expired certificate only if it has been admitted continuously", async () => {

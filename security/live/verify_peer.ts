@@ -9,9 +9,9 @@
  * @module
  */
 
-import type { TlsInfo } from "../peer.ts";
+import type { TlsInfo } from "../tls_session_info.ts";
 import { grantText } from "../../protocol/messages/types/grant.ts";
-import type { TlsContext } from "./context.ts";
+import type { TlsContext } from "./tls_context.ts";
 import { diagnose } from "../x509/diagnosis.ts";
 import type { Purpose } from "../x509/path_validation.ts";
 import { peerChain, type PresentedCertificates, withIntermediatesHint } from "../x509/peer_chain.ts";

@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { checkConnection } from "../../cli/check.ts";
 import { formatAddress } from "../../comm/core/address.ts";
 import { Scheduler, Security } from "../../mod.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { claim, OddCa } from "../support/pki/odd_certificates.ts";
 import { runToEnd } from "../support/processes.ts";
 import { RawServer } from "../support/raw_tls/raw_tls.ts";

@@ -3,7 +3,7 @@ import { parse } from "@std/yaml/parse";
 import { Config } from "../../runtime/config/config.ts";
 import type { ConfigSection } from "../../runtime/config/tree.ts";
 import { Client, CommAuthError, Scheduler, Worker } from "../../mod.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
 import { runToEnd } from "../support/processes.ts";
 

@@ -5,7 +5,7 @@ import { clientOf } from "../../client/client.ts";
 import { Session } from "../../client/session/session.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { systemPlatform } from "../../comm/core/platform.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Scheduler, Security } from "../../mod.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Comm } from "../../comm/core/comm.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { CancelledError, Client, Scheduler, SchedulerClosed, Security } from "../../mod.ts";
 import { call } from "../../comm/rpc/call.ts";

@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { listen } from "../../comm/core/listen.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { Client, Config, Nanny, Scheduler, type Security, Worker } from "../../mod.ts";
 import { TestCa } from "../support/pki/pki.ts";
 

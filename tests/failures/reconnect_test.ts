@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import type { ClientId } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import {

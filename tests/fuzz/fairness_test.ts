@@ -5,7 +5,7 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import type { Security } from "../../mod.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import { handleStream } from "../../comm/rpc/stream.ts";
 import { TestCa } from "../support/pki/pki.ts";

@@ -30,7 +30,7 @@ async def main(address: str) -> None:
                 future.release()
             while any(worker.data for worker in workers):
                 await asyncio.sleep(0.01)
-            return {"holders": len(holders), "right": right, "isPassedOn": served() > before}
+            return {"holders": len(holders), "right": right, "isRelayedByWorkers": served() > before}
 
         found = {
             "one": await scatter(ARRAY),

@@ -24,7 +24,7 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { fetchExplanation } from "../../cli/explain.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LogWatch } from "../support/logs.ts";

@@ -9,7 +9,7 @@ import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } fr
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { CommAuthError } from "../../comm/core/errors.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { runToEnd, startRole, TestProcess } from "../support/processes.ts";
 import { CertificateFolder, pythonProgram, startDaskScheduler } from "../support/python.ts";
 

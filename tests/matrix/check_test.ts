@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { checkConnection } from "../../cli/check.ts";
 import { formatAddress } from "../../comm/core/address.ts";
 import { Scheduler } from "../../mod.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import type { Security } from "../../security/security.ts";
 import { forgedKey } from "../support/pki/pki.ts";
 import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../support/pki/strict_tls.ts";

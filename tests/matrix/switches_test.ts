@@ -6,7 +6,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { checkSecurity, type Security } from "../../security/security.ts";
 import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";

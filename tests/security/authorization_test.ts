@@ -5,7 +5,7 @@ import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_opera
 import { connect } from "../../comm/core/connect.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import {
   type Authorization,

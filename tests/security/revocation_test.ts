@@ -9,9 +9,9 @@ import {
   type Security,
   Worker,
 } from "../../mod.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
-import { Credentials } from "../../security/live/credentials.ts";
+import { Credentials } from "../../security/live/certificate_watcher.ts";
 import { pem } from "../../security/x509/pem.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";

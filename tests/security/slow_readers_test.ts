@@ -5,7 +5,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { CancelledError } from "../../mod.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";

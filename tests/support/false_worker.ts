@@ -8,7 +8,7 @@ import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { type Address, isRecord, type RawMessage } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { CONFIRMATION } from "../../protocol/messages/types/operation_table.ts";

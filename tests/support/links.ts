@@ -11,7 +11,7 @@ import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { listen } from "../../comm/core/listen.ts";
 import { decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { encodeFrames, FrameReader } from "../../protocol/framing/frames.ts";
-import { loadTlsContext, type TlsContext } from "../../security/live/context.ts";
+import { loadTlsContext, type TlsContext } from "../../security/live/tls_context.ts";
 import { Security } from "../../security/security.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { dialTcp } from "../../comm/transport/tcp.ts";

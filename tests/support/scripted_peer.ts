@@ -7,7 +7,7 @@
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import type { Security } from "../../security/security.ts";
 import type { TlsRole } from "../../security/roles.ts";
 

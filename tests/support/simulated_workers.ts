@@ -7,7 +7,7 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { type Address, isRecord, type Key, type RawMessage } from "../../protocol/messages/types/fields.ts";
 import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
 import type { Security } from "../../security/security.ts";

@@ -9,7 +9,7 @@ import { connect } from "node:tls";
 import { Client, CommAuthError, Scheduler, Worker } from "../../mod.ts";
 import { checkConnection } from "../../cli/check.ts";
 import { formatAddress } from "../../comm/core/address.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
 import { NULL } from "../support/pki/odd_certificates.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";

@@ -4,7 +4,7 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
 import { certificateName, parseCertificate } from "../../security/x509/certificate.ts";

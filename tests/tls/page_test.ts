@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { Socket } from "node:net";
 import { Client, CommAuthError, Scheduler, type Security, type TlsRole, Worker } from "../../mod.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";

@@ -6,8 +6,8 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
-import { loadTlsContext, TlsContext } from "../../security/live/context.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadTlsContext, TlsContext } from "../../security/live/tls_context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";

@@ -5,7 +5,7 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { runToEnd } from "../support/processes.ts";

@@ -11,7 +11,7 @@ import { afterSocketPoll } from "../../internal/async/event_loop_yield.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
 import { Client, CommAuthError } from "../../mod.ts";
-import { loadTlsContext } from "../../security/live/context.ts";
+import { loadTlsContext } from "../../security/live/tls_context.ts";
 import type { Security } from "../../security/security.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { HangingFile } from "../../tests/support/hanging_file.ts";

@@ -6,10 +6,10 @@
  */
 
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
-import { commOptions } from "../../comm/core/load_options.ts";
+import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
 import { currentConfig } from "../../runtime/config/load.ts";
-import { Credentials } from "../../security/live/credentials.ts";
+import { Credentials } from "../../security/live/certificate_watcher.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "./options.ts";
 import { TaskCredentials } from "../actors/task_credentials.ts";

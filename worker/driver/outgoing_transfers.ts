@@ -6,7 +6,7 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
-import { MIN_TRANSFER_RATE } from "../../comm/rpc/min_rate.ts";
+import { MIN_TRANSFER_RATE } from "../../comm/rpc/min_transfer_rate.ts";
 
 /** Milliseconds within which a peer has to confirm a small transfer. */
 const TRANSFER_MS = 10_000;

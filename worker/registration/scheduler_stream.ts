@@ -23,7 +23,7 @@ import {
 import { BatchedSend } from "../../comm/rpc/batched.ts";
 import { call } from "../../comm/rpc/call.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import { lingerPolicyFor } from "../../comm/rpc/batch_linger.ts";
+import { lingerPolicyFor } from "../../comm/rpc/batch_delay_policy.ts";
 import { splitting } from "../../comm/rpc/split_messages.ts";
 import { handleStream, type OnMessages, type StreamEnd } from "../../comm/rpc/stream.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";

@@ -7,7 +7,7 @@
  */
 
 import { connect } from "node:tls";
-import { TlsContext } from "../../../security/live/context.ts";
+import { TlsContext } from "../../../security/live/tls_context.ts";
 import { freeIfNeverConnected, guardCertificates, presentedCertificates } from "./node_internals.ts";
 import { fetchPlainCertificates } from "./fetch_certificates.ts";
 import { peerChain } from "../../../security/x509/peer_chain.ts";

@@ -26,7 +26,7 @@ import {
 } from "../../../tests/support/pki/odd_certificates.ts";
 import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/pki/strict_tls.ts";
 import { concat, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
-import { loadTlsContext, type TlsContext } from "../../../security/live/context.ts";
+import { loadTlsContext, type TlsContext } from "../../../security/live/tls_context.ts";
 import { der, Tag } from "../../../security/x509/der.ts";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import { derExtension, type KeyPair } from "../../../security/x509/issue_certificate.ts";

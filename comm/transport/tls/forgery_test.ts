@@ -12,7 +12,7 @@ import { rawDial, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
 import { TestListener } from "../../../tests/support/tls_pair.ts";
 import { mutateBytes } from "../../../tests/support/fuzz/mutate.ts";
 import type { ByteStream } from "../byte_stream.ts";
-import { loadTlsContext } from "../../../security/live/context.ts";
+import { loadTlsContext } from "../../../security/live/tls_context.ts";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import { makeKeys } from "../../../security/x509/issue_certificate.ts";
 import { nodeTls } from "./node_tls.ts";

@@ -7,7 +7,7 @@
 
 import type { TLSSocket } from "node:tls";
 import type { ByteStream, SocketAddress } from "../byte_stream.ts";
-import type { TlsInfo } from "../../../security/peer.ts";
+import type { TlsInfo } from "../../../security/tls_session_info.ts";
 import type { Inbox } from "./receive_buffer.ts";
 import { Slices } from "../write_queue.ts";
 import { asRefusal, type TlsPeer } from "../../../security/tls_errors.ts";

@@ -216,7 +216,7 @@ Deno.test("nodeTls.dial is cancelled by its signal before and during the dial, b
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const accepted = silent.accept();
   const controller = new AbortController();
-  const { loadTlsContext } = await import("../../../security/live/context.ts");
+  const { loadTlsContext } = await import("../../../security/live/tls_context.ts");
   const { nodeTls } = await import("./node_tls.ts");
   const context = await loadTlsContext(security, "client");
   const { hostname, port } = silent.addr;
@@ -236,7 +236,7 @@ Deno.test("nodeTls.dial is cancelled by its signal before and during the dial, b
 });
 
 Deno.test("nodeTls.dial finds a listener by name, and reports a closed port", async () => {
-  const { loadTlsContext } = await import("../../../security/live/context.ts");
+  const { loadTlsContext } = await import("../../../security/live/tls_context.ts");
   const { nodeTls } = await import("./node_tls.ts");
   const context = await loadTlsContext(security, "client");
   let port: number;
@@ -256,7 +256,7 @@ Deno.test({
   name: "nodeTls.dial without permission for the network throws Deno's error, so that nobody tries again",
   permissions: { net: false, read: true },
   async fn() {
-    const { loadTlsContext } = await import("../../../security/live/context.ts");
+    const { loadTlsContext } = await import("../../../security/live/tls_context.ts");
     const { nodeTls } = await import("./node_tls.ts");
     const context = await loadTlsContext(security, "client");
     const dialling = nodeTls.dial({ hostname: "127.0.0.1", port: 1, context });
@@ -267,7 +267,7 @@ Deno.test({
 
 Deno.test("nodeTls.listen reports a port that is in use", async () => {
   await using listener = await TestListener.start(security);
-  const { loadTlsContext } = await import("../../../security/live/context.ts");
+  const { loadTlsContext } = await import("../../../security/live/tls_context.ts");
   const { nodeTls } = await import("./node_tls.ts");
   const context = await loadTlsContext(security, "scheduler");
   const taken = {

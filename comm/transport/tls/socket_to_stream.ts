@@ -3,8 +3,8 @@
  * the dialling and the listening side use this module, and no other code creates TLS streams.
  *
  * Invariant: `rejectUnauthorized` is true on both sides, only our own CAs are trusted, and a stream with
- * `tls` is returned only after `policy.ts` accepted the peer, before any byte was read or written. The stream
- * of an unauthenticated peer has no `tls`, and comes only from listeners for such peers.
+ * `tls` is returned only after `handshake_policy.ts` accepted the peer, before any byte was read or written.
+ * The stream of an unauthenticated peer has no `tls`, and comes only from listeners for such peers.
  *
  * @module
  */
@@ -14,9 +14,9 @@ import type { ConnectionOptions, TlsOptions, TLSSocket } from "node:tls";
 import { runtime } from "../../../internal/runtime.ts";
 import { DENO_SUITES } from "../../../security/ciphers/ciphers.ts";
 import { admit } from "../../../security/live/verify_peer.ts";
-import { TlsContext } from "../../../security/live/context.ts";
-import type { TlsInfo } from "../../../security/peer.ts";
-import { checkPeer } from "../../../security/policy.ts";
+import { TlsContext } from "../../../security/live/tls_context.ts";
+import type { TlsInfo } from "../../../security/tls_session_info.ts";
+import { checkPeer } from "../../../security/handshake_policy.ts";
 import { asRefusal, policyRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
 import { type Certificate, certificateName } from "../../../security/x509/certificate.ts";
 import { diagnose } from "../../../security/x509/diagnosis.ts";

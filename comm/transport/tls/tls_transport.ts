@@ -6,7 +6,7 @@
  */
 
 import type { ByteStream, SocketAddress } from "../byte_stream.ts";
-import type { TlsContext } from "../../../security/live/context.ts";
+import type { TlsContext } from "../../../security/live/tls_context.ts";
 
 /** Where to dial, and with which certificate. */
 export interface TlsDialOptions {

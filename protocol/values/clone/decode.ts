@@ -114,7 +114,7 @@ class CloneReader {
   readonly #kinds: unknown[] = [];
   readonly #shapes: Shape[] = [];
   readonly #scratch: unknown[] = [null];
-  #texts: LongStrings | undefined = undefined;
+  #strings: LongStrings | undefined = undefined;
   #buffers: readonly ArrayBufferLike[] = [];
   #offsets: readonly unknown[] = [];
   #views = 0;
@@ -168,7 +168,7 @@ class CloneReader {
       throw damaged("an array, map or binary value appears without a type tag");
     }
     if (typeof value === "string" && value.length >= LONG_STRING_LENGTH && !isKey) {
-      (this.#texts ??= new LongStrings()).note(value);
+      (this.#strings ??= new LongStrings()).note(value);
     }
     return value;
   }
@@ -196,7 +196,7 @@ class CloneReader {
 
   #sameString(): string {
     const signature = indexOf(this.#input.next());
-    return this.#texts?.get(signature) ?? missing(`string ${signature}`);
+    return this.#strings?.get(signature) ?? missing(`string ${signature}`);
   }
 
   #add(kind: number, object: object): object {

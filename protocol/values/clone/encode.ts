@@ -122,7 +122,7 @@ class CloneWriter {
   readonly #shapes = new Map<string | undefined, Shape[]>();
   #shapeCount = 0;
   #buffers: CloneBuffers | undefined = undefined;
-  #texts: LongStrings | undefined = undefined;
+  #strings: LongStrings | undefined = undefined;
 
   constructor(out: Encoder, root: string, addressOf?: AddressOf) {
     this.#out = out;
@@ -158,7 +158,7 @@ class CloneWriter {
     else if (typeof value === "string") {
       const same = value.length < LONG_STRING_LENGTH
         ? undefined
-        : (this.#texts ??= new LongStrings()).note(value);
+        : (this.#strings ??= new LongStrings()).note(value);
       if (same === undefined) this.#text(value);
       else this.#begin(CloneKind.SameString, same);
     } else if (value === null) this.#begin(CloneKind.Null);

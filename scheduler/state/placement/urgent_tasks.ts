@@ -197,9 +197,9 @@ function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
   // that it freed.
   if (count > 0 && ws.overtakenAt < ws.progressAt) return Math.max(ahead, running) + fetching;
   const usual = usualSeconds(ws);
-  const getDataWithRetries = (Math.max(usual - running, 0) + REST_MIN * usual) / ws.nthreads;
+  const secondsUntilFree = (Math.max(usual - running, 0) + REST_MIN * usual) / ws.nthreads;
   const overdue = Math.max(running - usual, 0); // an overdue task is expected to need as long again
-  return getDataWithRetries + overdue + ahead + fetching;
+  return secondsUntilFree + overdue + ahead + fetching;
 }
 
 /**

@@ -121,7 +121,7 @@ export const SECURITY: Faults = {
     what:
       "`require-encryption: false` in a file let workers in over plain text beside TLS flags, without a word.",
     tests: [[
-      "comm/core/load_options_test.ts",
+      "comm/core/options_from_config_test.ts",
       "commOptions warns once where a setting allows plain text beside certificates",
     ]],
   },
@@ -136,7 +136,7 @@ export const SECURITY: Faults = {
         "tests/cli/check_test.ts",
         "checkEncryption names the certificate that a server presents without holding its private key",
       ],
-      ["security/live/context_test.ts", "loadTlsContext refuses a key of another certificate"],
+      ["security/live/tls_context_test.ts", "loadTlsContext refuses a key of another certificate"],
     ],
   },
   S11: {

@@ -18,7 +18,7 @@ import { isRecord } from "../../../protocol/messages/types/fields.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import { encodeFrames, FrameReader } from "../../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../../protocol/framing/message.ts";
-import { loadTlsContext, type TlsContext } from "../../../security/live/context.ts";
+import { loadTlsContext, type TlsContext } from "../../../security/live/tls_context.ts";
 import { Random } from "../../../internal/random.ts";
 import { corpus, decodeOwn, flat, type Seed } from "./corpus.ts";
 import { damaged } from "./fuzz.ts";

@@ -22,7 +22,7 @@ const PARTS: readonly (readonly [part: string, places: readonly string[]])[] = [
     "comm/transport/tls/receive_buffer.ts",
     "comm/transport/tls/node_stream.ts",
     "comm/transport/tls/node_tls.ts",
-    "security/policy.ts",
+    "security/handshake_policy.ts",
     "comm/transport/write_queue.ts",
   ]],
   ["handshake, framing", [

@@ -5,7 +5,7 @@
  */
 
 import { connect } from "../../../comm/core/connect.ts";
-import { commOptions } from "../../../comm/core/load_options.ts";
+import { commOptions } from "../../../comm/core/options_from_config.ts";
 import type { Security } from "../../../mod.ts";
 
 const BATCH = Array.from({ length: 1000 }, () => ({ op: "report-key", key: "x" }));

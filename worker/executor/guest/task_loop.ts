@@ -503,9 +503,9 @@ export class TaskLoop<Large> {
     if ((isDue || !isArrayIterationIntact()) && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
     this.#garbage.beforeResult(job.called - job.start);
-    const isString = isLargeString(value) && this.#parts.sharesResults === true;
+    const isLargeResultString = isLargeString(value) && this.#parts.sharesResults === true;
     const serialize = job.fn?.isForPython === true ? serializeWithoutColumns : serializeValue;
-    const result = isString ? shareString(value, sparesOf(job)) : serialize(value, "result");
+    const result = isLargeResultString ? shareString(value, sparesOf(job)) : serialize(value, "result");
     const stop = now();
     job.fn?.ran(stop - job.start);
     this.#outcomes.success(job, ended, stop, typenameOf(value), result);

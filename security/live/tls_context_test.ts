@@ -3,7 +3,7 @@ import { createPrivateKey } from "node:crypto";
 import { certificatePem, leafExtensions, OddCa } from "../../tests/support/pki/odd_certificates.ts";
 import { expired, forgedKey, notYetValid, TestCa } from "../../tests/support/pki/pki.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
-import { loadTlsContext, TlsContext } from "./context.ts";
+import { loadTlsContext, TlsContext } from "./tls_context.ts";
 import { SecurityError } from "../material/errors.ts";
 import { fingerprint256, parseCertificate } from "../x509/certificate.ts";
 import { der, Tag } from "../x509/der.ts";

@@ -5,7 +5,7 @@ import { ConfigError } from "../../runtime/config/errors.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { CommTimeoutError } from "./errors.ts";
-import { commOptions } from "./load_options.ts";
+import { commOptions } from "./options_from_config.ts";
 import { blockedHandlers } from "./settings.ts";
 
 function configOf(distributed: ConfigLayer["settings"]): Config {

@@ -10,7 +10,7 @@ import { currentConfig, filesOf, freshConfig, logOnce, reloadConfig } from "../.
 import { getLogger } from "../../runtime/config/logging.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
 import { SHARD_BYTES } from "../../protocol/framing/payload_shards.ts";
-import { loadTlsContext, type SecuritySource } from "../../security/live/context.ts";
+import { loadTlsContext, type SecuritySource } from "../../security/live/tls_context.ts";
 import { asksForTls, checkSecurity, requiresEncryption, Security } from "../../security/security.ts";
 import type { TlsRole } from "../../security/roles.ts";
 import { linkLimits } from "./limits/limits.ts";

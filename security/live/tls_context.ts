@@ -24,7 +24,7 @@ import { findPath, type Purpose } from "../x509/path_validation.ts";
 import { canAsk } from "../x509/webpki.ts";
 import { OpenConnections, Refusals } from "./open_connections.ts";
 import { checkLists, readLists, Revocation } from "../revocation.ts";
-import type { TlsContextOptions } from "../policy.ts";
+import type { TlsContextOptions } from "../handshake_policy.ts";
 import { Trust } from "../trust.ts";
 import { asksForTls, checkSecurity, requiresEncryption, type Security } from "../security.ts";
 import type { TlsRole } from "../roles.ts";

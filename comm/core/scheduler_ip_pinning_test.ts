@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { probePort } from "./tcp_probe.ts";
-import { dialKnownFirst, SchedulerRoute } from "./scheduler_route.ts";
+import { dialKnownFirst, SchedulerRoute } from "./scheduler_ip_pinning.ts";
 
 const NAMED = "tls://scheduler.invalid:8786" as Address;
 

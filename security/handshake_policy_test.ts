@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { TestCa } from "../tests/support/pki/pki.ts";
 import { TlsRefusedError } from "./tls_errors.ts";
-import { checkPeer, type HandshakeResult } from "./policy.ts";
+import { checkPeer, type HandshakeResult } from "./handshake_policy.ts";
 import { parseCertificate } from "./x509/certificate.ts";
 
 const ca = await TestCa.make();

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { TlsInfo } from "./peer.ts";
+import type { TlsInfo } from "./tls_session_info.ts";
 import { cipherAllowed } from "./ciphers/ciphers.ts";
 import type { TlsRole } from "./roles.ts";
 import { policyRefusal, type TlsPeer } from "./tls_errors.ts";

@@ -11,7 +11,7 @@
 
 import type { CertificateFacts, SecurityFacts } from "../../protocol/messages/types/cluster_info.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
-import type { TlsContext } from "./context.ts";
+import type { TlsContext } from "./tls_context.ts";
 import { daysLeft, ExpiryWarnings } from "./expiry.ts";
 import { SecurityError } from "../material/errors.ts";
 import { digest, stamp } from "../material/file_changes.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { PeerLog } from "./peer_log.ts";
+import { PeerLog } from "./rate_limited_log.ts";
 
 /** A `PeerLog` with a fake clock, and the lines that it wrote. */
 function logOf(): { log: PeerLog; lines: string[]; time: { now: number } } {

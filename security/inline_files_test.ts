@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Certificates } from "../tests/support/clusters/process_cluster.ts";
 import { SecurityError } from "./material/errors.ts";
-import { portable } from "./portable.ts";
+import { portable } from "./inline_files.ts";
 import { readPem } from "./x509/pem.ts";
 
 Deno.test("portable puts the contents of files in a record, and leaves out the keys of other roles", async () => {
