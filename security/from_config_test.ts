@@ -129,7 +129,7 @@ Deno.test("withConfigured: given fields override the configuration, and a key st
 function elsewhere(vector: Vector): string | undefined {
   if (vector["config"] === undefined) return "reprs and links (python's own; security_test.ts, comm/)";
   if (vector["error"] === undefined || Object.keys(vector["config"] as Vector).length > 0) return undefined;
-  return "refused keywords, ciphers and files (security_test.ts, cipher_string_test.ts, context_test.ts)";
+  return "refused keywords, ciphers and files (security_test.ts, cipher_string_test.ts, tls_context_test.ts)";
 }
 
 /** Keywords of Dask's `Security`; versions are members of an enumeration there. */

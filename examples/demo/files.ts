@@ -23,14 +23,14 @@ async function walk(folder: string, found: string[]): Promise<void> {
     const path = `${folder}/${name}`;
     if (isDirectory) {
       if (!SKIPPED.has(name)) await walk(path, found);
-    } else if (isFile && await isString(path)) {
+    } else if (isFile && await isTextFile(path)) {
       found.push(path);
     }
   }
 }
 
 /** Whether the first kilobyte holds no zero byte. */
-async function isString(path: string): Promise<boolean> {
+async function isTextFile(path: string): Promise<boolean> {
   const { size } = await Deno.stat(path);
   if (size === 0 || size > LARGEST) return false;
   using file = await Deno.open(path);
