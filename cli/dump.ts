@@ -152,7 +152,7 @@ export function keyIn({ state }: ClusterDump, typed: string): Key {
 export function placeIn({ state }: ClusterDump, key: string): { state: string | null; holders: string[] } {
   if (isRecord(state["scheduler"]) && !("tasks" in state["scheduler"])) {
     throw new Error(
-      "This dump omits the tasks, because there were too many: ask the scheduler, without --from",
+      "This dump omits the tasks, because there were too many: drop --from to query the running scheduler",
     );
   }
   const task = tasksIn(state)[keyText(key as Key)];

@@ -94,7 +94,7 @@ export async function parseCommand(
   const links = await commOptions(securityFromFlags("client", flags, config), "client", config);
   const place = schedulerLocation(wish, defaultScheme(links.context !== undefined, config), config);
   // Unreachable: `schedulerFromFlags` has already thrown for a missing address.
-  if (place === undefined) throw new TypeError("No address");
+  if (place === undefined) throw new TypeError("The address of the scheduler is missing");
   const question = { links, timeoutMs, operand, flags };
   if ("address" in place) return { ...question, address: withPort(place.address) };
   using search = searchFor(place, question);

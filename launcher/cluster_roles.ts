@@ -290,7 +290,7 @@ export class ClusterRoles {
       `Worker "${name}" did not register under its name within ${
         timeoutMs / 1000
       } s after its start, and was ` +
-        `closed. The function that starts workers has to pass them the name that it is given; if they need ` +
+        `closed. The function that starts a worker must pass its name argument on to the worker. If workers need ` +
         `more time, set distributed.deploy.lost-worker-timeout`,
     );
   };

@@ -155,7 +155,7 @@ export function planOf(options: LocalClusterOptions): LocalPlan {
   }
   if (dashboard && protocol === "tls" && record === undefined) {
     throw wrongArgument(
-      "A browser can't present the temporary certificates that the dashboard would require: add security: false, " +
+      "The dashboard would require a temporary certificate, and a browser has none: add security: false, " +
         "or use your own certificates",
     );
   }

@@ -30,7 +30,7 @@ export class TopicListeners {
     if (this.#byTopic.size < SUBSCRIPTIONS_MAX || this.#byTopic.has(topic)) return;
     throw new DistributedError(
       "TOO_MANY_TOPICS",
-      `Cannot subscribe to topic "${topic}": a client can have ${SUBSCRIPTIONS_MAX} topics at a time. ` +
+      `Cannot subscribe to topic "${topic}": a client can have at most ${SUBSCRIPTIONS_MAX} topics at a time. ` +
         "End a subscription, or connect another client",
     );
   }

@@ -191,7 +191,9 @@ export class GraphSubmission {
     }
     const task = handle as Delayed<unknown>;
     const known = this.#states.get(task);
-    if (known === null) throw wrongArgument(`Cannot submit "${task.name}": it needs its own result`);
+    if (known === null) {
+      throw wrongArgument(`Cannot submit "${task.name}": it needs its own result (a dependency cycle)`);
+    }
     const state = known ?? this.#begin(task, plan, stack);
     if (state === undefined) return;
     open.references[open.linked++] = referenceAt(state.key, path);

@@ -95,7 +95,7 @@ async function dialStream(
   const dialOne = (hostname: string, signal: AbortSignal, onConnect: () => void) => {
     if (scheme !== "tls") return dialTcp({ hostname, port, signal });
     // Unreachable: `checkEncryption` has already rejected this case.
-    if (context === undefined) throw new TypeError("TLS without certificates");
+    if (context === undefined) throw new TypeError("Cannot connect over TLS: no certificates were given");
     return tlsTransport.dial({ hostname, port, context, expect, signal, sni, onConnect });
   };
   const name = host === "" ? "127.0.0.1" : host;

@@ -161,7 +161,9 @@ async function listenBy(
   };
   const { context } = options;
   // Unreachable: `checkEncryption` has already rejected this case.
-  if (scheme === "tls" && context === undefined) throw new TypeError("TLS without certificates");
+  if (scheme === "tls" && context === undefined) {
+    throw new TypeError("Cannot listen over TLS: no certificates were given");
+  }
   const bound = scheme === "tls" && context !== undefined
     ? await listenTls({
       hostname,

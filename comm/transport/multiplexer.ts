@@ -233,7 +233,7 @@ export class Multiplexer {
       );
     }
     if (this.#ready.size >= READY_MAX) {
-      throw new FrameError("Too many channels are open whose data the peer has not read");
+      throw new FrameError("Too many channels are open with data that the peer has not read");
     }
     const channel = new Channel(++this.#lastId, this.#host, false);
     this.#channels.set(id, channel);

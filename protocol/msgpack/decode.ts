@@ -525,7 +525,7 @@ export class Decoder implements ValueReader {
   #descend(values: number): void {
     const limits = this.#limits;
     if (++this.#depth > limits.depth) {
-      throw new MsgpackError(`Cannot decode: the value is nested deeper than ${limits.depth}`);
+      throw new MsgpackError(`Cannot decode: the value is nested deeper than ${limits.depth} levels`);
     }
     if ((this.#values += values) > this.#valuesMax) {
       const isCompact = this.#valuesMax < limits.values;

@@ -422,7 +422,7 @@ export class Encoder implements ValueWriter {
         }
       }
       if (open.length >= DEPTH_MAX) {
-        throw new MsgpackError(`Cannot encode a message: it is nested deeper than ${DEPTH_MAX}`);
+        throw new MsgpackError(`Cannot encode a message: it is nested deeper than ${DEPTH_MAX} levels`);
       }
     }
     open.push(container);

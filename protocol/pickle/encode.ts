@@ -206,7 +206,9 @@ class Pickler {
 
   #reach(depth: number): void {
     if (depth > DEPTH_MAX) {
-      throw new SerializationError(`Cannot write a pickle: nested deeper than ${DEPTH_MAX}`);
+      throw new SerializationError(
+        `Cannot write a pickle: the value is nested deeper than ${DEPTH_MAX} levels`,
+      );
     }
     if (depth > this.#deepest) this.#deepest = depth;
   }

@@ -40,7 +40,7 @@ export function applyLogLevels(config: Config): void {
     : "logging";
   if (config.get(`${section}.version`) !== undefined) {
     throw new ConfigError(
-      `"${section}" is a dictConfig of Python's logging, which is not supported: ` +
+      `"${section}" uses Python's logging.config.dictConfig format. That format is not supported: ` +
         `give a level for each logger, such as ` +
         `"distributed.scheduler: debug" (${config.origin(section)})`,
     );

@@ -43,7 +43,7 @@ function checkMisplaced(source: string, given: string): void {
     ? "distributed.comm.require-encryption"
     : "distributed.comm.tls";
   throw new ConfigError(
-    `Unknown setting "${given}" in ${source}, which would have no effect: this TLS setting belongs under "${wanted}"`,
+    `Unknown setting "${given}" in ${source}: it would have no effect, because this TLS setting belongs under "${wanted}"`,
   );
 }
 

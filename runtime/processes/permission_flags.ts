@@ -55,8 +55,8 @@ export async function childFlags(
     throw new DistributedError(
       "PERMISSION",
       `A child process needs ${list}, which this process lacks or has only in part. A partial permission ` +
-        `can't be passed on: repeat it in "denoFlags" (--deno-flags) of a nanny. A LocalCluster has no such ` +
-        `option: start it without "processes"`,
+        `can't be passed on: for a nanny, repeat the permission flag in "denoFlags" (--deno-flags). ` +
+        `A LocalCluster has no "denoFlags" option, so start the cluster without "processes"`,
     );
   }
   const limited = ALL.filter((kind) => !flags.includes(kind) && !withheld.includes(kind) && !isNamed(kind));

@@ -88,7 +88,7 @@ export function checkListenerCiphers(listener: ListenerCiphers): void {
     `"tlsCiphers" allows none of the suites that peers of this listener negotiate (${
       preferred.join(", ")
     }): Deno ` +
-      "can't be told to prefer another, so add one of these",
+      "can't be told to prefer another suite, so add one of the listed suites",
   );
 }
 

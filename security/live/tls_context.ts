@@ -367,8 +367,8 @@ function checkOwn(
 ): void {
   if (own.version !== 3) {
     throw new SecurityError(
-      `${certFile.label} is an X.509 v${own.version} certificate, which is refused: Deno does not check that its ` +
-        `owner has the private key. Make a v3 one: ${MAKE_V3}`,
+      `${certFile.label} is an X.509 v${own.version} certificate, which is refused: for such a certificate, ` +
+        `Deno does not check that the owner has the private key. Make a v3 one: ${MAKE_V3}`,
     );
   }
   const { unknownCritical } = own.extensions;
@@ -389,7 +389,9 @@ function checkOwn(
     throw new SecurityError(
       `The private key of ${keyFile.label} does not belong to the certificate "${certificateName(own)}" of ` +
         certFile.label +
-        (intermediates.length > 0 ? ", whose first certificate must be the role's own" : ""),
+        (intermediates.length > 0
+          ? ". That option gives a chain, whose first certificate must be the role's own"
+          : ""),
     );
   }
   for (const ca of findPath([own, ...intermediates], cas)?.slice(1, -1) ?? []) {
@@ -403,7 +405,8 @@ function checkOwn(
   if (old !== undefined) {
     throw new SecurityError(
       `${certFile.label} has "${certificateName(old)}" after the role's own certificate, which is X.509 ` +
-        `v${old.version} and refused: nothing in it says that it may sign for others. Make a v3 one, with the ` +
+        `v${old.version}. This intermediate certificate is refused, because only v3 can mark a certificate ` +
+        `as a CA. Make a v3 one, with the ` +
         'extension "basicConstraints=critical,CA:TRUE"',
     );
   }

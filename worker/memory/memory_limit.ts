@@ -33,8 +33,8 @@ export function parseMemoryLimit(
   const isFraction = number > 0 && number <= 1;
   if (isFraction && total === undefined) {
     throw new RangeError(
-      `A memory limit of ${limit} is a fraction of the machine's memory, which is unknown: ` +
-        `give it as bytes, such as "4GiB", or add --allow-sys=systemMemoryInfo`,
+      `A memory limit of ${limit} is a fraction of the machine's memory, but the total is unknown: ` +
+        `give the limit in bytes, such as "4GiB", or add --allow-sys=systemMemoryInfo`,
     );
   }
   const bytes = isFraction ? Math.floor(number * (total ?? 0)) : parseBytes(limit);

@@ -273,7 +273,9 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
   for (const group of checkArray(message, "groups")) {
     const { function: hash, tasks, variant } = (group ?? {}) as RawMessage;
     if (variant !== undefined && (typeof variant !== "number" || variants?.[variant] === undefined)) {
-      throw new MessageError(`Cannot handle "update-graph": a "variant" is not an index of "variants"`);
+      throw new MessageError(
+        `Cannot handle "update-graph": a task's "variant" is not a valid index into "variants"`,
+      );
     }
     const raw = { op: "update-graph", function: hash, tasks };
     checkName(raw, "function");

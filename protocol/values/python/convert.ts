@@ -61,7 +61,9 @@ class Converter {
   convert(value: unknown, depth: number): unknown {
     if (typeof value !== "object" || value === null) return value;
     if (depth > DEPTH_MAX) {
-      throw new SerializationError(`Cannot read a pickle: nested deeper than ${DEPTH_MAX}`);
+      throw new SerializationError(
+        `Cannot read a pickle: the value is nested deeper than ${DEPTH_MAX} levels`,
+      );
     }
     const known = this.#done.get(value);
     if (known !== undefined) return known;

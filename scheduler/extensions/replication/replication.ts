@@ -78,7 +78,12 @@ export class Replication implements Extension {
     replicate: (m, { keys, n, workers: names, delete: isDeleting }, ask) => {
       const workers = new Set(runningAmong(m, names));
       const count = Math.min(n ?? workers.size, workers.size);
-      if (count < 1) throw new RequestError("ValueError", "Can not use replicate to delete data");
+      if (count < 1) {
+        throw new RequestError(
+          "ValueError",
+          'Can not use replicate to delete data: "n" is below 1, or no eligible worker is running',
+        );
+      }
       const tasks = keys.map((key) => m.tasks.get(key));
       const missing = keys.filter((_, i) => tasks[i]?.state !== State.MEMORY);
       if (missing.length > 0) return failure(missing);

@@ -29,7 +29,7 @@ Deno.test("replicate copies a result to more workers, and replies when they hold
   assertEquals(fixture.answer("replicate", { keys: ["x", "y"] }), { status: "partial-fail", keys: ["y"] });
   assertEquals(
     fixture.answer("replicate", { keys: ["x"], n: 0 }),
-    "ValueError: Can not use replicate to delete data",
+    'ValueError: Can not use replicate to delete data: "n" is below 1, or no eligible worker is running',
   );
   assertEquals(
     fixture.answer("replicate", { keys: ["x"], workers: ["?"] }),

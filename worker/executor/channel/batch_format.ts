@@ -286,7 +286,7 @@ export function largeFramesOf(bytes: PackedBytes, row: PackedValue): ArrayBuffer
 /** Returns the buffer of a frame that is outside the arena. */
 export function bufferAt(bytes: PackedBytes, place: number): ArrayBufferLike {
   const buffer = bytes.buffers[-place - 1];
-  if (buffer === undefined) throw new RangeError(`A batch has no buffer ${-place - 1}`);
+  if (buffer === undefined) throw new RangeError(`Malformed batch: buffer ${-place - 1} is missing`);
   return buffer;
 }
 
@@ -311,6 +311,6 @@ export function unpackPayload(
   }
   if (header < 0 && frames[0] !== undefined) return payloadOfKind(-1 - header, frames[0]);
   const found = bytes.headers[header];
-  if (found === undefined) throw new RangeError(`A batch has no header ${header}`);
+  if (found === undefined) throw new RangeError(`Malformed batch: payload header ${header} is missing`);
   return new Serialized(found, frames);
 }

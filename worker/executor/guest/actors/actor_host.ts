@@ -42,7 +42,9 @@ export class ActorHost {
       const made = await make(...args);
       if ((typeof made !== "object" && typeof made !== "function") || made === null) {
         throw new TypeError(
-          `An actor must be an object, and its function returned ${made === null ? "null" : typeof made}`,
+          `An actor must be an object, but the function that creates it returned ${
+            made === null ? "null" : typeof made
+          }`,
         );
       }
       hosted.object = made;

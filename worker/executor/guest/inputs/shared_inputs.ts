@@ -185,6 +185,6 @@ function checkUnchanged({ key }: Job, use: InputUse, value: unknown, payload: Se
     ? "use readOnly() only for functions that change no input"
     : "please report this bug";
   throw new Error(
-    `Task "${key}" cannot run, because another task has changed one of its shared inputs: ${advice}`,
+    `Task "${key}" cannot run, because another task has changed an input that both tasks share: ${advice}`,
   );
 }

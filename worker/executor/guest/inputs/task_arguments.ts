@@ -94,7 +94,7 @@ export function decodeArguments(job: Job, { inputs, actorAt }: ArgumentParts): u
 
 function valueAt(batch: Batch, index: number): PackedValue {
   const row = batch.values[index];
-  if (row === undefined) throw new RangeError(`A batch has no value ${index}`);
+  if (row === undefined) throw new RangeError(`Malformed batch: value ${index} is missing`);
   return row;
 }
 

@@ -103,7 +103,7 @@ function callers(): string[] | undefined {
 /** Throws when the caller is unknown, as a normal `require` could then return the wrong version. */
 function refuseUnknown(url: string): never {
   throw new Error(
-    `Cannot require "${url}": a task has frozen or replaced Error, whose stack traces are needed to ` +
+    `Cannot require "${url}": a task has frozen or replaced Error. The worker needs stack traces to ` +
       "select the version of the file; require the file before changing Error, or use import",
   );
 }
