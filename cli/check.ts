@@ -27,8 +27,8 @@ import { type CommandTarget, parseCommand, type Subcommand } from "./subcommand.
 
 const DAY_MS = 86_400_000;
 /**
- * Number of connection attempts. A peer that closes the connection in all of them is assumed to refuse our
- * certificate (see `comm/core/retry.ts`).
+ * Maximum number of connection attempts. If the peer closes the connection at every attempt, it is assumed to
+ * refuse our certificate (see `comm/core/retry.ts`).
  */
 const TRIES = 3;
 

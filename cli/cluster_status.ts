@@ -44,7 +44,7 @@ export async function requestStatus(
     try {
       return await call(comm, operation, {}, signal);
     } catch (error) {
-      // An older scheduler, or Python's, may not have this operation.
+      // Treat the reply as absent, because an older scheduler, or Python's, may not have this operation.
       if (error instanceof RpcError || error instanceof MessageError) return undefined;
       throw error;
     }
@@ -58,7 +58,7 @@ export async function requestStatus(
   return {
     identity: camelCased(answer),
     tasks: await ask(SCHEDULER_OPERATIONS.get_task_prefix_states),
-    // Skip this request for Python's scheduler, which would log an error.
+    // Do not send the `links` request to Python's scheduler, which lacks it and would log an error.
     links: isPython(comm.peerInfo) ? undefined : await ask(SCHEDULER_OPERATIONS.links),
     tls: comm.tls,
     now: Date.now() / 1000,

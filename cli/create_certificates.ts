@@ -175,7 +175,7 @@ async function makePair(
 ): Promise<NewFile[]> {
   const { subject: ca, extensions } = parseCertificate(authority.cert);
   const organization = ca.filter(([type]) => type === "O");
-  // A CA with name constraints may not be allowed to sign the default host names.
+  // Omit the default host names (such as `localhost`) if the CA has name constraints, which may forbid them.
   const isPlace = role !== "client" && extensions.nameConstraints === undefined;
   const place = isPlace ? namesOfPlace(name) : undefined;
   const subject = [

@@ -25,8 +25,8 @@ export function withFlagNames(text: string, args: readonly string[]): string {
   return text.replace(/"((?:tls|requireEncryption)\w*)"/g, (quoted, field: string) => {
     const [, part] = /^tls(?:Client|Scheduler|Worker)(Cert|Key)$/.exec(field) ?? [];
     const flag = part === undefined ? FLAGS[field] : `--tls-${part.toLowerCase()}`;
-    // A certificate and its key come from the configuration only together. If either flag was given, both are
-    // therefore named as flags.
+    // If `--tls-cert` or `--tls-key` was given, name both fields by their flags, because the certificate and
+    // its key then both come from the command line.
     const typed = part === undefined ? [flag] : ["--tls-cert", "--tls-key"];
     const isTyped = typed.some((flag) => flag !== undefined && isGiven(flag));
     return (isTyped ? flag : settingOf(field)) ?? flag ?? quoted;

@@ -33,7 +33,7 @@ async function similar(comm: Comm, text: string, signal: AbortSignal | undefined
   try {
     return await call(comm, SCHEDULER_OPERATIONS.similar_keys, { text }, signal);
   } catch (error) {
-    // Python's scheduler does not have this operation.
+    // Suggest no keys if the request fails, as it does on Python's scheduler, which lacks this operation.
     if (error instanceof RpcError || error instanceof MessageError) return [];
     throw error;
   }

@@ -72,7 +72,7 @@ export async function runProgram(
   } catch (error) {
     if (isUnread(error)) runtime.exit(0);
     code = exitCodeOf(error);
-    // A worker that loses its scheduler has already logged that error.
+    // Do not print `SCHEDULER_LOST`, because the worker has already logged that error.
     if (code !== EXIT_CODES["SCHEDULER_LOST"]) printError(name, error);
   }
   // Exit explicitly: a thread stuck in a task's endless loop would keep the process alive.
@@ -98,8 +98,8 @@ export async function runRole(
     systemClock.timer(CLEAN_UP_MS, () => runtime.exit(0)); // no need to cancel: the process exits
   };
   const removeListeners = END_SIGNALS.map((signal) => runtime.onSignal(signal, () => giveUp(signal)));
-  // Without a listener, SIGHUP would end the process. No reload is needed here, because a role polls its
-  // certificate files for changes.
+  // Listen for SIGHUP during start-up, because it would otherwise end the process. A SIGHUP that asks for a
+  // certificate reload is ignored here: the role polls its certificate files for changes anyway.
   onHangUp(() => giveUp("SIGHUP"), () => {});
   return await runProgram(name, async (args) => {
     needsDeno(`A ${name}`);
@@ -146,7 +146,7 @@ async function untilEnd(role: RunningRole, removeListeners: (() => void)[]): Pro
   };
   for (const signal of END_SIGNALS) removeListeners.push(runtime.onSignal(signal, () => onSignal(signal)));
   if (role.reloadSecurity !== undefined) {
-    // `reloadSecurity` logs its own errors.
+    // Ignore a failed reload here, because `reloadSecurity` logs its own errors.
     const reload = () => void role.reloadSecurity?.().catch(() => {});
     removeListeners.push(onHangUp(() => onSignal("SIGHUP"), reload));
   }
@@ -160,7 +160,7 @@ function printError(name: string, error: unknown): void {
   try {
     runtime.print("stderr", new TextEncoder().encode(`${name}: ${printableLines(text)}${hint}\n`));
   } catch {
-    // stderr is closed.
+    // Ignore the failure: stderr is closed, so the error can't be printed anywhere.
   }
 }
 

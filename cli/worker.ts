@@ -260,8 +260,8 @@ export async function startWorkers(
 }
 
 /**
- * Splits the positional arguments into ADDRESS and the preload arguments, which include everything after
- * `--`.
+ * Splits the positional arguments into ADDRESS and the arguments for preload modules. Everything after `--`
+ * goes to the preload modules.
  */
 function argumentsOf({ positional, beforeDashes, lists }: ParsedFlags) {
   const hasAddress = beforeDashes !== 0 || lists["preload"] === undefined;

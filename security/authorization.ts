@@ -100,8 +100,8 @@ function checkRule(rule: unknown, path: string): void {
         }`,
       );
     }
-    // Reject a field that is explicitly `undefined`. The field was meant to restrict the rule, and without it
-    // the rule might match every certificate.
+    // Reject even a field that is explicitly `undefined`: ignoring it would drop a restriction that the user
+    // intended, and the rule might then match every certificate.
     if (typeof value !== "string" || value === "") {
       throw new SecurityError(`"${path}.${field}" must be a non-empty string`);
     }

@@ -39,7 +39,8 @@ export function securityFromConfig<Checked>(config: Config, check: (fields: unkn
   const revoked = config.get(`${TLS}.revoked`) ?? undefined;
   const authorization = config.get(`${TLS}.authorization`);
   if (authorization === null && config.isGiven(`${TLS}.authorization`)) {
-    // An empty setting, such as rules that were commented out, must not silently let everybody in.
+    // Reject an empty setting, such as one whose rules were commented out. Ignoring it would let everybody
+    // in.
     throw new SecurityError(
       `"${TLS}.authorization" is empty (${
         config.origin(`${TLS}.authorization`)
@@ -73,7 +74,8 @@ function version(
 ): Readonly<Record<string, string>> {
   const key = `${TLS}.${name}`;
   const value = config.get(key) ?? undefined;
-  // A setting that only repeats the default must not enable TLS: Dask's own file has `min-version: 1.2`.
+  // Ignore a setting that only repeats the default. Otherwise the `min-version: 1.2` in Dask's own
+  // configuration file would enable TLS.
   if (value === undefined || !config.isGiven(key) || value === DEFAULTS[name]) return {};
   if (value === 1.2 || value === 1.3) return { [field]: value === 1.2 ? "1.2" : "1.3" };
   throw new SecurityError(

@@ -73,8 +73,8 @@ export function checkPeer(
   }
   const parsed = read(certificate, peer);
   const name = certificateName(parsed);
-  // Deno's client accepts an X.509 v1 server certificate without proof that the server has the private key.
-  // Anybody with a copy of such a certificate could impersonate the server.
+  // Require X.509 v3. Deno's client accepts a v1 server certificate without proof that the server has the
+  // private key, so anybody with a copy of that certificate could impersonate the server.
   if (parsed.version !== 3) {
     throw policyRefusal(
       peer,

@@ -24,14 +24,15 @@ export interface HandshakeInfo {
   readonly python: readonly number[];
   /** Highest pickle protocol that the sender can read. */
   readonly "pickle-protocol": number;
-  /** Not in Dask: present if the sender runs this package rather than Python. */
+  /** Extra fields, present if the sender runs this package rather than Python's Dask. */
   readonly javascript?: JavascriptHandshake;
 }
 
 /** Additions of this package to the handshake; Python peers ignore them. */
 export interface JavascriptHandshake {
   /**
-   * Always 1, because release 0.1.0 of this package mistakes a peer with any other number for a Python peer.
+   * Always 1. It can't be raised, because release 0.1.0 of this package treats a peer that sends any other
+   * number as a Python peer.
    */
   readonly protocol: 1;
   /**
@@ -39,7 +40,7 @@ export interface JavascriptHandshake {
    * version 1, and are refused.
    */
   readonly wire: number;
-  /** Names of the protocol extensions that the role supports; see `sharedFeatures`. Absent: none. */
+  /** Names of the protocol extensions that the sender supports; see `sharedFeatures`. Absent: none. */
   readonly features?: readonly string[];
   /** Limits on the messages that the sender accepts. Absent: no limits. */
   readonly limits?: CommMessageLimits;
@@ -153,7 +154,7 @@ export interface Channels {
   open(): Comm | undefined;
   /** Whether any channel is still open. */
   isInUse(): boolean;
-  /** Stops opening channels, and closes the connection once the last channel has closed. */
+  /** Stops opening new channels, and closes the connection once the last channel has closed. */
   retire(): void;
   /** Drops the connection immediately. */
   abort(): void;

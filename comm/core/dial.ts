@@ -30,7 +30,10 @@ const DNS_NAME = /^(?=.{1,253}$)((?:\w(?:[\w-]{0,61}\w)?\.)*[a-z](?:[\w-]{0,61}\
 
 /** Options of one connection attempt. */
 export interface DialOptions extends CommOptions {
-  /** Whether the connection is a liveness probe. A probe always opens a new connection, never a channel. */
+  /**
+   * Whether the connection only checks that the peer is alive. Such a probe always opens a new socket, never
+   * a multiplexed channel on an existing connection.
+   */
   readonly isProbe?: boolean | undefined;
 }
 

@@ -19,8 +19,8 @@ import { parseMessageLimits } from "./message_limits.ts";
 export const PICKLE_PROTOCOL = 5;
 
 /**
- * Version of the additions in `docs/wire.md`. It must not change, because existing peers refuse any other
- * number. To extend the protocol, add a name to {@linkcode FEATURES}.
+ * Version of this package's additions to Dask's wire protocol (`docs/wire.md`). It must not change, because
+ * existing peers refuse any other number. To extend the protocol, add a name to {@linkcode FEATURES}.
  */
 export const WIRE_VERSION = 22;
 

@@ -42,7 +42,8 @@ async function decodeInSlices(
   isCancelled: () => boolean,
 ): Promise<unknown> {
   const decoding = decodeMessageInSlices(frames, limits);
-  // A message that consists mostly of opaque payloads is done after the first slice.
+  // Decode the first slice before waiting for the `large` limiter, because one slice is enough for a message
+  // that consists mostly of opaque payloads.
   const first = decoding.next();
   if (first.done === true) return first.value;
   await large.enter();

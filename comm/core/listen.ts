@@ -195,7 +195,8 @@ async function listenBy(
       onAcceptError: (error) =>
         logger.error(`Cannot accept a connection on tcp://${hostname}, trying again: ${messageOf(error)}`),
     });
-  // A link-local address needs its interface ("fe80::1%eth0"), which the OS omits from the bound address.
+  // Keep the requested host name if it has an interface suffix ("fe80::1%eth0"). A link-local address needs
+  // that suffix, and the OS omits it from the bound address.
   const addr = { hostname: hostname.includes("%") ? hostname : bound.addr.hostname, port: bound.addr.port };
   where = formatAddress(scheme, addr.hostname, addr.port);
   return new StreamListener(scheme, { addr, close: () => bound.close() }, handshakes, options.contactHost);

@@ -32,11 +32,13 @@ function machineHost(family: "IPv4" | "IPv6"): string {
   const rank = ({ name }: { name: string }) => name === routed ? 0 : INNER_BRIDGE.test(name) ? 2 : 1;
   const interfaces = (runtime.addresses() ?? []).toSorted((a, b) => rank(a) - rank(b));
   const usable = interfaces.filter(({ address }) => !isLoopback(address) && !address.startsWith("fe80:"));
-  // Servers often have a link-local address for their management controller (BMC), which peers can't reach.
+  // Use a link-local address only as a last resort. On servers it often belongs to the management controller
+  // (BMC), and peers can't reach it.
   const linkLocal = usable.filter(({ address }) => address.startsWith("169.254."));
   const outside = (kind: string) =>
     usable.find((one) => one.family === kind && !linkLocal.includes(one))?.address;
-  // A listener on "::" usually accepts IPv4 too, and Dask's get_ip also prefers IPv4.
+  // Prefer an IPv4 address even for a listener on "::", which usually accepts IPv4 too. Dask's `get_ip` does
+  // the same.
   return outside("IPv4") ?? (family === "IPv6" ? outside("IPv6") : undefined) ?? linkLocal[0]?.address ??
     loopback;
 }

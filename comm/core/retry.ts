@@ -160,7 +160,7 @@ async function attemptWithTimeout<T>(
     signal?.throwIfAborted();
     return await attempt(controller.signal, () => isConnected = true);
   } catch (error) {
-    // The reason of the signal explains the failure better than the attempt's own error.
+    // If the attempt was aborted, throw the abort reason, which explains more than the attempt's own error.
     throw controller.signal.aborted ? controller.signal.reason : error;
   } finally {
     cancel();

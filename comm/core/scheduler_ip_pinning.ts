@@ -23,7 +23,7 @@ const HEAD_START_MS = 1500;
  */
 const PROBE_HEAD_START_MS = 300;
 
-/** The fields of the scheduler stream that a route reads. */
+/** The fields that {@linkcode SchedulerRoute} reads from a role's long-lived connection to the scheduler. */
 type Stream = Pick<Comm, "peerAddress" | "peerIp" | "closed">;
 
 /** Remembers the IP address that a role's scheduler stream is connected to. */
@@ -40,10 +40,11 @@ export class SchedulerRoute {
     const stream = this.#stream;
     if (stream?.peerAddress !== address || stream.closed) return undefined;
     const { peerIp: ip = "" } = stream;
-    // a link-local IP is useless without its interface
+    // Do not use a link-local IP address, because it can't be dialled without the name of its interface.
     if (isIP(ip) === 0 || isLinkLocal(ip)) return undefined;
     const { host, port } = addressHostPort(address);
-    // The network permission may cover only the host name, and Deno must not prompt for the IP address.
+    // Use the IP address only if Deno's network permission covers it. The permission may cover only the host
+    // name, and dialling the IP address would then prompt the user.
     return host !== ip && runtime.may({ name: "net", host: formatHostPort(ip, port) }) ? ip : undefined;
   }
 }

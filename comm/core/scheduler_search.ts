@@ -176,8 +176,8 @@ export class SchedulerSearch implements Disposable {
     const done = new AbortController();
     const watching = this.#untilMoved(file, address, done.signal).then(
       () => moved.abort(new Moved()),
-      // Rejects if the dial finished first, or if the file became unreadable. The next read of the file
-      // reports the latter.
+      // Ignore a rejection. It means that the dial finished first, or that the file became unreadable, which
+      // the next read of the file reports.
       () => {},
     );
     try {

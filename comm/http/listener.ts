@@ -159,7 +159,7 @@ export class HttpListener implements AsyncDisposable {
     const idleMs = this.#isUnauthenticated ? UNAUTHENTICATED_IDLE_MS : IDLE_MS;
     const served = serveHttp(stream, answer, { stallMs, idleMs }).finally(() => this.#open.delete(stream));
     this.#open.set(stream, served);
-    // Only a host with a verified certificate gets the milder rate limits of a known host.
+    // Return true only if the peer showed a verified certificate. Its host then gets milder rate limits.
     return stream.tls !== undefined;
   }
 
@@ -233,7 +233,7 @@ export class HttpListener implements AsyncDisposable {
 
   #isOwnName(host: string): boolean {
     const name = host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1").toLowerCase();
-    // An IP address or a name without a dot cannot belong to another site.
+    // Allow an IP address or a name without a dot, because neither can belong to another site.
     if (isIP(name) !== 0 || /^[\w-]+$/.test(name)) return true;
     return this.#names.includes("*") || this.#names.includes(name) ||
       this.#names.includes(host.toLowerCase());

@@ -6,7 +6,7 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 
-/** Sustained requests per second; each takes at least about 0.1 ms of CPU time. */
+/** Maximum sustained number of requests per second. A request takes about 0.1 ms of CPU time or more. */
 const PER_SECOND = 200;
 /** Number of requests allowed in a burst, because a browser loads several resources at once. */
 const BURST = 50;

@@ -72,7 +72,7 @@ export interface BatchedSendOptions<Message = unknown> {
    * Splits a message into parts that are written separately; undefined keeps it whole. Default: no splitting.
    */
   readonly partsOf?: ((message: Message) => readonly Message[] | undefined) | undefined;
-  /** Which messages may linger. Default: none. */
+  /** Decides which messages may be delayed briefly to share a batch with later ones. Default: none. */
   readonly linger?: LingerPolicy<Message> | undefined;
   /** Called once if a batch could not be sent and the comm was aborted. Must not throw. */
   readonly onError?: ((error: unknown) => void) | undefined;
@@ -96,7 +96,10 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
    * Milliseconds for which the next batch may be delayed: the shortest delay that any queued message allows.
    */
   #wait = LINGER_MS;
-  /** Cancels the linger timer. An early flush leaves the timer running, because more messages may follow. */
+  /**
+   * Cancels the timer that sends delayed messages. If they are sent early, the timer keeps running, because
+   * more messages may follow.
+   */
   #cancelTimer: (() => void) | undefined = undefined;
   /** Duration of the running linger timer, in milliseconds. */
   #timed = 0;
@@ -165,7 +168,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     queueMicrotask(this.#flush);
   }
 
-  /** Sends lingering messages without further delay. */
+  /** Sends the queued messages now, without waiting for more messages to fill the batch. */
   hurry(): void {
     if (this.#writing.length === 0) this.#flush();
     else this.#wait = 0;

@@ -16,7 +16,7 @@ export class KeepAlive {
   readonly #clock: Clock;
   /** Comms with a request in progress, and the number of bytes written to each before that request. */
   readonly #comms = new Map<Comm, number>();
-  /** Comms that already had a request in progress at the previous tick. */
+  /** Comms that already had a request in progress the last time that the keep-alive timer fired. */
   #seen: ReadonlySet<Comm> = new Set();
   #stop: (() => void) | undefined;
 

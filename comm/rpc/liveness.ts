@@ -50,7 +50,7 @@ const IDLE_STEPS = 5;
  */
 export const SCHEDULER_TIMEOUT_FACTOR = 3;
 
-/** The furthest stage that answered the probe of a silent peer: nothing, its machine, or its process. */
+/** How far the probe of a silent peer got: nobody answered, the peer's machine did, or its process did. */
 const Reached = { nobody: 0, machine: 1, process: 2 } as const;
 
 /** A connection whose peer is monitored. */
@@ -131,7 +131,7 @@ export class LivenessMonitor {
 
   /** Monitors the peer of a connection until the connection closes, or the returned function is called. */
   watch(link: WatchedConnection): () => void {
-    // An in-process comm cannot break.
+    // Monitor nothing if there is no silence timeout, or if the comm is in-process and so cannot break.
     if (this.#stepMs === Infinity || link.comm.receivedBytes === undefined) return () => {};
     const watched = new Watched(link);
     this.#watched.add(watched);
@@ -216,8 +216,9 @@ export class LivenessMonitor {
     const { address } = watched.link;
     const { reached } = watched;
     if (reached === Reached.process && this.#isRegular(watched.link)) {
-      // A late answer to the probe indicates a network outage. TCP's retransmission back-off can then keep
-      // the connection silent for as long as the outage lasted, so wait that much longer.
+      // If the probe was answered late, the network was probably down. TCP's retransmission back-off can then
+      // keep the connection silent for as long again as the outage lasted, so wait that long before giving
+      // up.
       const wasOutage = watched.answeredAt > PROBE_AFTER;
       if (wasOutage && watched.steps < 2 * watched.answeredAt + HEARTBEAT_STEPS) return;
       return this.#giveUp(watched, ", though it answers on new connections", false);
@@ -230,7 +231,7 @@ export class LivenessMonitor {
       this.#giveUpPeer(watched, `, and ${how}`, () => true);
     } else if (isBusyTooLong(watched, watched.rounds)) {
       const how = address === undefined ? "" : ", though its machine accepts connections";
-      // Also drop the peer's other connections that would time out at the end of their current round.
+      // Also drop the peer's other silent connections that are within one silence timeout of their own limit.
       this.#giveUpPeer(watched, how, (other) => isBusyTooLong(other, other.rounds + 1));
     }
   }
@@ -281,7 +282,7 @@ function isBusyTooLong({ link: { comm, timeoutFactor } }: Watched, rounds: numbe
 /** Monitoring state of one connection. A round is one silence timeout's worth of steps. */
 class Watched {
   readonly link: WatchedConnection;
-  /** Number of timer steps in the current round in which the peer was silent. */
+  /** Number of timer steps for which the peer has been silent in the current round (one silence timeout). */
   steps = 0;
   /** Number of consecutive rounds (silence timeouts) in which the peer was silent. */
   rounds = 0;
@@ -329,7 +330,8 @@ class Watched {
   }
 
   markAlive(): void {
-    // The initial probe of the peer's machine may never be answered, so cancel it after one round.
+    // End the round, which cancels any pending probe, if the peer had been silent. Also do so once after the
+    // first silence timeout, because the probe sent when the connection was new may never be answered.
     if (this.steps > 0 || ++this.#activeSteps === EVALUATE_AFTER) this.endRound();
     this.rounds = 0;
   }
@@ -338,7 +340,7 @@ class Watched {
     return this.#pendingProbe = new AbortController();
   }
 
-  /** Starts a new round, and cancels a pending probe. */
+  /** Ends the current round (one silence timeout): resets the step count, and cancels a pending probe. */
   endRound(): void {
     this.rounds++;
     this.steps = 0;

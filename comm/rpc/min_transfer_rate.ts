@@ -22,7 +22,7 @@ const ALLOWED = 7;
 
 /** A peer accepted a request, but did not reply in time. */
 export class UnansweredError extends CommTimeoutError {
-  /** User code and peers see the name of the public base class. */
+  /** Reports the name of the public base class, because this subclass is internal. */
   static override readonly name = "CommTimeoutError";
   /**
    * Whether nothing at all was received since the request. A live peer sends keep-alives while it works, so
@@ -69,8 +69,8 @@ export class MinRateMonitor implements Disposable {
       const earned = (transferred(comm) - before) / MIN_TRANSFER_RATE / step;
       before = transferred(comm);
       behind += 1 - earned;
-      // All open requests share our bandwidth, so a lagging peer's progress is multiplied by the number of
-      // open requests. This bonus can only reduce the lag to zero; it never puts the peer ahead.
+      // Reduce the lag as if the peer's progress were multiplied by the number of open requests, because they
+      // all share our bandwidth. This correction stops at a lag of zero; it never puts the peer ahead.
       if (behind > 0) behind = Math.max(behind - earned * (open.size - 1), 0);
       if (behind < ALLOWED) return;
       this.#tooSlow.abort(new UnansweredError(comm, checks * step, (comm.receivedBytes ?? 0) === received));

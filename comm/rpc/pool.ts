@@ -87,7 +87,8 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #rateMonitors = new Set<MinRateMonitor>();
   readonly #dials: Dials;
   /**
-   * Requests that wait because the pool is full, in FIFO order. A spurious wake-up keeps a request's place.
+   * Requests that wait because the pool is full, in FIFO order. A request that is woken but finds no free
+   * connection keeps its place.
    */
   readonly #waiting = new Set<Waiter>();
   /** Monitors the peers of pooled connections. The role also uses it for the peers of its streams. */
@@ -216,7 +217,7 @@ export class ConnectionPool implements AsyncDisposable {
     return this.#send(throttle, wait, address, operation, request, signal, dial, onPart);
   }
 
-  /** Waits for a slot in `throttle`, sends the request, then releases the slot. */
+  /** Waits until `throttle` admits another concurrent request, sends the request, then leaves `throttle`. */
   async #send<Request, Reply>(
     throttle: Throttle,
     wait: Promise<void> | undefined,
@@ -264,7 +265,7 @@ export class ConnectionPool implements AsyncDisposable {
   ): Promise<PooledConnection> {
     this.dropIdle(address);
     const limits = { timeout: this.#options.silenceTimeout, tries: 1 };
-    // The deadline also covers the wait for room in the pool.
+    // Use a deadline in addition to the dial timeout, so that waiting for room in a full pool is limited too.
     using deadline = new Deadline({ signal, ...limits }, () => unanswered, this.#platform.clock);
     try {
       return await this.#acquire(address, deadline.signal, limits);

@@ -31,8 +31,8 @@ const TAKE_MS_PER_MB = 1000;
  */
 const LAST_MS = 8000;
 /**
- * Milliseconds by which the timeout is extended each time. It is long because progress cannot be observed
- * while the last bytes wait in the kernel's buffers.
+ * Milliseconds by which a worker's timeout for storing values is extended while bytes are still being sent.
+ * The extension is long because progress can't be observed while the last bytes wait in kernel buffers.
  */
 const MORE_MS = 20_000;
 /**

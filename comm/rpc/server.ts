@@ -241,7 +241,8 @@ export class Server implements AsyncDisposable {
         if (fault !== undefined) this.#logDropped(comm, fault.message);
         return false;
       }
-      // The frame was complete but its content is invalid; the next message can still be read.
+      // Reply with an error and keep the connection: only this message's content is invalid, so the next
+      // message can still be read.
       await comm.write(errorReply(error));
       return true;
     }
@@ -299,8 +300,9 @@ export class Server implements AsyncDisposable {
   }
 
   /**
-   * Waits until the peer has a free slot for a large reply, then runs the handler again and sends its reply.
-   * The handler's first reply is discarded, so that it takes no memory during the wait.
+   * Waits until the peer is below its limit on concurrent large replies, then runs the handler again and
+   * sends the reply. The reply from the handler's first run is discarded, so that it takes no memory during
+   * the wait.
    */
   async #answerLater(asked: ParsedRequest, comm: Comm): Promise<void> {
     using _slot = await this.#slots.enter(accountOf(comm), this.#tasks.signal);
@@ -310,7 +312,8 @@ export class Server implements AsyncDisposable {
   }
 
   /**
-   * Sends the reply to a read-only query. Large replies need one of the peer's slots; small ones never wait.
+   * Sends the reply to a read-only query. A large reply waits while the peer is at its limit on concurrent
+   * large replies; a small one never waits.
    */
   #answer(asked: ParsedRequest, comm: Comm, answer: unknown): Promise<void> { // hot: per request
     const peer = accountOf(comm);
@@ -325,7 +328,10 @@ export class Server implements AsyncDisposable {
     return slot === undefined ? written : written.finally(() => slot[Symbol.dispose]());
   }
 
-  /** Handles a request once fair scheduling admits its peer. Returns the reply, or a promise of it. */
+  /**
+   * Handles a request, after letting peers that have used less CPU time go first if this process is busy.
+   * Returns the reply, or a promise of it.
+   */
   #dispatchInTurn(asked: ParsedRequest, comm: Comm): unknown { // hot: per request
     const turn = turnOf(comm);
     return turn === undefined
@@ -454,7 +460,8 @@ export class Server implements AsyncDisposable {
     } catch (error) {
       return comm.write(errorReply(error));
     }
-    // The write is not charged to the peer, because its duration includes the OS's time to wake the peer.
+    // Send outside `charged`, so that the write does not count as the peer's CPU time: its duration includes
+    // the time that the OS takes to wake the peer.
     return send();
   }
 

@@ -170,9 +170,12 @@ class SharedConnection {
     }
   }
 
-  /** Runs periodically. Retires the connection, or aborts a retired one that has no channels left. */
+  /**
+   * Runs every `SHARED_MS`. Stops opening new channels on this connection (`retire`), or aborts the
+   * connection if it is already retired and has no channels left.
+   */
   #age(): void {
-    // A graceful close never completes if the peer has stopped reading.
+    // Abort the connection, because its graceful close never completes if the peer has stopped reading.
     if (this.#isRetired && this.#channels?.isInUse() === false) return this.abort();
     this.#cancelTimer = this.#clock.timer(SHARED_MS, () => this.#age());
     this.retire();

@@ -18,8 +18,8 @@ import type { Latency } from "./latency.ts";
 /** Number of concurrent requests that a new throttle allows. */
 const INITIAL_WIDTH = 8;
 /**
- * If the pool has this many dials in progress, a throttle raises its concurrency limit by at most one per
- * check.
+ * Number of dials in progress at which throttles slow their growth: each then raises its concurrency limit by
+ * at most one every `CHECK_MS`.
  */
 export const DIALS_MAX = 24;
 /**
@@ -28,28 +28,32 @@ export const DIALS_MAX = 24;
  */
 export const CHECK_MS = 40;
 /**
- * Amount by which the concurrency limit is raised if no request has finished since the last check. Doubling
- * the limit would overreact, because the cause may be just a garbage collection pause in the peer.
+ * Amount by which a throttle raises its concurrency limit if none of its requests has finished in the last
+ * `CHECK_MS`. Doubling the limit would overreact, because the peer may only have paused for garbage
+ * collection.
  */
 const STALLED_STEP = 16;
 /**
- * Maximum number of consecutive checks that are skipped because dials are in progress. Without a maximum, a
- * hung dial would keep the concurrency limit from ever rising.
+ * A throttle periodically checks whether to raise its concurrency limit, but skips the check while dials are
+ * in progress. This is the maximum number of consecutive skips, so that a hung dial can't freeze the limit.
  */
 export const DIAL_CHECKS = 5;
 /**
- * How much a skipped check counts towards `DIAL_CHECKS` if its timer took more than twice its interval. It
- * counts less than 1, because the delay shows that this process is busy.
+ * Weight of a skipped check in the count towards `DIAL_CHECKS`, if the check's timer fired late (after more
+ * than twice its interval). The weight is below 1 because a late timer shows that this process is busy.
  */
 const LATE_CHECK = 1 / 4;
-/** After slow dials, checks are skipped for `CALM` times as long as the dials took, up to `CALM_MAX_MS`. */
+/**
+ * After slow dials, a throttle does not raise its concurrency limit for `CALM` times as long as the dials
+ * took, up to `CALM_MAX_MS` milliseconds.
+ */
 const [CALM, CALM_MAX_MS] = [3, 2000];
 /** Cost of a new connection: milliseconds of CPU time, and round trips until its first reply arrives. */
 const CONNECT_MS = 2;
 const CONNECT_TRIPS = 4;
 /**
- * Maximum concurrency limit that is reached because of high latency. It stays below the 256 concurrent
- * handshakes per host that a listener allows.
+ * Highest value to which `#widenForDistance` raises the concurrency limit for a high-latency peer. It stays
+ * below the 256 concurrent handshakes per host that a listener allows.
  */
 const FAR_MAX = 128;
 
@@ -111,12 +115,12 @@ export class Throttle {
   readonly #home: Map<Address, Throttle>;
   readonly #gate: ConcurrencyLimiter;
   readonly #isWait: boolean;
-  /** Whether a request has finished since the last check that was not skipped. */
+  /** Whether a request has finished since `#check` last considered raising the concurrency limit. */
   #hasProgressed = false;
-  /** Number of consecutive skipped checks. */
+  /** Number of consecutive times that `#check` was skipped because dials were in progress. */
   #skipped = 0;
   #checkedAt = 0;
-  /** Milliseconds for which checks are still skipped after the dials have finished. */
+  /** Milliseconds for which `#check` is still skipped after slow dials have finished. */
   #calmMs = 0;
   #stopChecks: (() => void) | undefined = undefined;
 
@@ -143,8 +147,8 @@ export class Throttle {
   }
 
   /**
-   * Takes a slot, like {@linkcode ConcurrencyLimiter.enter}. Raises the concurrency limit if an idle
-   * connection is available.
+   * Admits a request or queues it, like {@linkcode ConcurrencyLimiter.enter}. Raises the concurrency limit if
+   * an idle connection is available.
    */
   enter(hasIdleConnection: boolean, signal?: AbortSignal): Promise<void> | undefined { // hot: per request
     const gate = this.#gate;
@@ -161,7 +165,7 @@ export class Throttle {
     return wait;
   }
 
-  /** Releases the slot of a finished request. */
+  /** Records that a request has finished, so that a queued request can start. */
   leave(): void { // hot: per request
     this.#hasProgressed = true;
     this.#gate.leave();

@@ -12,8 +12,8 @@ import type { ByteStream, SocketAddress } from "./byte_stream.ts";
 import { SLICE_BYTES, Slices } from "./write_queue.ts";
 
 /**
- * Flow-control window: the bytes that may be sent on a channel before its reader grants more credit. The last
- * slice may exceed it. The window keeps a slow reader from blocking other channels.
+ * Flow-control window: the number of bytes that may be sent on a channel before its reader grants more
+ * credit. A sender may exceed it by one record. The window keeps a slow reader from blocking other channels.
  */
 export const WINDOW_BYTES: number = 2 ** 20;
 

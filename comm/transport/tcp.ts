@@ -60,7 +60,7 @@ export async function dialTcp(options: TcpDialOptions): Promise<ByteStream> {
   const { hostname, port, signal } = options;
   signal?.throwIfAborted();
   try {
-    // Deno watches the signal only until the connection is up.
+    // Check the signal again afterwards, because Deno stops watching it once the connection is established.
     const conn = await runtime.connect({ hostname, port }, signal);
     if (signal?.aborted === true) conn.close();
     signal?.throwIfAborted();

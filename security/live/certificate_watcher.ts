@@ -22,7 +22,10 @@ const logger = getLogger("distributed.security");
 
 /** Milliseconds between polls of the files. */
 const POLL_MS = 5000;
-/** Milliseconds that closing waits for a file read, which can hang forever if an NFS server is down. */
+/**
+ * Maximum milliseconds that `close` waits for a pending file read. A read can hang forever if an NFS server
+ * is down.
+ */
 const LAST_READ_MS = 1000;
 
 /** Waits up to one second for a reload that is in progress when a role closes. */

@@ -14,13 +14,16 @@ export function hasAuthority(security: Security | undefined, config: Config): bo
   return (security?.tlsCaFile ?? config.get("distributed.comm.tls.ca-file") ?? null) !== null;
 }
 
-/** Seeds the generator by creating a key, which Deno does in another thread with the same library as TLS. */
+/**
+ * Seeds the TLS library's random number generator by creating a key. Deno creates keys with the same library,
+ * but in another thread.
+ */
 export async function seedTls(): Promise<void> {
   if (runtime.name !== "Deno") return;
   try {
     await crypto.subtle.generateKey({ name: "ECDSA", namedCurve: "P-256" }, false, ["sign"]);
   } catch {
-    // The first handshake will seed the generator instead.
+    // Ignore the failure: the first TLS handshake then seeds the random number generator instead.
   }
 }
 

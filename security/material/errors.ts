@@ -31,6 +31,6 @@ export class SecurityError extends DistributedError {
  * so a role exits with code 2. User code sees a {@linkcode SecurityError}.
  */
 export class ContradictionError extends SecurityError {
-  /** User code and peers see the name of the public base class. */
+  /** Reports the name of the public base class, because this subclass is internal. */
   static override readonly name = "SecurityError";
 }

@@ -13,8 +13,9 @@ import { type Certificate, certificateName, isSame, nameText } from "./certifica
 /** Maximum number of certificates that are followed up the chain. */
 const LONGEST_CHAIN = 10;
 /**
- * Maximum number of signatures checked while following the chain. An unauthenticated peer may send many
- * certificates that name our CAs, and each check costs a good part of a handshake.
+ * Maximum number of signatures checked while following a certificate chain. An unauthenticated peer may send
+ * many certificates that name our CAs as their issuer, and each check costs a sizeable fraction of a
+ * handshake.
  */
 const MOST_SIGNATURES = 8;
 

@@ -77,7 +77,7 @@ function readSubtrees(parts: DerReader, tag: number): GeneralName[] {
   while (!subtrees.done) {
     const subtree = subtrees.enter(Tag.sequence);
     const base = subtree.next();
-    // RFC 5280 forbids the optional `minimum` and `maximum` fields.
+    // Reject a subtree with the optional `minimum` or `maximum` field, which RFC 5280 forbids.
     if (!subtree.done || !GENERAL_NAMES.has(base.tag)) {
       throw new SyntaxError("X.509: a name constraint is malformed");
     }
@@ -112,7 +112,8 @@ function containsHost(base: string, host: string, doubtful: boolean): boolean {
   if (!HOST.test(host) || (domain !== "" && !HOST.test(domain))) return doubtful;
   if (domain === "" || host.endsWith(`.${domain}`)) return true;
   if (host === domain) return !base.startsWith(".");
-  // A wildcard name could match the excluded host.
+  // When checking exclusions (`doubtful` is true), also count a wildcard name that could match the excluded
+  // host.
   return doubtful && host.startsWith("*.") && domain.endsWith(host.slice(1));
 }
 

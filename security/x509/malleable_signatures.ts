@@ -22,12 +22,18 @@ const ORDERS = [
 /** OID prefix of the ECDSA signature algorithms. */
 const ECDSA = "1.2.840.10045.4.";
 
-/** Returns the SHA-256 fingerprints of a certificate and of its twins. */
+/**
+ * Returns the SHA-256 fingerprints of a certificate and of its {@linkcode twins}: copies that differ only in
+ * having the other valid form of its ECDSA signature.
+ */
 export function fingerprints(certificate: Uint8Array): string[] {
   return [certificate, ...twins(certificate)].map(fingerprint256);
 }
 
-/** Caches the fingerprints, because every fingerprint rule needs them at every handshake. */
+/**
+ * Caches each certificate's fingerprints, because every authorization rule with a `fingerprint` needs them at
+ * every handshake.
+ */
 const byCertificate = new WeakMap<Certificate, readonly string[]>();
 
 /** Returns the {@linkcode fingerprints} of a certificate as {@linkcode hexOf} writes them. */
@@ -57,7 +63,7 @@ export function twins(certificate: Uint8Array): Uint8Array[] {
       return der(Tag.sequence, body, algorithm.whole, derBitString(0, der(Tag.sequence, r, other)));
     });
   } catch (error) {
-    // A malformed certificate is refused anyway.
+    // Return no copies for a malformed certificate, because it is refused anyway.
     if (error instanceof SyntaxError || error instanceof RangeError) return [];
     throw error;
   }

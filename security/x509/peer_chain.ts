@@ -46,7 +46,7 @@ export function peerChain({ sent, linked }: PresentedCertificates): Certificate[
   const chain: Certificate[] = [];
   for (const raw of sent ?? linkedCertificates(linked)) {
     const certificate = parseCertificate(raw);
-    // OpenSSL may send its own certificate twice.
+    // Skip duplicates, because a peer that uses OpenSSL may send its own certificate twice.
     if (!chain.some((one) => isSame(one, certificate))) chain.push(certificate);
     if (chain.length > LONGEST_CHAIN) {
       throw new SyntaxError(`there are more than ${LONGEST_CHAIN} certificates`);

@@ -10,7 +10,8 @@ import type { Certificate } from "./certificate.ts";
 import { PassedChecks } from "./check_cache.ts";
 
 /**
- * Hash function by OID of the trusted signature algorithms (not SHA-1 or MD5). `null`: Ed25519 needs none.
+ * The hash function of each trusted signature algorithm, by the algorithm's OID. SHA-1 and MD5 are not
+ * trusted. Ed25519 needs no separate hash, so its entry is `null`.
  */
 const HASHES: Readonly<Record<string, string | null>> = {
   "1.2.840.113549.1.1.11": "sha256",
@@ -87,7 +88,8 @@ export function signatureName(signed: Uint8Array): string | undefined {
 }
 
 /**
- * Verifies an RSA-PSS signature. Only the hash is read from the parameters; the mask and salt must match it.
+ * Verifies an RSA-PSS signature. Only the hash function is read from the algorithm's parameters. The mask
+ * function must use the same hash, and the salt must be as long as the hash's output.
  */
 function isPssSigned(
   body: Uint8Array,

@@ -22,8 +22,8 @@ const REFUSAL_COST = 20;
 const REFUSAL_MS = 1;
 /**
  * Tokens charged for a refused handshake if the host has completed a handshake before. The charge is lower
- * because legitimate and misbehaving peers can share an address. The host's token count never falls below
- * minus half of the bucket's capacity, so its legitimate peers can connect about every two seconds.
+ * than `REFUSAL_COST` because legitimate and misbehaving peers can share an address. The debt of such a host
+ * is capped at half a bucket, so its legitimate peers can still connect about every two seconds.
  */
 const REFUSAL_COST_KNOWN = 5;
 /**
@@ -120,10 +120,11 @@ export class Admission {
       entry.tokens = Math.max(before - REFUSAL_COST_KNOWN * refusals, -this.#burst / 2);
       return;
     }
-    // The token count may become negative, because the host can have many handshakes in progress that are all
-    // refused. The lower bound is proportional to the CPU time of a handshake.
+    // Let the token count become negative, because the host can have many handshakes in progress that are all
+    // refused. The slower the handshake was, the larger the debt may grow.
     entry.tokens = Math.max(before - REFUSAL_COST * refusals, Math.min(before, -this.#burst * refusals));
-    // A single host must not be able to exhaust the budget that all unknown hosts share.
+    // Charge the bucket that all unknown hosts share, but only until this host owes one full bucket. A single
+    // host thus cannot empty the shared bucket.
     const paid = Math.max(0, before - Math.max(entry.tokens, -this.#burst));
     this.#unknownTokens = this.#unknownTokensLeft(now) - paid / REFUSAL_COST;
   }

@@ -37,7 +37,8 @@ export class Backlogs {
   }
 
   /**
-   * Whether a backlog of `bytes` behind the current batch is so large that optional data should be left out.
+   * Whether a stream is so far behind that the sender should leave optional data out of its messages. `bytes`
+   * is the number of bytes queued behind the batch that is being sent.
    */
   isLarge(bytes: number): boolean {
     return bytes > this.#limits.queuedBytes / 4;

@@ -67,8 +67,8 @@ export async function dialAny<T extends { abort(): void }>(
     } catch (error) {
       if (over.signal.aborted) return;
       if (error instanceof TlsRefusedError || given.aborted) return reject(error);
-      // Callers never retry after a permission error. Such an error is therefore reported only if every
-      // address fails with one.
+      // Do not let a permission error replace another address's error. Callers never retry after a permission
+      // error, so it should be reported only if every address fails with one.
       if (failure === undefined || runtime.faultOf(error) !== "unpermitted") failure = error;
       dialling--;
       if (isConnected) connected--;

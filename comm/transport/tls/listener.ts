@@ -71,7 +71,10 @@ export async function listenUnauthenticated(options: TlsListenOptions): Promise<
   return listener;
 }
 
-/** State of a handshake in progress. It is kept here because a refused socket no longer exposes it. */
+/**
+ * State of a TLS handshake in progress. It is kept apart from the socket, because a refused socket no longer
+ * exposes its peer's address and certificates.
+ */
 class Handshake {
   /** The TCP socket. */
   readonly raw: Socket;
@@ -267,7 +270,8 @@ function bound(
   { hostname, port }: Pick<TlsListenOptions, "hostname" | "port">,
 ): Promise<void> {
   const host = hostPort(hostname, port);
-  // Check first: `node:net` would throw an uncatchable permission error. Host names are left to `node:net`.
+  // Check the network permission for an IP address first, because `node:net` would throw an error that can't
+  // be caught. Host names are left to `node:net`.
   if (isIP(hostname) !== 0 && !runtime.may({ name: "net", host })) {
     return Promise.reject(runtime.notAllowed(`Cannot listen on "${host}": add --allow-net`));
   }

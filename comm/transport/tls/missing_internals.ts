@@ -51,7 +51,8 @@ export function checkSocketInternals(
   if (runtime.name !== "Deno") return;
   const handle = field(socket, "_handle");
   const tcp = tcpBelow(socket);
-  // A peer that is not authorized may have sent no certificates at all.
+  // Warn about a missing certificate list only for a verified peer, because any other peer may have sent
+  // none.
   if (socket.authorized && shown.sent === undefined) warnOnce("getPeerCertificateChain");
   for (const name of ["verifyError", "receive", "setHandle"] as const) checkMethod(handle, name);
   if (tcp === undefined) warnOnce("_nativeTcpHandle");

@@ -62,7 +62,8 @@ export class NodeStream implements ByteStream {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#closed = promise;
     socket.on("end", () => inbox.end());
-    // With TLS 1.3, a peer that refuses our certificate reports that only after the handshake.
+    // Check whether an error is a refusal: with TLS 1.3, a peer refuses our certificate only after the
+    // handshake.
     socket.on("error", (error: Error) => {
       this.#fail(asRefusal(error, peer, "link"));
       socket.destroy(); // a socket with `allowHalfOpen` does not close by itself
@@ -109,7 +110,8 @@ export class NodeStream implements ByteStream {
   }
 
   readonly #written = (error: Error | null | undefined): void => { // hot: per batch
-    // `#sending` stays set, so nothing more is sent. The socket's error event follows, and closes the stream.
+    // After a write error, reject the pending writes and leave `#sending` set, so that nothing more is sent.
+    // The socket's error event follows, and closes the stream.
     if (error !== undefined && error !== null) return this.#failWrites(error);
     this.sentBytes += this.#sending?.length ?? 0;
     for (const { resolve } of this.#slices.sent()) resolve();

@@ -91,16 +91,19 @@ async function dialAddress(
     socket.prependOnceListener("secure", () => shown = presentedBy(socket, context));
   }
   let received: (() => unknown) | undefined;
-  // A peer that disconnects before sending anything has not seen our certificate: it is busy, or has no TLS.
+  // Whether the peer has sent no bytes. If such a peer disconnects, it has not refused our certificate, which
+  // it never saw: it is busy, or does not speak TLS.
   const isSilent = () => received?.() === 0;
   const abort = () => {
     reject(signal?.reason);
-    // Tell a busy peer, which reads the alert later, that we gave up and did not refuse its certificate.
+    // If the peer has not responded yet, send it a TLS alert, so that it does not mistake the disconnect for
+    // a refusal of its certificate.
     if (isSilent()) cancelHandshake(socket);
     socket.destroy();
   };
   const failed = (error: Error) => {
-    // Bun reports a problem with our own certificate as an "SSL routines" error.
+    // Treat an "SSL routines" error as a TLS failure even before TCP has connected, because Bun reports a
+    // problem with our own certificate that way.
     const isOfTls = error.message.includes("SSL routines");
     if (received === undefined && !isOfTls) reject(connectError(peer, error));
     else if (isSilent() && codeOf(error) === "ECONNRESET") reject(connectError(peer, closedSilently(error)));
