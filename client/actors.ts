@@ -114,7 +114,8 @@ async function workerOf(
     const holders = await session.ask(SCHEDULER_OPERATIONS.who_has, { keys: [key] }, wait, `actor "${key}"`);
     return Object.values(holders).flat()[0];
   }
-  await session.caughtUp(wait); // `who_has` would need another connection
+  // Wait for the scheduler's report on the key. Asking with `who_has` would need another connection.
+  await session.caughtUp(wait);
   session.checkOpen();
   return future.status === "finished" ? stateOf(future).workers[0] : undefined;
 }
@@ -159,7 +160,10 @@ export class RemoteActor implements ActorCaller {
   #isSending = false;
   /** The worker that last held the actor. */
   #worker: Address | undefined;
-  /** Cached `who_has` reply from Dask's scheduler. It is valid while the task's `ends` count is unchanged. */
+  /**
+   * The last `who_has` reply from Dask's scheduler. It is valid until the actor's task ends again, which
+   * increments the task's `ends` count.
+   */
   #asked: { readonly ends: number; readonly holders: readonly Address[] } | undefined;
   /**
    * Whether a call ended without a reply. If the cause is that the actor was lost, the scheduler will soon
@@ -192,7 +196,8 @@ export class RemoteActor implements ActorCaller {
     const { key } = this;
     if (isReleased(this.#future)) throw wrongArgument(`Cannot send actor "${key}": it was disposed of`);
     sentActors.set(this.#session, (sentActors.get(this.#session) ?? new Set<RemoteActor>()).add(this));
-    // Another client may have recreated the actor on a different worker.
+    // Prefer the worker that the scheduler last reported: another client may have recreated the actor
+    // elsewhere.
     return { key, worker: stateOf(this.#future).workers[0] ?? this.#worker as Address };
   }
 
@@ -250,7 +255,8 @@ export class RemoteActor implements ActorCaller {
         if (this.#waiting.size > 0) await this.#send(worker, takeCalls(this.#waiting));
       } catch (cause) {
         const reason = isReleased(this.#future) ? this.#disposed() : cause;
-        this.#waiting.shift()?.reject(reason); // the next call may find the actor recreated
+        // Fail only the first queued call, because the next one may find the actor recreated.
+        this.#waiting.shift()?.reject(reason);
       }
     }
     this.#isSending = false;
@@ -259,7 +265,8 @@ export class RemoteActor implements ActorCaller {
   /** Sends calls, and settles and removes each one when its reply arrives. Never rejects. */
   async #send(worker: Address, calls: Call[]): Promise<void> {
     const settle = ({ replies }: ActorReplies) => {
-      const answered = calls.splice(0, replies.length); // a retained call would keep its result alive
+      // Remove the answered calls from `calls`, so that their results can be garbage collected.
+      const answered = calls.splice(0, replies.length);
       replies.forEach((reply, i) => this.#settle(worker, answered[i], reply));
     };
     try {
@@ -428,7 +435,8 @@ async function callActor(
       const dial = mayRelay ? SHORT_DIAL : undefined;
       return await routes.call(worker, WORKER_OPERATIONS.actor_execute, request, signal, dial, onPart);
     } catch (error) {
-      if (!mayRelay || !isFailedDial(error)) throw error; // after a failed dial no call has started
+      // Fall back to the scheduler only after a failed dial, because then no call has started.
+      if (!mayRelay || !isFailedDial(error)) throw error;
     }
   }
   try {

@@ -144,7 +144,7 @@ export class ClusterAdmin {
     } catch (error) {
       const cause = error instanceof TimeoutError ? error.cause : undefined;
       if (!(cause instanceof RpcError)) throw error;
-      // The scheduler's message names the missing workers.
+      // Append the scheduler's error message, because it names the workers that did not come back.
       throw new TimeoutError(`${messageOf(error)}: ${cause.remote.message}`, { cause });
     }
   }

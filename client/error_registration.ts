@@ -1,7 +1,8 @@
 /**
  * Registers this package's exported error classes, so that errors keep their class when they pass through
- * tasks. Import it for its side effect: the code that decodes errors is in a lower layer than most of these
- * classes. Classes that a client may not import register themselves in their own modules.
+ * tasks. Import this module for its side effect. The code that decodes errors can't import most of these
+ * classes itself, because it is in a lower layer. Classes that a client may not import register themselves in
+ * their own modules.
  *
  * @module
  */

@@ -94,7 +94,8 @@ export async function runOnWorkers(
   const refuse = (why: string) => new DistributedError("NO_WORKER", `Cannot run "${name}": ${why}`);
   let chosen = workers === undefined ? null : await workersNamed(session, workers, deadline);
   if (session.isPython) {
-    // Dask's scheduler would send the call to Python workers too.
+    // List the TypeScript workers explicitly, because Dask's scheduler would send the call to Python workers
+    // too.
     const able = await typescriptWorkers(session, deadline);
     if (able.length === 0) throw refuse(noWorkersMessage(session.schedulerAddress));
     chosen ??= able;

@@ -86,7 +86,8 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   const { stopped, ended, spare, secede } = place.noteClient();
   const { platform, config } = shared ??= {
     platform: { ...systemPlatform, network: new WorkerNetwork(place) },
-    config: new Config(), // the worker's configuration would refer to its private keys
+    // Use a default configuration, because the worker's own would refer to the worker's private keys.
+    config: new Config(),
   };
   const over = new AbortController();
   void Promise.race([stopped, ended]).then(() =>
@@ -99,7 +100,7 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
     config,
     task: place.task()?.key as Key | undefined,
     hasHeartbeatThread: false,
-    reconnect: 0, // the worker restarts its tasks if it loses the scheduler
+    reconnect: 0, // Never reconnect, because the worker restarts its tasks if it loses the scheduler.
   }, platform).finally(() => over.signal.aborted && spare());
   const client = clientOf(session);
   // When the task is stopped, make its client fail. The task can then end by itself, and the worker does not

@@ -16,7 +16,10 @@ import type { Security } from "../security/security.ts";
 import { ADAPT_OPTIONS, type Adaptive, type AdaptOptions } from "../launcher/adaptive.ts";
 import type { ClusterRoles } from "../launcher/cluster_roles.ts";
 
-/** `connectClient` has no `security` option: the scheduler only accepts the cluster's certificates. */
+/**
+ * Validators for the options of `connectClient`. `security` is left out, because the scheduler accepts only
+ * the cluster's own certificates.
+ */
 const { security: _, ...CONNECT_OPTIONS } = CLIENT_OPTIONS;
 
 /** Validator for a number of workers. */

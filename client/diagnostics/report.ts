@@ -109,7 +109,8 @@ function checkFolder(file: string): void {
   try {
     if (runtime.isFolder(folder)) return;
   } catch (error) {
-    if (runtime.faultOf(error) !== "absent") return; // writing may still succeed
+    // Ignore errors other than a missing folder, because writing may still succeed.
+    if (runtime.faultOf(error) !== "absent") return;
     cause = error;
   }
   throw outOfRange(`Cannot write the report to "${file}": there is no folder "${folder}". Create it first`, {
@@ -153,7 +154,8 @@ class MemoryPoller implements AsyncDisposable {
     if (this.#closed.signal.aborted) return info;
     const pause = Math.max(this.#pause, (clock.now() - begin) / SHARE_MAX);
     this.#cancelTimer = clock.timer(pause, () => {
-      this.#polling = this.poll().catch(() => {}); // User code learns of a lost scheduler from its own calls.
+      // Ignore a failed poll: if the scheduler is gone, the user's own calls report that.
+      this.#polling = this.poll().catch(() => {});
     });
     return info;
   }

@@ -26,7 +26,7 @@ export interface TaskStream extends AsyncDisposable {
  * steps per run, each with 9 values.
  */
 const RUN_VALUES = 1000;
-/** The lowest limit on the number of values in one message that can be configured. */
+/** Fallback for the maximum number of values in one message: the lowest limit that can be configured. */
 const VALUES_MIN = 100_000;
 
 const { get_task_stream_index: INDEX } = SCHEDULER_OPERATIONS;

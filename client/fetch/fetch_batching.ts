@@ -145,7 +145,9 @@ export class FetchBatcher {
         throw error;
       }
       if (batch.waiters.size === 1 || error instanceof CommTimeoutError) throw error;
-      return undefined; // the error may belong to another result in the batch
+      // Have the caller fetch its result separately, because another result in the batch may have caused the
+      // error.
+      return undefined;
     }
   }
 
@@ -159,7 +161,7 @@ export class FetchBatcher {
       const isAbandoned = (key: Key) => batch.waiters.get(key) === 0;
       return this.#fetch([...batch.states], batch.fetched, batch.givenUp.signal, isAbandoned);
     });
-    missing.catch(() => {}); // all callers may have aborted
+    missing.catch(() => {}); // Avoid an unhandled rejection if all callers have aborted.
     const givenUp = new AbortController();
     const batch: Batch = {
       states: new Set(),

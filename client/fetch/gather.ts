@@ -81,7 +81,9 @@ async function listed(value: unknown, signal: AbortSignal | undefined): Promise<
   const items: unknown[] = [];
   try {
     for (;;) {
-      signal?.throwIfAborted(); // check before the read, or the read's rejection would be unhandled
+      // Check before starting a read. After an abort nobody awaits the read, so its rejection would be
+      // unhandled.
+      signal?.throwIfAborted();
       const step = await orAborted(Promise.resolve(source.next()), signal);
       if (step.done === true) return items;
       items.push(step.value);

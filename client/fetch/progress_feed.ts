@@ -70,8 +70,8 @@ export async function* follow(
       comm = await network.connect(host.schedulerAddress, options);
       const keys = states.map(({ key }) => key);
       await comm.write({ op: "feed", setup: { progress: keys }, interval: intervalMs / 1000, reply: false });
-      // The scheduler sends no report while it waits for keys that it does not know. If the client has
-      // released the tasks, that wait would never end, so stop waiting for the first report in that case.
+      // Stop waiting for the first report if the client releases the tasks. The scheduler sends no report
+      // until it knows all the keys, so the wait would never end.
       const given = new AbortController();
       const gone = givenUp(host, states, intervalMs, given.signal).catch(() =>
         new Promise<undefined>(() => {})
@@ -84,7 +84,8 @@ export async function* follow(
       }
       break;
     } catch (error) {
-      if (error instanceof MessageTooLarge) break; // fall back, as with more than `FOLLOWED_MAX` tasks
+      // If the message is too large, compute progress from the client's own state instead.
+      if (error instanceof MessageTooLarge) break;
       if (!(error instanceof CommClosed) || signal?.aborted === true) throw error;
       host.checkOpen();
       await clock.sleep(retries.broke(error), signal);
@@ -195,7 +196,8 @@ class ProgressSleep implements Disposable {
       await clock.sleep(milliseconds, signal === undefined ? due : AbortSignal.any([signal, due]));
     } catch (error) {
       if (error !== due.reason) throw error;
-      this.#due = new AbortController(); // re-arm: reports go on if a result was lost meanwhile
+      // Reset the wake-up signal, so that later sleeps work if reporting continues because a result was lost.
+      this.#due = new AbortController();
     }
   }
 

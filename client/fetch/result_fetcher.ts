@@ -34,8 +34,8 @@ const logger = getLogger("distributed.client");
 /** Maximum number of keys in a request that asks the scheduler whether a worker still holds results. */
 const CHECKED_KEYS_MAX = 100;
 /**
- * Maximum number of such `who_has` checks in flight before fetches from the same worker start to share one
- * check.
+ * Maximum number of `who_has` requests in flight that check whether a worker still holds results. Beyond this
+ * number, fetches from the same worker share one request.
  */
 const CHECKS_MAX = 8;
 
@@ -46,7 +46,8 @@ const CHECKS_MAX = 8;
 const SERIALIZERS: readonly string[] = ["dask", "pickle", "error", "javascript"];
 
 /**
- * The states whose results are missing, by key. A key that was submitted in several turns has several states.
+ * The task states whose results have not been fetched yet, by key. A key that was submitted in several
+ * event-loop turns has several states.
  */
 type Wanted = Map<Key, KeyState[]>;
 
@@ -102,6 +103,7 @@ export class ResultFetcher {
     let nbytes = 0;
     let holder: Address | undefined;
     for (const state of states) {
+      // hot: skip results that arrived inside the scheduler's report, or that were already fetched
       // hot: the result was inlined in its report
       if (state.result !== undefined || fetched.has(state)) continue;
       const same = wanted.get(state.key);

@@ -202,11 +202,13 @@ export class Scatterer {
    */
   async scatter(value: unknown, options: ScatterOptions, name = typenameOf(value)): Promise<Future<unknown>> {
     this.#host.checkOpen();
-    options.signal?.throwIfAborted(); // if the cluster has the value, nothing below checks the signal
+    // Check the signal now: if the cluster already has the value, no later step checks it.
+    options.signal?.throwIfAborted();
     const { isPython, sharesMemory, platform } = this.#host;
     const { hash = true, copy = true } = options;
     const given = isPython ? serializeForBoth(value) : serializeValue(value);
-    // Workers in this process would otherwise keep the caller's own buffer.
+    // Copy the value if the caller may modify it, or if workers in this process would keep the caller's
+    // buffer.
     const sent = (copy && isBorrowed(given)) || sharesMemory ? this.#memory.copy(given) : given;
     // A simulated cluster does not wait for real event-loop turns, so it hashes synchronously.
     const isLarge = hash && sent.nbytes > HASHED_AT_ONCE_BYTES && platform.isSimulated !== true;
@@ -251,7 +253,8 @@ export class Scatterer {
       await this.#ended(future, deadline.signal);
       if (future.status !== "cancelled") return future;
       future.release();
-      this.#host.checkOpen(); // closing the client also cancels the Future
+      // If the Future was cancelled because the client closed, throw instead of retrying.
+      this.#host.checkOpen();
       if (tries === TRIES) throw this.#host.errorOf(stateOf(future));
       logger.debug(
         `The workers that stored "${key}" left or freed it before the scheduler registered it; uploading it again`,
@@ -286,15 +289,15 @@ export class Scatterer {
         ? await this.#toRelay.store(options.broadcast ?? false, key, payload)
         : await this.#relay({ [key]: payload }, options, signal);
       if (!keys.includes(key)) return undefined;
-      // The scheduler normally reports the key unprompted, but not if the value overtook earlier messages of
-      // this client. Ask for the report to be sure.
+      // Ask the scheduler to report the key. It normally does so unprompted, but not if the value arrived
+      // before messages that this client sent earlier.
       return await this.#find(key, signal);
     } catch (error) {
       this.#disown(key);
       const isRouteFailure = isConnectionFailure(error) || error instanceof RpcError;
       if (!isRouteFailure || signal?.aborted === true) throw error;
       host.checkOpen();
-      return undefined; // the normal path tries other workers, and waits for a reconnect
+      return undefined; // The caller then tries other workers, and waits for a reconnect if necessary.
     } finally {
       expected.release();
     }
@@ -360,13 +363,15 @@ export class Scatterer {
    */
   #disown(key: Key): void {
     const host = this.#host;
-    if (host.isPython) return this.#onDask.disown(key); // no later call uses the key
+    // With Dask's scheduler, no later call reuses the key, so the release need not wait for a round trip.
+    if (host.isPython) return this.#onDask.disown(key);
     const asked = host.future(host.desire(key));
     const release = () => {
       host.future(host.desire(key)).release();
       asked.release();
     };
-    // The wait also ends when the session closes.
+    // Release the key whether the wait succeeds or fails. The wait can't hang, because closing the session
+    // ends it.
     host.waitFor([stateOf(asked)], undefined).then(release, release);
   }
 
@@ -375,7 +380,8 @@ export class Scatterer {
     try {
       await this.#host.waitFor([stateOf(future)], { signal });
     } catch (error) {
-      if (this.#host.isPython) this.#onDask.release(stateOf(future).key); // another call may still store it
+      // With Dask's scheduler, keep the key until concurrent calls that store the same value have finished.
+      if (this.#host.isPython) this.#onDask.release(stateOf(future).key);
       future.release();
       throw error;
     }
@@ -446,7 +452,9 @@ export class Scatterer {
       const few = { ...options, broadcast: COPIES_SENT };
       const future = await this.#give(key, value, few, signal, mayChooseAgain);
       if (await this.#passOn(future, payload, options, signal)) return future;
-      future.release(); // the value was lost, but that report may not have arrived yet
+      // The value was lost. Release the Future now, because the scheduler's report of the loss may still be
+      // on its way.
+      future.release();
     }
     if (this.#shouldRelay(payload, candidates, copies)) {
       const stored = await this.#tryThroughScheduler(key, payload, options, signal);
@@ -529,11 +537,13 @@ export class Scatterer {
       const request = { keys: [key], n, workers, delete: false };
       const reply = await pool.call(schedulerAddress, replicate, request, signal);
       const holders = new Set((await pool.call(schedulerAddress, who_has, { keys: [key] }, signal))[key]);
-      if (holders.size === 0) return false; // Dask's scheduler reports success even if the value is lost
+      // No holders means that the value is lost. Dask's scheduler reports success even then.
+      if (holders.size === 0) return false;
       if (reply?.status !== "partial-fail") return true;
       const lacking = workers.filter((worker) => !holders.has(worker));
       const missing = Math.max(n - (workers.length - lacking.length), 0);
-      // The Future of this upload can be released, because `future` keeps the new replicas alive.
+      // Upload to the workers that lack the value. The new Future is released at once, because `future` keeps
+      // the replicas alive.
       (await this.#giveDirectly(key, payload, lacking, missing, signal))?.release();
     } catch (error) {
       if (signal?.aborted === true || !(isConnectionFailure(error) || error instanceof RpcError)) {
@@ -582,7 +592,8 @@ export class Scatterer {
     { broadcast = false, workers: names }: ScatterOptions,
     signal: AbortSignal | undefined,
   ): Promise<Future<unknown>> {
-    // Dask's scheduler fails if a listed worker has left in the meantime.
+    // Let Dask's scheduler choose the workers unless the user named some: it fails if a listed worker has
+    // left.
     const workers = this.#host.isPython && names === undefined ? null : candidates;
     try {
       await this.#request({ data: { [key]: payload }, workers, broadcast }, signal);

@@ -47,7 +47,10 @@ export class ScatteredKeys {
   /** The key under which each value was last stored, or may have been. */
   readonly #last = new StringMap<Key, Key>();
   readonly #storing = new StringMap<Key, Storing>();
-  /** Uploads by the key that is actually stored, including uploads that later calls may no longer join. */
+  /**
+   * The uploads in flight, by the key under which the value is stored. Unlike `#storing`, this map keeps an
+   * upload after one of its calls has failed.
+   */
   readonly #underWay = new StringMap<Key, Storing>();
   #hasForgotten = false;
 

@@ -8,8 +8,8 @@ import { onAbort } from "../../internal/async/abort.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 
 /**
- * Wakes a call that waits for another call's upload. The argument is its own reference to the stored value,
- * or undefined if that upload failed and the call must upload the value itself.
+ * Wakes a call that waits for another call's upload. `hold` is the waiting call's own reference to the stored
+ * value. It is undefined if the upload failed, and the waiting call must upload the value itself.
  */
 type Follower<Hold> = (hold: Hold | undefined) => void;
 
@@ -48,11 +48,14 @@ export class SharedUploads<Hold> {
     this.#followers.set(order, followers);
     try {
       const hold = await store();
-      for (const follower of followers) follower(this.#hold(hold)); // before the first caller can release it
+      // Give each waiting call its own reference now, before the uploading call can release the value.
+      for (const follower of followers) follower(this.#hold(hold));
       return hold;
     } finally {
       this.#followers.delete(order);
-      for (const follower of followers) follower(undefined); // no effect on followers that have a reference
+      // If the upload failed, wake the waiting calls without a reference. After a success, this has no
+      // effect.
+      for (const follower of followers) follower(undefined);
       followers.clear();
     }
   }

@@ -51,13 +51,14 @@ export class TaskValues {
     for (;;) {
       await this.#host.waitFor(states, deadline);
       for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.#host.errorOf(state);
-      // Small results were inlined in their reports.
+      // Skip the fetch if all results are here already: small ones arrive inside the scheduler's reports.
       if (areFetched(states, fetched)) return valuesOf(states, fetched);
       const missing = await this.#fetchOnce(states, fetched, retries, deadline.signal, ahead);
       const [first] = missing;
       if (first === undefined) {
         if (areFetched(states, fetched)) return valuesOf(states, fetched);
-        continue; // an inlined result was lost while the others were fetched
+        // A result that had arrived inside a report was lost during the fetch, so wait for its task again.
+        continue;
       }
       const pause = retries.failed(first, (worker) => this.#fetcher.failureOf(worker));
       await this.#host.platform.clock.sleep(pause, deadline.signal);
@@ -82,10 +83,11 @@ export class TaskValues {
       return await this.#fetcher.fetch(states, fetched, signal, ahead);
     } catch (error) {
       if (!(error instanceof CommClosed)) throw error;
-      // Closing the client cancelled the tasks.
+      // If the connection closed because the client did, throw the tasks' cancellation error instead.
       for (const state of states) if (state.status === "cancelled") throw this.#host.errorOf(state);
       this.#host.checkOpen();
-      // The scheduler stream may have broken too, which is noticed a moment later.
+      // Pause, then wait for any reconnect: the scheduler connection may have broken too, without being
+      // noticed yet.
       await this.#host.platform.clock.sleep(retries.broke(error), signal);
       await this.#host.whenReconnected(signal);
       return [];

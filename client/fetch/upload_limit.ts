@@ -13,11 +13,14 @@ import type { Address } from "../../protocol/messages/types/fields.ts";
 /** Maximum number of concurrent uploads to one worker. */
 export const UPLOADS_MAX = 16;
 /**
- * An upload takes one concurrency slot per this number of bytes. Large uploads take more slots because a
- * worker can't spill data to disk while it is still arriving.
+ * An upload counts against `UPLOADS_MAX` once per this number of bytes. Large uploads count several times
+ * because a worker can't spill data to disk while the data is still arriving.
  */
 const UPLOAD_BYTES = 8 * 2 ** 20;
-/** Maximum number of slots for one upload, so that a single large one does not block all others. */
+/**
+ * Maximum number of times that one upload counts against `UPLOADS_MAX`, so that it can't block all other
+ * uploads.
+ */
 const WEIGHT_MAX = UPLOADS_MAX / 2;
 
 /** The uploads of one client. */
@@ -26,8 +29,9 @@ export class Uploads {
   readonly #queues = new Map<Address, { readonly gate: ConcurrencyLimiter; taken: number }>();
 
   /**
-   * Calls `upload` when slots are free. If an upload times out or is refused, and the worker has accepted no
-   * other meanwhile, all uploads that are queued for that worker fail with the same error.
+   * Calls `upload` once the worker is below its limit of concurrent uploads. If an upload times out or is
+   * refused, and the worker has accepted no other upload meanwhile, all uploads that are queued for that
+   * worker fail with the same error.
    */
   async inTurn<T>(
     worker: Address,

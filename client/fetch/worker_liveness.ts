@@ -29,7 +29,7 @@ export async function whileWorkerAlive<T>(
 ): Promise<T> {
   const over = new AbortController();
   const given = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
-  // Most calls finish before the first check. For those calls `over` is never aborted, which saves building
+  // Start polling only after a delay. Most calls finish sooner and never abort `over`, which saves building
   // an error with a stack trace.
   let watching: Promise<void> | undefined;
   const cancelTimer = clock.timer(POLL_MS, () => watching = watch(check, over, given, clock));

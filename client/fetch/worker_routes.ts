@@ -71,7 +71,8 @@ export class WorkerRoutes {
   }
 
   /**
-   * Whether latency is high. Relaying through the scheduler is then faster for small values and broadcasts.
+   * Whether latency to the scheduler is high and the scheduler can relay requests. Relaying is then faster
+   * than dialling workers, for small values and broadcasts.
    */
   get isFar(): boolean {
     return this.#parts.relays === true && this.#parts.distance?.isFar === true;

@@ -114,7 +114,8 @@ export function rememberSite( // hot: per function
   }
   if (site.captured === CALLS_MAX) return;
   site.captured++;
-  site.places = undefined; // this function may be from another file
+  // Discard the cached source positions, because this function may be from another file.
+  site.places = undefined;
   const stack: Stack = {};
   withRawStacks(() => Error.captureStackTrace(stack, inner), FRAMES_MAX);
   const count = unread.push([site, stack]);
@@ -158,7 +159,8 @@ function readStacks(): void {
 
 /** Returns the position where user code called this package. */
 function userCallSite(stack: Stack): Call | undefined {
-  if (IS_BUNDLED) return undefined; // user code and this package are in one file
+  // In a bundle, user code and this package share one file, so their frames can't be told apart.
+  if (IS_BUNDLED) return undefined;
   const frames = withRawStacks(() => stack.stack, FRAMES_MAX);
   if (!Array.isArray(frames)) return undefined;
   for (const frame of frames as readonly RawFrame[]) {

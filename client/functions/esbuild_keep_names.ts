@@ -29,7 +29,8 @@ export function withoutKeptNames(source: string, node: SyntaxNode, offset: numbe
     const [kept, name] = Array.isArray(at["arguments"]) ? at["arguments"].map(asNode) : [];
     if (callee?.["name"] === NAME_KEEPER && kept !== undefined && name?.type === "Literal") {
       blank(callee.start, callee.end);
-      // The argument may have its own parentheses.
+      // Blank everything between the call's opening parenthesis and the argument, including any extra
+      // parentheses.
       blank(source.indexOf("(", callee.end - offset) + offset + 1, kept.start);
       blank(kept.end, at.end - 1);
     }

@@ -128,7 +128,7 @@ export function functionBody( // hot: per submit
 ): NamedFunctionBody {
   const known = bodies.get(fn);
   if (known !== undefined) {
-    // The function may have gained properties since the last call.
+    // Check the properties again, because the function may have gained some since the last call.
     if (known.usesProperty !== undefined) checkProperties(fn, known.usesProperty);
     return known;
   }
@@ -314,7 +314,9 @@ function standaloneSource(name: string, source: string): Standalone {
     if (text !== source) return standaloneSource(name, text);
   }
   const placeOf = ({ name, start }: NameUse) => placeIn(source, name, start - offset);
-  for (const use of free) { // checked before `this`, because a compiler may have injected `this` too
+  // Report compiler-injected names before any use of `this`, because the compiler may have injected `this`
+  // too.
+  for (const use of free) {
     const advice = adviceForCompiled(source.slice(use.start - offset));
     if (advice === undefined) continue;
     throw refusal(

@@ -55,7 +55,7 @@ export function readScopes(): ScopedNames {
       .map((scope) => lookUp(absolute(name, importer), scope))
       .find((found) => found !== undefined);
     if (target === undefined) return cachedPackage(name, root, general, importer);
-    // A JSR package may be a member of the workspace.
+    // If the JSR package is a member of the workspace, return its local file instead.
     const member = target.startsWith("jsr:") ? tryResolveHere(target) : undefined;
     return member?.startsWith("file:") === true ? member : target;
   };
@@ -118,7 +118,7 @@ function readConfig(url: string): Config | undefined {
     );
     return isRecord(fields) ? { url, fields } : undefined;
   } catch {
-    return undefined; // Deno reports the invalid file itself
+    return undefined; // Ignore an invalid file, because Deno reports it itself.
   }
 }
 

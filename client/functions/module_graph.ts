@@ -244,7 +244,7 @@ function importsOf(text: string, url: string): Imports {
     if (sure.some((node) => textOf(node) === undefined)) warnOfComputed(url);
     return { names, required: [...sure, ...likely].flatMap((node) => textOf(node) ?? []), areSure: true };
   } catch {
-    // The file has JSX, or a syntax error that the worker will report.
+    // Parsing failed, so guess the imports. The file has JSX, or a syntax error that the worker will report.
     for (const [, name] of text.matchAll(ANY_IMPORT)) if (name !== undefined) names.add(name);
     return { names, required: guessRequired(text), areSure: false };
   }
@@ -259,7 +259,7 @@ function* requiredFiles(
     try {
       yield { name, url: pathToFileURL(createRequire(at).resolve(name)).href };
     } catch {
-      // The call may not be a real `require`. If it is, the worker will report the error.
+      // Skip a path that can't be resolved. If the call is a real `require`, the worker reports the error.
     }
   }
 }
@@ -271,7 +271,7 @@ function importsOfWasm(bytes: Uint8Array): Imports {
     const names = new Set(WebAssembly.Module.imports(module).map((one) => one.module));
     return { names, required: [], areSure: true };
   } catch {
-    // The module is invalid, which the worker will report.
+    // Treat an invalid module as having no imports. The worker will report the error.
     return { names: new Set(), required: [], areSure: false };
   }
 }

@@ -50,7 +50,9 @@ export function readOnly<F extends (...args: never[]) => unknown>(fn: F): F {
   let made = promised.get(plain);
   if (made === undefined) promised.set(plain, made = withPromise(plain));
   shareSite(made.hash, plain.hash);
-  const marked = new Proxy(fn, {}); // behaves like `fn`, but has its own identity for the body lookup
+  // The proxy behaves like `fn`, but is a distinct object, so the read-only mark does not apply to `fn`
+  // itself.
+  const marked = new Proxy(fn, {});
   registerBody(marked, made);
   return marked;
 }

@@ -80,7 +80,7 @@ export function remoteModule<M extends object>(
   const functions = new Map<string, (...args: never[]) => unknown>();
   return new Proxy(Object.create(null) as RemoteModule<M>, {
     get: (_, name) => {
-      // The module object must not look like a promise.
+      // Never return a `then` function, because `await` would mistake the module object for a promise.
       if (typeof name !== "string" || name === "then") return undefined;
       let fn = functions.get(name);
       if (fn === undefined) functions.set(name, fn = remoteFunction(address, name, graph));

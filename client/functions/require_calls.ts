@@ -24,7 +24,7 @@ export interface RequiredNames {
 /** Finds the `require` calls among `nodes`, which are all syntax nodes of one module. */
 export function requiredIn(nodes: readonly SyntaxNode[]): RequiredNames {
   const makers = new Set<unknown>(["createRequire"]);
-  for (const node of nodes) { // { createRequire as make }, { createRequire: make }
+  for (const node of nodes) { // Collect aliases: { createRequire as make } or { createRequire: make }
     const isMaker = nameOf(node["imported"] ?? node["key"]) === "createRequire";
     if (isMaker) makers.add(nameOf(node["local"] ?? node["value"]) ?? "createRequire");
   }

@@ -44,7 +44,10 @@ export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
   return found.sort(([a], [b]) => a - b).flatMap(([offset, kind]) => [offset - shift, kind]);
 }
 
-/** Whether a node has a stop point of its own. The node at index 0 is the task function itself. */
+/**
+ * Whether a node needs a cancellation check of its own: a loop, an inner function, or `new Array(n)`. The
+ * node at index 0 is the task function itself, which does not count.
+ */
 function hasStopPoint(node: SyntaxNode, index: number): boolean {
   return LOOPS.has(node.type) || (index > 0 && FUNCTIONS.has(node.type)) ||
     lengthOfNewArray(node) !== undefined;

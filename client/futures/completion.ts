@@ -59,7 +59,7 @@ export async function wait<F extends Future<unknown>>(
   using deadline = new Deadline(options, (ms) => gaveUp(all.length, ms), clockOf(all));
   const enough = options.returnWhen === "first-completed" ? Math.min(1, all.length) : all.length;
   let done: Future<ResultOf<F>>[];
-  do { // a task that had ended may run again by now: its result was lost, or it was retried
+  do { // Repeat if a task that had ended is running again, after a retry or a lost result.
     using ends = new Ends(all);
     while (ends.count < enough) await ends.next(deadline.signal);
     done = all.filter((future) => future.done());
@@ -156,7 +156,8 @@ function disposingOf<Step>(
   return {
     next: () => steps.next(),
     return(): Promise<IteratorResult<Step>> {
-      ends[Symbol.dispose](); // `steps` would not dispose of `ends` if it never started
+      // Dispose of `ends` here, because the generator's own cleanup does not run if it never started.
+      ends[Symbol.dispose]();
       return steps.return(undefined);
     },
     [Symbol.asyncIterator]() {

@@ -151,7 +151,7 @@ export async function firstError(
   states: readonly KeyState[],
   deadline: Deadline,
 ): Promise<Error | undefined> {
-  do { // a task that had ended may run again by now: its result was lost, or it was retried
+  do { // Repeat if a task that had ended is running again, after a retry or a lost result.
     await owner.waitFor(states, deadline);
     const failed = states.find((state) => state.ended && state.status !== "finished");
     if (failed !== undefined) return owner.errorOf(failed);
@@ -260,7 +260,8 @@ export class Future<out T> implements Disposable {
     this.#state = state;
     this.#held = { owner, state };
     if (!state.ended) noteRun(state);
-    // Garbage collection follows real time, so it must not influence a simulated run.
+    // Release the Future when it is garbage collected, except in a simulation: garbage collection would make
+    // the run nondeterministic.
     if (owner.platform.isSimulated !== true) forgotten.register(this, this.#held, this);
   }
 

@@ -51,7 +51,7 @@ class RuntimeCollector implements Collector {
         return collectGarbage;
       },
     );
-    // On failure, V8 still collects on its own schedule.
+    // Ignore a failure to trigger the collection, because V8 still collects on its own schedule.
     this.#collectInV8.then((collect) => collect()).catch(() => {});
   }
 }

@@ -44,7 +44,8 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
   const named = CLIENT_ERRORS.withRemoteFields(error, info, {
     code: error instanceof DistributedError && ours !== undefined ? error.code : "TASK_ERROR",
     ...info.fields,
-    // Errors that the scheduler raises have the key in its wire form.
+    // If the error's own `key` is the failed task's key in wire form, as in errors from the scheduler, show
+    // it in the form that user code sees.
     key: own["key"] === culprit ? task.key : field("key"),
     remoteName: info.name,
     path: field("path"),

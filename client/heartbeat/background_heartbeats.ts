@@ -59,8 +59,9 @@ export class BackgroundHeartbeats {
     }
     const thread = HeartbeatThread.join((message) => {
       logger.debug(`No background heartbeats while the event loop is blocked: ${message}`);
-      // Withdraw the announcement of heartbeats (`promised`, below) only after the scheduler has received it.
-      // The two requests may use different connections, and could otherwise arrive out of order.
+      // Tell the scheduler to stop expecting heartbeats, but only after the request that promised them
+      // (`promised`, below) has finished. The two requests may use different connections, and could otherwise
+      // arrive out of order.
       void promised.then(() => this.#promise(false));
     });
     const context = this.#context;

@@ -27,7 +27,7 @@ export class HeartbeatThread {
   #lastId = 0;
 
   private constructor() {
-    // The package for Node and Bun is compiled to JavaScript.
+    // Use this module's own file extension, because the package for Node and Bun is compiled to JavaScript.
     const entry = new URL(
       `client/heartbeat/thread.${import.meta.url.endsWith(".js") ? "js" : "ts"}`,
       PACKAGE,

@@ -84,7 +84,8 @@ async function beat(served: Served): Promise<void> {
       if (error instanceof RpcError) return;
     }
     await systemClock.sleep(intervalMs, signal);
-    links = await load().catch(() => links); // certificates may have been renewed
+    // Reload the certificates, because they may have been renewed. Keep the old ones if that fails.
+    links = await load().catch(() => links);
   }
 }
 
@@ -104,5 +105,6 @@ function handle({ id, task }: HeartbeatCommand): void {
   }
 }
 
-setLogLevel("distributed", "critical"); // the main thread's connections report the same problems
+// Silence this thread's logs, because the main thread's connections report the same problems.
+setLogLevel("distributed", "critical");
 runtime.onValue((command) => handle(command as HeartbeatCommand));

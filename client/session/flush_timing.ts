@@ -49,7 +49,8 @@ export class FlushTiming {
   /**
    * Requests a flush. The arguments are ignored if one is already scheduled.
    *
-   * @param mayWait False for Dask's scheduler: see `Outbox.mayMixCallers`.
+   * @param mayWait Whether the flush may be delayed to merge more tasks into one message. False for Dask's
+   * scheduler, where unrelated tasks must not share a graph.
    */
   request(now: number, mayWait = true): void { // hot: per task
     this.#quiet = 0;

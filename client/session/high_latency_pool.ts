@@ -18,8 +18,9 @@ import { ConnectionPool, type ConnectionPoolOptions } from "../../comm/rpc/pool.
 import { SharedConnections } from "../../comm/rpc/shared_connections.ts";
 
 /**
- * The operations that may use channels: locks, queues and the like. Operations that read-only clients may
- * call are excluded, because such clients get no channels.
+ * The operations that may be multiplexed as channels of one connection: those of locks, queues and the like.
+ * Operations that read-only clients may call are excluded, because the scheduler gives such clients no
+ * channels.
  */
 const BURSTING: ReadonlySet<string> = new Set(
   Object.entries(COORDINATION)

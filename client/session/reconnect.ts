@@ -192,9 +192,9 @@ async function reconnectWithRetries(
 class Unanswered extends Error {}
 
 /**
- * Registers again, on the new connection `comm`. A client without a ticket (as with Dask's scheduler) takes a
- * new id. If it kept its id, Dask's scheduler would remove the newly registered client as soon as it notices
- * that the old connection broke.
+ * Registers again, on the new connection `comm`. A client without a `ticket` for resuming its registration
+ * (as with Dask's scheduler) takes a new id. With the old id, Dask's scheduler would remove the newly
+ * registered client as soon as it noticed that the old connection broke.
  */
 async function registerAgain(
   comm: Comm,

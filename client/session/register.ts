@@ -120,7 +120,7 @@ export async function register(
   const request = {
     client,
     versions: { host: {}, packages: {} },
-    // Dask's scheduler refuses fields that it does not know.
+    // Send the following fields only to this package's scheduler, because Dask's refuses unknown fields.
     ...isOurs && reconnectMs > 0 && { reconnect: reconnectMs / 1000 },
     ...isOurs && ticket !== undefined && { session: ticket.session },
     ...isOurs && task !== undefined && { task },
@@ -132,7 +132,8 @@ export async function register(
       throw refused("it was restarted, and has lost this client's tasks");
     }
     if (error !== undefined && error !== "") throw refused(error);
-    // Python's scheduler compares versions of Python packages, of which this client has none.
+    // Ignore the warning of Dask's scheduler. It is about mismatched Python packages, and this client has
+    // none.
     if (isOurs && warning !== undefined && warning !== "") logger.warning(warning);
     return { client, comm, start, rest };
   } catch (cause) {

@@ -72,7 +72,9 @@ export class SchedulerConnection {
     pool.liveness.watch({
       comm,
       address: this.address,
-      isRegular: () => !this.isPython, // not every version of Dask answers heartbeats
+      // Don't expect regular messages from Dask's scheduler, because not all of its versions answer
+      // heartbeats.
+      isRegular: () => !this.isPython,
       timeoutFactor: () => this.isPython ? Infinity : SCHEDULER_TIMEOUT_FACTOR,
       onGone,
     });
@@ -90,7 +92,9 @@ export class SchedulerConnection {
 
   /** Starts heartbeats from a background thread. `secret` proves that they are this client's. */
   startHeartbeats(client: ClientId, secret: string, context: TlsContext | undefined): void {
-    if (sharesEventLoop(this.comm.peerInfo)) return; // if this client blocks, so does the scheduler
+    // Background heartbeats are useless if the scheduler shares this event loop, because it blocks with the
+    // client.
+    if (sharesEventLoop(this.comm.peerInfo)) return;
     const intervalMs = this.#pool.liveness.beatMs(this.comm);
     if (intervalMs === Infinity) return;
     const task = { scheduler: this.address, ip: this.comm.peerIp, client, secret, intervalMs };

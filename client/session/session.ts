@@ -305,7 +305,7 @@ export class Session implements FutureOwner {
     try {
       if (this.#reconnector.pending !== undefined) await this.whenReconnected(signal);
       if (this.#ahead !== undefined) await orAborted(this.#ahead, signal);
-      this.#driver.hurry(); // the reply may depend on earlier stream messages
+      this.#driver.hurry(); // Send the buffered stream messages first, because the reply may depend on them.
       return await this.pool.call(this.schedulerAddress, operation, request, signal);
     } catch (error) {
       if (error instanceof CommClosed) this.checkOpen();
@@ -569,7 +569,8 @@ export class Session implements FutureOwner {
     await this.#reconnector.pending;
     logLastUnobserved(this, this.#driver.failures());
     if (this.#lost === undefined) this.#driver.handle([{ op: "flush" }, { op: "disconnect", reason }]);
-    this.#disposeOwned(); // before the graceful close, which hands this client's locks to others
+    // Invalidate this client's leases before the graceful close hands its locks to other clients.
+    this.#disposeOwned();
     await this.#connection.leave();
     this.#connection.abort();
     await this.#reconnector.reading;

@@ -50,7 +50,7 @@ export async function runningWorkers(
   isPython: boolean,
   { count, names, deadline }: Wanted,
 ): Promise<readonly Address[]> {
-  // The client enforces the deadline: the scheduler drops the wait when the request is aborted.
+  // Send no timeout. The client aborts the request at its deadline, and the scheduler then stops waiting.
   const request = { n: count, workers: names, timeout: null };
   for (;;) {
     const found = isPython
@@ -106,7 +106,8 @@ export class NoWorkerWarning {
     this.#scheduled.add(waiting);
     const cancel = this.#host.platform.clock.timer(WARN_AFTER_MS, () => {
       disown();
-      const { isAwaited } = this.#host.use; // if nothing is awaited now, the next task triggers another check
+      // Warn only if user code is waiting. Otherwise the next submitted task schedules another check.
+      const { isAwaited } = this.#host.use;
       if (!isAwaited || waiting === "Actors") this.#scheduled.delete(waiting);
       if (!isAwaited) return;
       this.#warn(waiting).catch((error) => logger.debug(`Cannot list the workers: ${messageOf(error)}`));

@@ -132,7 +132,8 @@ export class Dataset<T> {
       if (futures.length > 0) await this.#host.answered(deadline);
       const before = lost;
       lost = futures.find(({ status }) => status === "cancelled")?.key;
-      if (lost !== undefined && lost !== before) continue; // the same key twice means it really is cancelled
+      // Read again, unless the same key was also cancelled in the previous read: then it really is cancelled.
+      if (lost !== undefined && lost !== before) continue;
       held.move();
       return value as T;
     }

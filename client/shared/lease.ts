@@ -107,9 +107,10 @@ function renewPeriodically(
     ask().then((hadEnded) => {
       if (hadEnded) lose("the lease had expired on the scheduler");
       else if (renewal.number > confirmed.number) confirmed = renewal;
-    }, () => {}); // a failed renewal stays unconfirmed
-    // Count unconfirmed renewals instead of elapsed time, because this package's scheduler keeps the lease of
-    // a client that is only busy. Dask's scheduler does not, so elapsed time counts there too.
+    }, () => {}); // Ignore a failed renewal: it counts as unconfirmed in the check below.
+    // Treat the lease as lost after too many unconfirmed renewals. Elapsed time alone is no reason, because
+    // this package's scheduler keeps the lease of a client that is only busy. Dask's scheduler expires it, so
+    // with Dask elapsed time counts too.
     const isLate = asked - confirmed.number >= RENEWALS - 1 ||
       (host.isPython && renewal.at - confirmed.at >= termMs);
     if (isLate) {

@@ -52,7 +52,9 @@ export class Metadata<T extends PlainValue> {
   /** Returns the value; undefined if there is none. */
   async get(options?: WaitOptions): Promise<T | undefined> {
     checkOptions("Metadata.get", options, WAIT_OPTIONS);
-    const boxed = !this.#host.isPython; // a bare value could be mistaken for an error or a heartbeat
+    // Ask for the value wrapped in an array, because a bare value could be mistaken for an error or a
+    // heartbeat.
+    const boxed = !this.#host.isPython;
     const request = { keys: this.path as readonly Key[], ...boxed && { boxed } };
     try {
       const reply = await this.#host.ask(SCHEDULER_OPERATIONS.get_metadata, request, options, "get_metadata");

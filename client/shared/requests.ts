@@ -162,7 +162,8 @@ export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
     try {
       return void await ask();
     } catch (error) {
-      // Dask's scheduler raises `KeyError` for a multi-lock that an earlier attempt has freed.
+      // Treat `KeyError` on a retry as success: Dask's scheduler raises it if an earlier attempt freed the
+      // multi-lock.
       if (tries > 1 && error instanceof RpcError && error.remote.name === "KeyError") return;
       if (!isConnectionFailure(error) || tries === RELEASE_TRIES) return unlessClosed(error);
     }

@@ -113,7 +113,7 @@ export class Semaphore {
     const { semaphore_acquire: acquire, semaphore_release: release, semaphore_register: register } =
       SCHEDULER_OPERATIONS;
     const name = this.name as Key;
-    // The prefix lets the scheduler free the lease if this client dies.
+    // Prefix the lease id with the client's id, so that the scheduler can free the lease if this client dies.
     const lease_id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`;
     const limits = { name, max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
     // The scheduler enforces the timeout, so that a free lease is granted even with a timeout of 0.
@@ -122,7 +122,7 @@ export class Semaphore {
     const hasLease = await orRelease(
       askWithTimeout(this.#host, acquire, { name, lease_id }, left(), this.#what),
       () => this.#host.ask(release, { name, lease_id }, undefined, "release"),
-    ).finally(() => this.#host.checkOpen()); // a client that closes loses its leases, or is refused them
+    ).finally(() => this.#host.checkOpen()); // Throw if the client is closing: it can't keep the lease.
     return hasLease ? this.#leaseOf(lease_id, shorter ?? limits.lease_timeout) : undefined;
   }
 

@@ -216,8 +216,11 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
    */
   async put(item: T, options?: WaitOptions): Promise<void> {
     checkOptions("Queue.put", options, WAIT_OPTIONS);
-    this.#closed.signal.throwIfAborted(); // a later close does not abort the put: the item may be queued
-    // Dask's scheduler has one timeout for both waits: for the task of a Future, and for room in the queue.
+    // Check for a closed queue only here. A later close does not abort the put, because the item may already
+    // be queued.
+    this.#closed.signal.throwIfAborted();
+    // Without a timeout, limit the wait for the task of a Future to reach the scheduler. Dask's scheduler
+    // gets no such limit, because it would also apply the limit to the wait for room in the queue.
     const needsLimit = isFuture(item) && timeoutMs(options?.timeout) === Infinity && !this.#host.isPython;
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
     const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
@@ -262,7 +265,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     } catch (error) {
       const undone = taking.then((record) => this.#putBack(record), () => {});
       using limit = new Deadline({ timeout: LAST_ROUND_MS }, () => error as Error, clock);
-      await orAborted(undone, limit.signal); // the caller may close the client next
+      // Wait until any item is put back, because the caller may close the client next and so lose the item.
+      await orAborted(undone, limit.signal);
       throw error;
     }
   }
@@ -333,10 +337,10 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       got = true;
       return record as SharedRecord;
     } finally {
-      // Tell the scheduler how the request ended. If the client is closing, this throws, and it must: the
-      // scheduler then puts the item back, so the caller may not receive it too. After an abort, `sayAhead`
-      // makes the scheduler end this wait before it handles the next `get`. Otherwise the aborted wait would
-      // take the next item.
+      // Tell the scheduler whether this client got the item. If the client is closing, this throws on
+      // purpose: the scheduler will put the item back, so the caller must not receive it too. After an abort,
+      // `sayAhead` holds back the next `get` until the scheduler has ended the aborted one, which would
+      // otherwise take the next item.
       const method = !got && options?.signal?.aborted === true ? "sayAhead" : "say";
       if (token !== undefined) this.#host[method]({ op: "queue-get-ended", name, token, got });
     }
@@ -357,7 +361,9 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   #whileOpen(options: WaitOptions | undefined): WaitOptions | undefined {
     const { signal: closed } = this.#closed;
     closed.throwIfAborted();
-    if (this.#host.isPython) return options; // Dask can't abort a wait, and would lose an item to it
+    // Add no signal for Dask's scheduler. It can't cancel a `get`, so an aborted one would still take an
+    // item.
+    if (this.#host.isPython) return options;
     const signal = options?.signal === undefined ? closed : AbortSignal.any([options.signal, closed]);
     return { ...options, signal };
   }
@@ -378,7 +384,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   async #close(): Promise<void> {
     const text = `Queue "${this.name}" is closed: open it again with client.queue`;
     this.#closed.abort(new DistributedError("QUEUE_CLOSED", text));
-    if (this.#gets.size > 0) await Promise.allSettled(this.#gets); // the caller may close the client next
+    // Let pending `get` calls put their items back, because the caller may close the client next.
+    if (this.#gets.size > 0) await Promise.allSettled(this.#gets);
     try {
       this.#host.sayAhead({ op: "queue_release", name: this.name as Key });
     } catch (error) {

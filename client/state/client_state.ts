@@ -100,9 +100,9 @@ export class ClientState {
   #heard: number;
   readonly #cancellations = new Cancellations();
   /**
-   * A new Future may share a key reference only if the message that requested it has a sequence number above
-   * this one. The fence advances at each flush, at each cancellation, and when tasks start using another
-   * abort signal.
+   * The sequence number up to which key references can't be shared: a new Future reuses an existing reference
+   * only if a later message requested it. The number advances at each flush, at each cancellation, and when
+   * tasks start using another abort signal.
    */
   #fence = 0;
   /** The abort signal (`canceller`) of the most recently submitted task. */
@@ -259,7 +259,8 @@ export class ClientState {
       case "adjust-heartbeat-interval": // as in Dask, a client keeps its own interval
         this.#outbox.beatAnswered();
         return this.#sent.answered();
-      case "restart": // our scheduler has already listed the cancelled keys; Dask's lists none
+      // Cancel all keys, but only with Dask's scheduler: ours has already reported them as cancelled.
+      case "restart":
         if (this.#heard !== Infinity) return;
         return this.#cancelledKeys({ op: "cancelled-keys", keys: [...this.#keys.keys()], reason: RESTARTED });
       case "event":
@@ -277,7 +278,9 @@ export class ClientState {
   }
 
   #acknowledge(number: number): void {
-    if (number < this.#heard) return; // the ack of a refused message overtakes those of earlier ones
+    // Ignore an older acknowledgement. It can arrive late, because a refused message is acknowledged ahead of
+    // earlier ones.
+    if (number < this.#heard) return;
     this.#heard = number;
     this.#sent.heard(number);
     this.#notify(this.#cancellations.confirm(number));
@@ -297,8 +300,8 @@ export class ClientState {
     for (const input of inputs) {
       if (!this.has(input)) return this.#refuse(key, reasonByInput(input.key, input.reason));
     }
-    // Futures of the same task can inherit different signals from their inputs, so each needs its own
-    // reference.
+    // Reuse an existing reference to the key, unless the task has both inputs and an abort signal. Futures of
+    // such a task can inherit different signals from their inputs, so each needs its own reference.
     if (this.#isShared(key, canceller, canceller !== undefined && inputs.length > 0)) return;
     // Start a new graph message if the current one already requests this key. Two references to one key can
     // end differently (one may be refused, or aborted by its signal), so they need different sequence
@@ -323,7 +326,8 @@ export class ClientState {
     // this key.
     this.#outbox.desire(isComing ? [] : [key]);
     this.#keyRef(key, undefined);
-    if (isComing) this.#fence = this.#outbox.last; // the next reference to the key must request it
+    // Prevent later Futures from sharing this reference, so that the next one really requests the key.
+    if (isComing) this.#fence = this.#outbox.last;
   }
 
   #announce({ key, workers, nbytes, frees }: Announce): void {
@@ -445,7 +449,8 @@ export class ClientState {
     const retrying: KeyRef[] = [];
     for (const ref of keyRefs) {
       const keyRef = this.#current(ref);
-      if (keyRef?.status !== "error") continue; // a key that is listed twice is already pending
+      // Skip tasks that have not failed, including a key that is listed twice and was just restarted.
+      if (keyRef?.status !== "error") continue;
       keyRef.record.restart();
       retrying.push(keyRef);
     }
@@ -464,7 +469,8 @@ export class ClientState {
   /** Marks a result that could not be fetched as lost, and asks the scheduler for the key's state. */
   #markUnfetchable(ref: KeyRefId): void {
     const keyRef = this.#current(ref);
-    if (keyRef?.status !== "finished") return; // a newer report has arrived, or will
+    // If the task is no longer finished, a newer report has arrived or is on its way, so don't ask for one.
+    if (keyRef?.status !== "finished") return;
     assert(
       this.#keys.get(keyRef.key) === keyRef.record,
       "A key reference does not point to its key's current record",
@@ -525,7 +531,8 @@ export class ClientState {
   #stillWanted({ status, keys }: StillWanted): void {
     for (const key of keys) {
       const record = this.#reported(key);
-      if (record === undefined) continue; // released, but the scheduler does not know that yet
+      // Skip a key that this client has released; the scheduler does not know of the release yet.
+      if (record === undefined) continue;
       this.#unlisted?.delete(record);
       if (record.status === status) continue;
       if (record.ended) this.#changing(record)?.restart();
@@ -564,7 +571,8 @@ export class ClientState {
   #keyInMemory({ key, workers, result, nbytes }: KeyInMemory): void { // hot: per task
     const record = this.#reported(key);
     if (record === undefined) return;
-    // Each new reference to a key triggers this report again, which is not a change for the existing ones.
+    // Record a change only if the holders differ, because the scheduler repeats this report for each new
+    // reference to the key.
     if (workers !== undefined && !record.isHeldBy(workers)) {
       this.#changing(record);
       record.workers = workers;
@@ -589,9 +597,9 @@ export class ClientState {
     for (const key of keys) {
       const record = this.#reported(key);
       if (record === undefined) continue;
-      // For a submitted task, the next unanswered heartbeat limits which messages Dask's scheduler can have
-      // handled. That limit does not hold for scattered values: they arrive by separate requests, which can
-      // overtake a heartbeat.
+      // Keep the references whose messages the scheduler had not handled yet. Dask's scheduler can't have
+      // handled a submit that was sent after the oldest unanswered heartbeat. This bound does not hold for
+      // scattered values: they arrive by separate requests, which can overtake a heartbeat.
       const bound = record.newest?.functionHash === undefined ? Infinity : this.#outbox.handledAtMost;
       const newer = record.keyRefs.filter(({ since }) => since > Math.min(this.#heard, bound));
       if (newer.length > 0) record.keyRefs = record.keyRefs.slice(0, -newer.length);

@@ -28,12 +28,15 @@ import type { CoordinationMessage } from "../../protocol/messages/requests/coord
 import type { FunctionBody } from "./stimulus.ts";
 import { isSameData } from "./deep_equal.ts";
 
-/** Seconds within which graphs share a generation, as in Dask. */
+/**
+ * Seconds within which the scheduler treats submitted graphs as equally old when it orders tasks, as in Dask.
+ */
 const FIFO_TIMEOUT = 0.1;
 
 /**
- * Maximum number of keys in the queued graph messages that a release of keys may be moved ahead of. Beyond
- * it, the release gets a new message, whose cost is small compared with such graphs.
+ * A release of keys can be merged into an earlier release message, overtaking the graphs queued in between.
+ * This is the maximum number of keys in those graphs. Beyond it, the release gets a new message, which costs
+ * little compared with such graphs.
  */
 const PASSED_MAX = 1000;
 /**
@@ -153,7 +156,7 @@ export class Outbox {
   desire(keys: readonly Key[]): void {
     this.pushNumbered({ op: "client-desires-keys", keys });
     if (this.#sendsAcks) return;
-    // Dask's scheduler reports an unknown key only in reply to `report-key`.
+    // Also send `report-key`, because Dask's scheduler reports an unknown key only in reply to that message.
     for (const key of keys) this.push({ op: "report-key", key });
     this.#isBeatDue = true;
   }
@@ -244,8 +247,8 @@ export class Outbox {
   }
 
   /**
-   * Ensures that the last message is a graph that fits these annotations. Returns their variant index, if
-   * any.
+   * Ensures that the last message is a graph that can take a task with these annotations. Returns their index
+   * in the graph's `variants`; undefined if they are the graph's default annotations.
    */
   #makeRoomFor(annotations: GraphAnnotations): number | undefined { // hot: per task
     const graph = this.#graph;

@@ -79,7 +79,8 @@ export class DaskMessages {
       case "update-graph":
         return this.#graphs(message);
       case "update-data": {
-        const { client: _, ...data } = message; // the client's id may have changed in a reconnect
+        // Omit the client's id, because it may have changed in a reconnect.
+        const { client: _, ...data } = message;
         return [data as unknown as RawMessage];
       }
       case "client-desires-keys":

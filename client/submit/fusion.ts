@@ -137,7 +137,8 @@ class FusedCalls {
   }
 
   /**
-   * Marks a fused task as pure: its key is a hash of its arguments, which include the tokens of impure steps.
+   * Returns the options with `pure: true`, so that a fused task's key is a hash of its arguments. That is
+   * safe for impure steps too, because their random tokens are among the arguments.
    */
   #asPure(own: TaskOptions): TaskOptions {
     let options = this.#options.get(own);

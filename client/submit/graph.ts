@@ -23,11 +23,11 @@ interface OpenTask extends LinkedArguments, HandlesAt {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
   /**
-   * One reference per handle; the first `linked` entries are filled. The array is allocated at its exact
-   * size, because it stays in memory until the scheduler has acknowledged the task.
+   * The key and path of each input (delayed task or Future); the first `linked` entries are filled. The array
+   * is allocated at its exact size, because it stays in memory until the scheduler has acknowledged the task.
    */
   readonly references: Reference[];
-  /** Number of handles that have their reference. */
+  /** Number of entries in `references` that are filled so far. */
   linked: number;
   readonly inputs: KeyState[];
 }

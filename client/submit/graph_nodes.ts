@@ -54,7 +54,7 @@ export interface GraphNode {
 interface OpenTask extends HandlesAt {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
-  /** Number of handles visited so far. */
+  /** Number of inputs (entries of `handles`) visited so far. */
   done: number;
 }
 

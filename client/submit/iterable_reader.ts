@@ -87,7 +87,7 @@ function iteratorReader<E>(iterable: Iterable<E> | AsyncIterable<E>): Reader<E> 
   const isAsync = typeof iterable === "object" && Symbol.asyncIterator in iterable;
   const iterator = isAsync ? iterable[Symbol.asyncIterator]() : (iterable as Iterable<E>)[Symbol.iterator]();
   const stop = () => iterator.return?.();
-  // As in `for await`, a step can be any thenable: a promise of a library, or of another realm.
+  // Wrap async steps in a native promise, because `next` may return any thenable, as `for await` allows.
   return { next: isAsync ? () => Promise.resolve(iterator.next()) : () => iterator.next(), stop };
 }
 

@@ -53,7 +53,7 @@ export function aliasOf(key: string): PyObject {
 /** Returns a Dask task that runs the pickled `call` with the results of other tasks. */
 export function pythonTask(key: Key, call: Uint8Array, results: readonly Key[]): OpaqueSpec {
   const inputs = results.map(aliasOf);
-  // Dask replaces the aliases by the results.
+  // Build the expression's variables. Dask replaces each alias in `inputs` by the result of that task.
   const names = new PyObject(PARSE_INPUT, [{ call, results: inputs }]);
   const pickle = encodePickle(new PyObject(TASK, [pythonKey(key), EVAL, EXPRESSION, names]));
   return new Pickled({ "pickled-obj": pickle, "compression": [] }, []);

@@ -100,7 +100,8 @@ export class Results<E, T> implements ResultStream<T> {
       void this.#run();
     }
     const next = (this.#last ?? Promise.resolve()).then(() => this.#read());
-    this.#last = next.catch(() => {}); // the caller of `next` gets the error
+    // Ignore the error in this chain, so that later calls still run. The caller of `next` gets it.
+    this.#last = next.catch(() => {});
     return next;
   }
 
@@ -142,7 +143,8 @@ export class Results<E, T> implements ResultStream<T> {
       // normally instead of throwing.
       if (this.#isOver && signal?.aborted !== true) return { done: true, value: undefined };
       await this.#stop(error);
-      this.#reason = undefined; // it is thrown here, so don't throw it again
+      // Clear the stored abort reason, so that the next read does not throw it a second time.
+      this.#reason = undefined;
       throw signal?.aborted === true ? signal.reason : error;
     }
   }
@@ -166,7 +168,8 @@ export class Results<E, T> implements ResultStream<T> {
       this.#asked++;
       const values = ownerOf(one.future).fetch([stateOf(one.future)], undefined, this.#window);
       one.value = values.then(([value]) => value as T);
-      one.value.catch(() => {}); // the error is thrown when the result is read
+      // Avoid an unhandled rejection. The error is thrown later, when the result is read.
+      one.value.catch(() => {});
     }
   }
 

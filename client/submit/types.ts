@@ -35,7 +35,8 @@ export type Opaque = WholeValue;
 // Below, arrays that are not tuples have their own case, because TypeScript expands `X[]` lazily. Otherwise
 // recursive types, such as that of all JSON, would expand forever.
 
-// Tuples are always expanded eagerly, so tuples nested more than three deep are treated as arrays.
+// TypeScript always expands tuples eagerly. To keep recursive types finite, the types below treat tuples
+// nested more than three deep as arrays.
 
 /** `T`, or a Future of `T`, or `T` with Futures instead of nested values. */
 export type Unresolved<T, Tuples extends readonly 0[] = [0, 0, 0]> =
