@@ -141,7 +141,8 @@ export class SchedulerState {
         ws.lastSeen = now;
         m.begin(causeOf(message), now);
         handleWorker(m, ws, message);
-        // Fill free slots once after consecutive results, which is faster than doing so after each result.
+        // After a result in the middle of a batch, only run the transitions. Queued tasks are sent once after
+        // consecutive results, which is faster than after each result.
         if (message.op === "task-finished" && message !== last) runTransitions(m);
         else this.#settle(undefined);
       }
@@ -175,7 +176,8 @@ export class SchedulerState {
     );
     if (afterwards !== undefined) {
       afterwards();
-      runTransitions(m); // an extension may have released tasks of a client that left
+      // Run transitions again, because the callback may have released tasks, as when a client has left.
+      runTransitions(m);
       fillSlots(m);
     }
     if (m.placed.length > 0) sendFollowers(m);
@@ -387,7 +389,8 @@ export class SchedulerState {
   whoHas(keys?: readonly Key[] | null): Map<Key, readonly Address[]> {
     const found = new StringMap<Key, readonly Address[]>();
     for (const key of keys ?? this.#machine.tasks.keys()) {
-      if (!found.has(key)) found.set(key, this.holdersOf(key)); // a peer can name a key many times
+      // Skip duplicates, because a peer can name a key many times.
+      if (!found.has(key)) found.set(key, this.holdersOf(key));
     }
     return found;
   }

@@ -24,7 +24,7 @@ const TOKENS_MAX = 50_000;
 export class CancelledRequests {
   #newer = new StringSet<string>();
   #older = new StringSet<string>();
-  /** Start of the newer generation, in seconds since the epoch. */
+  /** Time at which the set `#newer` was started, in seconds since the epoch. */
   #since = 0;
 
   /** Records that a request was cancelled. */

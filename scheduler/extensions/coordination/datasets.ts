@@ -18,7 +18,10 @@ import { kept, resumeRequest, shown, wait } from "./request_helpers.ts";
 /** Maximum number of flush ids per client that are remembered after their request has arrived. */
 const USED_MAX = 1000;
 
-/** The flush ids that a client has sent on its stream. */
+/**
+ * The flush ids that a client has sent on its stream. A flush id is a marker that follows the client's graphs
+ * on the stream, so its arrival shows that those graphs have arrived.
+ */
 class FlushIds {
   /** Ids whose request has not arrived yet. Never evicted, or that request would wait forever. */
   readonly #unused = new StringSet<string>();
@@ -42,7 +45,7 @@ class FlushIds {
   }
 }
 
-/** A request that waits until its flush id arrives on the client's stream. */
+/** A dataset request that waits until its flush id (a marker sent after the client's graphs) arrives. */
 interface PendingRequest {
   /** The requesting client; null if unknown. */
   readonly client: ClientId | null;
@@ -89,7 +92,7 @@ export class Datasets implements Extension {
         },
       }),
     publish_wait_flush: (m, { uid }, ask) => {
-      // Older clients send this request once per dataset.
+      // Accept an id that was already used, because older clients send this request once per dataset.
       for (const flushIds of this.#flushIds.values()) if (flushIds.use(uid)) return null;
       return this.#wait(m, uid, { client: null, ask, go: () => null });
     },

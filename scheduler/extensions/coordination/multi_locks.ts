@@ -64,7 +64,9 @@ export class MultiLocks implements Extension {
     multi_lock_release: (m, { id }) => {
       const request = this.#byId.get(id);
       if (request !== undefined) this.#release(m, request);
-      else if (ownerOf(id) !== undefined) this.#cancelled.add(id, m.now); // Python clients reuse ids
+      // The release may have overtaken its acquire request, so remember the id as cancelled. Ids without an
+      // owner are not remembered, because they come from Python clients, which reuse ids.
+      else if (ownerOf(id) !== undefined) this.#cancelled.add(id, m.now);
       return null;
     },
   };

@@ -147,7 +147,8 @@ export class Queues implements Extension {
       if (!queue.getting.has(ask)) return LATER; // already answered
       return wait(m, ask, timeout, () => {
         this.#forget(getting);
-        this.#serve(m, queue); // a batch request may have blocked those behind it
+        // Serve the remaining requests, which this one may have blocked while it waited for a full batch.
+        this.#serve(m, queue);
         throw new RequestError("TimeoutError", "");
       });
     },
@@ -212,7 +213,8 @@ export class Queues implements Extension {
       return null;
     }
     queue.putting.set(ask, value);
-    this.#serve(m, queue); // a batch request may wait for more items than the queue can hold
+    // A pending `get` may want more items than the queue can hold, so let it take this item directly.
+    this.#serve(m, queue);
     if (!queue.putting.has(ask)) return LATER; // already answered
     return wait(m, ask, timeout, () => {
       queue.putting.delete(ask);
@@ -259,7 +261,8 @@ export class Queues implements Extension {
   }
 
   #addInFlight(sent: InFlight): void {
-    this.#takeInFlight(sent.queue, sent.token); // a peer may use a token twice
+    // Drop any earlier item with this token, because a peer may use a token twice.
+    this.#takeInFlight(sent.queue, sent.token);
     sent.queue.sent.set(sent.token, sent);
     this.#sent.add(ownerOf(sent.token), sent);
   }

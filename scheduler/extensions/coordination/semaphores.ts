@@ -321,7 +321,8 @@ function extendLease(m: SchedulerMachine, lease: Lease): boolean {
   const { owner } = lease;
   if (owner === undefined || owner.hasLeft) return false;
   if (owner.reconnectDeadline !== null) {
-    lease.since = owner.disconnectedAt; // the last period started when the connection broke
+    // The client is disconnected, so count the last lease period from the time its connection broke.
+    lease.since = owner.disconnectedAt;
     return m.now < expiryOf(lease);
   }
   if (owner.lastSeen > lease.since) lease.missed++;

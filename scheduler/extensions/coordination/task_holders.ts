@@ -43,7 +43,8 @@ export function releaseHeld(m: SchedulerMachine, kind: HolderKind, name: Key, ke
 
 /** Releases all tasks that a variable, queue or dataset keeps alive. */
 export function releaseAllHeld(m: SchedulerMachine, kind: HolderKind, name: Key): void {
-  removeClient(m, idOf(kind, name))?.(); // a real client can have the same name
+  // Also run the cleanup callback, which is returned if a real client has the pseudo-client's name.
+  removeClient(m, idOf(kind, name))?.();
 }
 
 function idOf(kind: HolderKind, name: Key): ClientId {

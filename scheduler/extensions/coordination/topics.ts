@@ -67,7 +67,8 @@ export class Topics implements Extension {
       const before = subscribers.get(cs);
       this.#subscribers.set(topic, subscribers.set(cs, { events: before?.events ?? 0, returns: cs.returns }));
       if (topic === CONSOLE_TOPIC) { for (const ws of m.workers.values()) this.#forwardConsole(m, ws); }
-      const isBack = before !== undefined && before.returns < cs.returns; // otherwise it missed no events
+      // Only a client that has reconnected can have missed events, so only such a client is sent them again.
+      const isBack = before !== undefined && before.returns < cs.returns;
       if (!isBack || heard === undefined || heard >= before.events) return;
       const missed = before.events - heard;
       for (const event of this.#log.of(topic).slice(-missed)) {
@@ -139,7 +140,9 @@ export class Topics implements Extension {
     for (const topic of this.#subscriptions.get(cs) ?? []) this.#unsubscribe(m, topic, cs);
     if (cs.mayOnlyLook) return; // a read-only client has no topic of its own
     this.#scheduleCleanup(m, cs.id);
-    this.#log.evictFirst(cs.id); // each task that submits tasks may be a client
+    // Evict this client's topic first. There can be very many such topics, because any task may open a
+    // client.
+    this.#log.evictFirst(cs.id);
   }
 
   #unsubscribe(m: SchedulerMachine, topic: string, cs: ClientState): void {

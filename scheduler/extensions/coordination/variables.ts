@@ -129,9 +129,10 @@ export class Variables implements Extension {
   #read(m: SchedulerMachine, name: Key, value: Stored, reader: Reader): unknown {
     const record = recordOf(m, value);
     if (record.type !== "Future" || this.#cancelled.take(reader.token)) return record;
-    if (reader.token !== undefined && !m.clients.has(reader.client)) return record; // nobody would confirm it
+    // Don't record the read if the client has left, because it would never confirm the read.
+    if (reader.token !== undefined && !m.clients.has(reader.client)) return record;
     const { client, token = `${client}-${this.#tokens++}` } = reader;
-    this.#endRead(m, name, token); // in case the request is a retry
+    this.#endRead(m, name, token); // Remove any earlier read with this token, in case the request is a retry.
     const reading = { name, token, key: record.value, client };
     this.#variable(name).readings.set(token, reading);
     this.#readings.add(client, reading);

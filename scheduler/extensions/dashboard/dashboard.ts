@@ -89,7 +89,7 @@ export class Dashboard implements Extension {
 
   #moment(m: SchedulerMachine): Moment {
     if (m.now > this.#watchedUntil) {
-      this.#runs.clear(); // stale: no runs were recorded while no page was open
+      this.#runs.clear(); // No page was open, so recording had stopped. Discard the outdated runs and counts.
       this.#finished = this.#failed = 0;
       this.#polledAt = m.now;
     }

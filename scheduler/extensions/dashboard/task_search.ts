@@ -24,7 +24,9 @@ export function taskList(m: SchedulerMachine, { text, state, worker }: TaskFilte
   let scanned = 0;
   for (const tasks of candidates(m, worker)) {
     for (const ts of tasks) {
-      if (!matches(ts)) continue; // not counted as scanned: the few failed tasks may come last
+      // Tasks in other states don't count towards `SCANNED_MAX`, so that a search for a rare state, such as
+      // `erred`, reaches the end of the list.
+      if (!matches(ts)) continue;
       if (found.size === FOUND_MAX || scanned++ === SCANNED_MAX) {
         return { tasks: Array.from(found, row), isPart: true };
       }

@@ -85,7 +85,8 @@ export class Progress implements Extension {
       return this.#arrivals.when(m, keys[unknown] as Key, { ask, seconds: null, go });
     }
     const tasks = keys.flatMap((key) => m.tasks.get(key) ?? []);
-    if (tasks.length < keys.length) return this.#begin(m, request, ask); // one was forgotten meanwhile
+    // If a task was forgotten while the request waited for other keys, check all keys again.
+    if (tasks.length < keys.length) return this.#begin(m, request, ask);
     const id = this.#count++;
     this.#watches.set(id, begin(m, tasks, complete, by));
     return id;
@@ -147,7 +148,8 @@ function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" 
       if (!complete) continue;
     }
     found.add(ts);
-    for (const dts of ts.dependencies) stack.push(dts); // spreading could exceed the argument limit
+    // Push one by one, because `push(...dependencies)` could exceed the limit on arguments.
+    for (const dts of ts.dependencies) stack.push(dts);
   }
   return { found, failed };
 }

@@ -119,13 +119,15 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   }
   const tasks = waiting + sum(workers, ({ processing }) => processing.size);
   const cores = Math.min(Math.ceil(work / seconds), tasks);
-  // Workers whose threads are all held by cancelled tasks do none of the work.
+  // If the cluster has no usable thread (cancelled tasks may hold them all), the existing workers do none of
+  // the work, so ask for additional ones.
   const withoutThreads = cores > 0 ? workers.length + cores : 0;
   const byWork = threads === 0 ? withoutThreads : Math.ceil(cores / threads * workers.length);
   const limit = sum(workers, ({ memoryLimit }) => memoryLimit);
   const isFull = limit > 0 && sum(workers, ({ nbytes }) => nbytes) > MEMORY_SHARE * limit;
   const wanted = Math.max(
-    m.stranded.graphs.size > 0 ? workers.length + 1 : 0, // graphs wait for a Python worker
+    // Ask for one more worker if graphs are waiting for a Python worker.
+    m.stranded.graphs.size > 0 ? workers.length + 1 : 0,
     isFull ? 2 * workers.length : 0,
     // A pending scatter needs a worker. Ask for only one worker, however many the request waits for.
     // Otherwise a read-only client could scale up the cluster by waiting for workers.

@@ -100,7 +100,8 @@ function dropCopies(m: SchedulerMachine): void {
   // Count planned drops immediately. Otherwise one worker would drop all its replicas, and another none.
   const dropped = new Map<WorkerState, number>();
   const used = (ws: WorkerState) => memoryUsed(ws, m.memoryMeasure) - (dropped.get(ws) ?? 0);
-  const copying = m.extensions.copying(); // tasks being replicated; keep their replicas as sources
+  // Results that are being replicated are skipped below, because their replicas serve as sources.
+  const copying = m.extensions.copying();
   for (const ts of m.copied) {
     if (ts.whoHas.size < 2) m.copied.delete(ts);
     for (const ws of ts.isActor || copying.has(ts) ? [] : surplusHolders(ts, used)) {

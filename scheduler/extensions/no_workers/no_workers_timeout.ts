@@ -64,5 +64,6 @@ function fail(m: SchedulerMachine, ts: TaskState, timeout: number): void {
   );
   transition(m, ts, State.RELEASED);
   ts.failure = { culprit: ts.key, exception, traceback: null };
-  m.recommendations.add(ts, State.ERRED); // overrides the recommendation to wait again
+  // Releasing the task recommended the state `waiting`. Replace that with `erred`.
+  m.recommendations.add(ts, State.ERRED);
 }

@@ -85,10 +85,12 @@ export function planMoves(
 
 /** Assigns a result to the recipient with the most room, and returns it; undefined if the result stays. */
 function give(task: TaskState, sender: Balance, recipients: Balance[]): WorkerState | undefined {
-  if (task.size > sender.maxBytes) return undefined; // the sender would drop below the mean
+  // Don't move a result that would take the sender's memory use below the mean.
+  if (task.size > sender.maxBytes) return undefined;
   const index = recipients.findIndex(({ ws }) => !task.whoHas.has(ws));
   const recipient = recipients[index];
-  if (recipient === undefined || task.size > recipient.maxBytes) return undefined; // the rest have less room
+  // Recipients are sorted by free room, so if the result doesn't fit this one, it fits no later one.
+  if (recipient === undefined || task.size > recipient.maxBytes) return undefined;
   for (const balance of [sender, recipient]) {
     balance.maxBytes -= task.size;
     balance.minBytes -= task.size;

@@ -29,7 +29,7 @@ const TIMEOUT_SECONDS = 30;
  */
 const TIMEOUT_SECONDS_PER_MB = 1;
 /**
- * Maximum number of missing replicas at which all of a job's results are checked whenever replicas change. A
+ * If a job lacks at most this number of replicas, all its results are checked whenever replicas change. A
  * larger job is checked in full only when its fetch commands are due to be repeated.
  */
 const FULL_SCAN_MAX = 1000;
@@ -104,7 +104,8 @@ export class Replication implements Extension {
         const lacking = () => count - holders.length - chosen.size;
         for (const job of this.#jobs.values()) { // first count the workers that are already fetching it
           if (lacking() <= 0) break;
-          if (job.senders.has(ts)) continue; // a move adds no replica
+          // Skip `rebalance` jobs, because moving a result adds no replica.
+          if (job.senders.has(ts)) continue;
           for (const ws of job.receivers.get(ts) ?? []) if (lacking() > 0 && fits(ws)) chosen.add(ws);
         }
         const ownFirst = pools.toSorted((a, b) =>
@@ -142,7 +143,8 @@ export class Replication implements Extension {
   tick(m: SchedulerMachine): void {
     for (const job of this.#jobs.values()) {
       if (m.now < job.renewal.at) continue;
-      this.#scan(m, job, job.receivers.keys()); // a worker may have left since the last scan
+      // Check all results of the job, because a worker may have left since the last scan.
+      this.#scan(m, job, job.receivers.keys());
       if (!this.#jobs.has(job.ask)) continue;
       if (m.now >= job.until) this.#end(m, job);
       else if (job.renewal.renew(m.now, countMissing(job))) request(m, job);
@@ -259,7 +261,8 @@ export class Replication implements Extension {
   #forget(ask: number): void {
     for (const [ws, amount] of this.#jobs.get(ask)?.bytes ?? []) addBytes(this.#incomingBytes, ws, -amount);
     this.#jobs.delete(ask);
-    if (this.#jobs.size === 0) this.#incomingBytes.clear(); // resets rounding errors from huge sizes
+    // With no job left, clear the totals to discard rounding errors from huge result sizes.
+    if (this.#jobs.size === 0) this.#incomingBytes.clear();
   }
 }
 

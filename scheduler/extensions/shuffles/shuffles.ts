@@ -90,7 +90,8 @@ export class Shuffles implements Extension {
         throw new RequestError("ValueError", `Run ${runId} of shuffle ${id} has already ended`);
       }
       if (consistent) return Array.from(run.participants, ({ address }) => address);
-      restartShuffle(m, run.barrier); // some inputs were sent during an earlier run
+      // Some input tasks sent their data during an earlier run, so restart the shuffle.
+      restartShuffle(m, run.barrier);
       return [];
     },
   };
@@ -154,8 +155,10 @@ export class Shuffles implements Extension {
       return `Expected ${key} to be processing, is ${asking?.stateName}`;
     }
     const allowed = barrier.restrictions === null ? null : possibleWorkers(m, barrier);
-    const all = [...allowed ?? poolOf(barrier).workers].filter(stays); // a leaving worker runs no outputs
-    if (all.length === 0 && asking.processingOn !== null) all.push(asking.processingOn); // last resort
+    // Leave out workers that are about to leave, because they could not run the output tasks.
+    const all = [...allowed ?? poolOf(barrier).workers].filter(stays);
+    // If no other worker is left, use the worker of the task that sent this request.
+    if (all.length === 0 && asking.processingOn !== null) all.push(asking.processingOn);
     const others = this.#sharing(barrier);
     if (others.length >= SHARING_MAX) {
       return `Shuffle ${id} shares output tasks with too many other shuffles (${others.length})`;

@@ -23,7 +23,7 @@ import { isUnconstrained } from "../model/task_traits.ts";
  * better placed on the worker that holds those inputs.
  */
 const FETCH_BYTES_MAX = 64 * 1024;
-/** Maximum number of inputs of a follower, because they are scanned at each step of the chain. */
+/** Maximum number of inputs of a task that is sent ahead. They are scanned at each step of the chain. */
 const INPUTS_MAX = 8;
 /** Tasks shorter than `SHORT_SECONDS` are sent `SHORT_FACTOR` times as far ahead, to cover a round trip. */
 const SHORT_SECONDS = 0.001;
@@ -34,7 +34,9 @@ export function notePlaced(m: SchedulerMachine, ts: TaskState): void { // hot: p
   if (m.followersMax > 0 && ts.dependents.size === 1 && ts.pool?.runtime !== "python") m.placed.push(ts);
 }
 
-/** Sends the followers of the newly placed tasks. Called after all transitions have run. */
+/**
+ * Sends ahead the tasks that follow each newly placed task in a chain. Called after all transitions have run.
+ */
 export function sendFollowers(m: SchedulerMachine): void {
   const { placed } = m;
   m.placed = [];
@@ -46,7 +48,9 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   const { busy, nthreads, urgencyCounts } = ws;
   if (busy > nthreads && urgencyCounts.countUpTo(ts.urgency, nthreads + 1) > nthreads) return;
   if (!m.reach.isFullyConnected(m.now)) return;
-  if (ts.suspicious > 0) return; // if the worker dies again, it must be clear which task caused it
+  // A worker has already died while running this task. Send nothing along with it, so that the cause is clear
+  // if another worker dies.
+  if (ts.suspicious > 0) return;
   let last = ts;
   for (let i = 0; i < SHORT_FACTOR * m.followersMax; i++) {
     const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
@@ -79,8 +83,9 @@ function hasLittleToFetch(ts: TaskState, ws: WorkerState): boolean {
 }
 
 /**
- * Moves a follower whose input is now ready to the state `processing`. Returns false if the task is not a
- * follower or had to be taken back, so that it must be placed normally.
+ * Moves a follower (a task that was sent ahead to a worker) to the state `processing`, now that its input is
+ * ready. Returns false if the task is not a follower or had to be taken back; it must then be placed
+ * normally.
  */
 export function promoteFollower(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
   const ws = ts.sentAheadTo;
@@ -114,7 +119,10 @@ export function takeBack(m: SchedulerMachine, ts: TaskState): void {
   if (!ws.hasLeft) m.outbox.freeKey(ws, ts.key, m.stimulusId);
 }
 
-/** Takes back the followers of a task whose result is lost, or will not be computed on the planned worker. */
+/**
+ * Takes back the dependents of `ts` that were sent ahead to a worker. Called when the result of `ts` is lost,
+ * or will not be computed on the planned worker.
+ */
 export function takeBackFollowers(m: SchedulerMachine, ts: TaskState): void {
   if (m.followerCount === 0) return;
   for (const next of ts.dependents.list) takeBack(m, next);

@@ -162,7 +162,9 @@ function failedDependency(ts: TaskState, failure: TaskFailure): TaskState | unde
 export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState): void {
   if (ts.state === State.MEMORY) {
     const report = inMemoryReport(ts);
-    const hasChoice = ts.whoHas.size > 1 && !ts.isActor; // an actor lives on its first holder
+    // Reorder the holders only for ordinary results. An actor lives on its first holder, which must stay
+    // first.
+    const hasChoice = ts.whoHas.size > 1 && !ts.isActor;
     m.outbox.sendToClient(cs, hasChoice ? { ...report, workers: holdersFor(ts, cs) } : report);
   } else if (ts.state === State.ERRED) {
     m.outbox.sendToClient(cs, erredReport(ts));

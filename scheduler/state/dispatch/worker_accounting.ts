@@ -98,7 +98,7 @@ export function dropReplicas(m: SchedulerMachine, ws: WorkerState, keys: Key[]):
   }
 }
 
-/** Records the free order that was just sent to a worker. */
+/** Records that a worker was just told to free a scattered value. */
 function noteOrder(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced: boolean): void {
   forgetOldOrders(m, ws);
   ws.needsFreeCount ||= ws.pool.runtime === "python";
@@ -112,7 +112,7 @@ function noteOrder(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced
   });
 }
 
-/** Forgets the free orders that are older than `FREED_SECONDS`. */
+/** Forgets the orders to free scattered values that were sent more than `FREED_SECONDS` ago. */
 export function forgetOldOrders(m: SchedulerMachine, ws: WorkerState): void {
   for (const [key, { time, number, isUnannounced }] of ws.freeing) {
     if (m.now - time <= FREED_SECONDS) break;
@@ -133,8 +133,8 @@ export function willFree(ws: WorkerState, key: Key, frees: number): boolean {
 }
 
 /**
- * Whether a free order that is no longer remembered may have deleted a value. `frees` is the number of free
- * orders that the worker had processed when the value arrived.
+ * Whether a scattered value may have been deleted by an old `free-keys` order that the scheduler no longer
+ * tracks. `frees` is the number of such orders that the worker had processed when the value arrived.
  */
 export function mayHaveFreed(ws: WorkerState, frees: number): boolean {
   return frees < ws.doubtfulBefore;
@@ -148,14 +148,15 @@ export function isFreeing(m: SchedulerMachine, ws: WorkerState, key: Key): boole
 }
 
 /**
- * Whether a worker's report that it dropped a value confirms a free order. If so, the value may have been
- * scattered to it again since.
+ * Whether a worker's report that it dropped a value is its reply to an order to free that value. If so, the
+ * value may have been scattered to the worker again since.
  */
 export function isConfirmed(ws: WorkerState, key: Key, stimulusId: string): boolean { // hot: per task
   const order = ws.freeing.get(key);
   if (order === undefined) return false;
   const at = order.unconfirmed.indexOf(stimulusId);
-  order.unconfirmed.splice(0, at + 1); // earlier orders that found nothing to free are never confirmed
+  // Remove the earlier orders too: a worker never confirms an order that found nothing to free.
+  order.unconfirmed.splice(0, at + 1);
   return at >= 0;
 }
 

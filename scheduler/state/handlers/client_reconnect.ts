@@ -57,7 +57,7 @@ export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void 
   cs.lastSeen = m.now;
   cs.returns++;
   cs.mayOnlyLook = mayOnlyLook;
-  // Later messages on the old connection were lost, and the client sends them again.
+  // Rewind to the last completely handled message. The client sends all later messages again.
   cs.lastHandled = cs.lastAcknowledged = cs.lastComplete;
   m.answer(ask, { op: "resume-client", heard: cs.lastComplete });
   m.emit({ event: "client-back", client });
@@ -96,8 +96,8 @@ export function expiredClients(m: SchedulerMachine, now: number): readonly Clien
  */
 export function expireClient(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
   assert(cs.reconnectDeadline !== null, "The grace period of a connected client expired");
-  // The client may already be removed. That happens if it has the same name as the internal client of a
-  // variable, queue or dataset, which was removed when another client expired just now.
+  // Do nothing if the client is already removed. That can happen if it has the same name as the internal
+  // client of a variable, queue or dataset, and another client's expiry has just deleted that object.
   if (cs.hasLeft) return;
   m.begin(`client-gone-${now}`, now);
   m.away.giveUp(cs, now);

@@ -30,7 +30,8 @@ export function setAhead(m: SchedulerMachine, seconds: number): undefined {
 function setBack(m: SchedulerMachine, seconds: number): void {
   assert(Number.isFinite(seconds), "The clock jump is not a finite number");
   m.lastTtlCheck -= seconds;
-  m.generationTime = Math.min(m.generationTime - seconds, m.latest); // the subtraction may round upwards
+  // Clamp to the current time, because rounding in the subtraction could give a time in the future.
+  m.generationTime = Math.min(m.generationTime - seconds, m.latest);
   m.nextStealAt -= seconds;
   m.stranded.checkAt -= seconds;
   m.lastStealAt = Math.min(m.lastStealAt - seconds, m.latest);

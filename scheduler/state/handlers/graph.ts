@@ -75,7 +75,8 @@ export function addTasks(m: SchedulerMachine, cs: ClientState, message: UpdateGr
 function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
   const [created, known]: [TaskState[], TaskState[]] = [[], []];
   const { sequence } = m;
-  let factory: TaskFactory | undefined; // lazy: a graph without new tasks starts no generation
+  // Created only when needed, so that a graph without new tasks does not advance `m.generation` here.
+  let factory: TaskFactory | undefined;
   for (const group of message.groups) {
     const refusal = m.extensions.refusal(group.function);
     for (const row of group.tasks) { // hot: per task
@@ -156,8 +157,8 @@ function accept(m: SchedulerMachine, cs: ClientState, row: GraphRow): boolean {
 }
 
 /**
- * Returns the generation of a new graph. Older graphs run first. Graphs that arrive within `timeout` seconds
- * count as one.
+ * Returns the generation of a new graph: a counter in task priorities that makes older graphs run first.
+ * Graphs that arrive within `timeout` seconds share a generation.
  */
 export function beginGeneration(m: SchedulerMachine, timeout: number): number {
   if (m.generationTime + timeout < m.now) {
@@ -202,7 +203,10 @@ class TaskFactory {
     return this.#m.addTask(key, spec, group, this.#place.priority(order), details);
   }
 
-  /** Finishes the graph: reserves its positions in the order, and adds its tasks to their spans. */
+  /**
+   * Finishes the graph: reserves its positions in the scheduler's task order, and adds its tasks to their
+   * spans.
+   */
   end(created: readonly TaskState[]): void {
     this.#place.occupy(this.#count);
     const mayHaveSpans = this.#variants !== undefined || this.#details.annotations["span"] !== undefined;

@@ -21,5 +21,6 @@ export function checkIdle(m: SchedulerMachine, now: number): void {
   m.idleSince ??= now;
   if (now < idleDeadline(m)) return;
   m.emit({ event: "idle", seconds: m.idleTimeout });
-  m.idleSince = Infinity; // reported once; new work resets it
+  // Disable the deadline, so that the event is emitted only once. New work resets `idleSince`.
+  m.idleSince = Infinity;
 }

@@ -29,7 +29,8 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
     logGraph(m, cs, { status: "cancelled" });
     return;
   }
-  // Python clients never release functions, so only the tasks keep a function alive.
+  // Pass null as the owner, so that only the tasks keep these functions alive. A Python client would never
+  // release them.
   m.extensions.graphArrived(m, null, { functions: newFunctions(m, graph, found) });
   const placeOf = placesOf(m, cs, graph);
   const details = new Map<PythonRow["annotations"], TaskDetails>();

@@ -136,7 +136,8 @@ function checkDraining(
   // replicas, and lengthen the delay before requests are repeated.
   if (isRenewal) { for (const [ts] of asked) if (!ts.whoHas.has(worker)) asked.delete(ts); }
   const asksAgain = isRenewal && renewal.renew(now, asked.size);
-  m.reach.isFullyConnected(now); // expires old reachability failures
+  // Called only for its side effect, which is to expire old records of failed fetches.
+  m.reach.isFullyConnected(now);
   const requests = new AcquireReplicasBatch();
   let unsafe = 0;
   let stuck = 0;
@@ -209,7 +210,7 @@ export function finishRetirement(m: SchedulerMachine, { retirement, stuck }: Out
     const event = { event: "retire-refused", worker: worker.address, stuck, stimulusId } as const;
     m.emit(reason === undefined ? event : { ...event, reason });
     m.extensions.logEvent(m, [worker.address], { action: "could-not-retire", stimulus_id: stimulusId });
-    // The scheduler updates its own record of the status when the worker confirms.
+    // Restore the worker's previous status. The scheduler updates its own record when the worker confirms.
     sendStatus(m, worker, previous, stimulusId);
   }
   let afterwards: Afterwards = undefined;

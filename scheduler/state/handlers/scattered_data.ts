@@ -118,7 +118,8 @@ function holdersOf(
     const orders = frees[address];
     if (orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders)) continue;
     if (!isDrained(m, ws) && (orders === undefined || !mayHaveFreed(ws, orders))) found.push(ws);
-    else if (isStray(m, ws, key)) freeValue(m, key, ws); // the worker may still have the value
+    // The worker is not counted as a holder, but may still have the value, so tell it to free the value.
+    else if (isStray(m, ws, key)) freeValue(m, key, ws);
   }
   return found;
 }
@@ -139,7 +140,7 @@ function keepValue(
   nbytes: number,
 ): void {
   if (nbytes >= 0) ts.setNbytes(nbytes);
-  ts.smallResult = null; // the new value may differ from the cached one
+  ts.smallResult = null; // Clear the cached copy, because the new value may differ from it.
   for (const ws of workers) addReplica(m, ts, ws);
   m.replicasChanged = true;
   assert(ts.whoHas.size > 0, "A registered scattered value has no holder");

@@ -66,7 +66,8 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
       if (ws === undefined) return;
       m.begin(`gather-lacking-${now}`, now);
       m.emit({ event: "worker-lacking", worker: ws.address, count: stimulus.keys.length });
-      // A gather request can arrive before a result that the scheduler is still sending to that worker.
+      // Keep the replicas that the scheduler is still sending to this worker (`handedOver`). The failed
+      // gather request may have reached the worker before they did.
       for (const key of stimulus.keys) if (!ws.handedOver.has(key)) loseCopy(m, ws, key);
       return;
     }

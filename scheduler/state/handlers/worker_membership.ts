@@ -129,7 +129,8 @@ export function removeWorker(
     assert(ws.recalled.size === 0, "A removed worker still has recalled tasks");
     assert(ws.hasWhat.size === 0, "A removed worker still holds results");
     assert(ws.networkBytes === 0, "A removed worker still has bytes to fetch");
-    sortLosses(unique, loss); // only now have the transitions shown which results can be recomputed
+    // Classify the lost results only now, because the transitions have shown which ones can be recomputed.
+    sortLosses(unique, loss);
     m.extensions.logEvent(m, [ws.address, "all"], {
       "action": "remove-worker",
       "worker": ws.address,
@@ -196,7 +197,8 @@ function failWithKilledWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerStat
   assert(ts.processingOn === ws, () => `Task "${ts.key}" is not assigned to the worker that died`);
   const error = new KilledWorker(ts.key, ws.info, ts.suspicious);
   ts.failure = { culprit: ts.key, exception: m.encodeError(error), traceback: null };
-  transition(m, ts, State.ERRED); // immediately, because a recommendation could be replaced
+  // Fail the task immediately. If `erred` were only recommended, a later recommendation could replace it.
+  transition(m, ts, State.ERRED);
   assert(ts.state === State.ERRED, "A task that killed too many workers did not fail");
 }
 
@@ -208,7 +210,8 @@ export function heartbeatWorker(
   const ws = m.workers.get(worker);
   if (ws === undefined) return { status: "missing" };
   const share = 1 / m.workers.size;
-  const bandwidth: unknown = metrics.bandwidth.total; // not validated by the parser
+  // The message parser does not validate this field, so its type is checked here.
+  const bandwidth: unknown = metrics.bandwidth.total;
   if (typeof bandwidth === "number" && bandwidth >= BANDWIDTH_MIN && bandwidth < BANDWIDTH_MAX) {
     m.bandwidth = m.bandwidth * (1 - share) + bandwidth * share;
   }

@@ -130,7 +130,8 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     transition(m, ts, State.MEMORY, message);
     m.extensions.taskRan(m, ts, ws, message);
   } else if (ts.state !== State.WAITING && !ts.whoHas.has(ws)) {
-    // A task in the state "waiting" was released meanwhile, and `free-keys` was already sent for it.
+    // Tell the worker to free the stray result. A task in the state `waiting` is skipped, because `free-keys`
+    // was already sent when that task was released.
     m.outbox.freeKey(ws, message.key, m.stimulusId);
   }
 }
@@ -187,7 +188,7 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
 export function refuseTask(m: SchedulerMachine, { worker, key, runId, reason }: Unsendable): void {
   const ts = m.tasks.get(key);
   if (ts === undefined || ts.runId !== runId) return;
-  // A pipelined task is only taken back here; it fails when it is sent again to run.
+  // A task that was sent ahead of its input is only taken back. It fails later, when it is sent normally.
   if (ts.sentAheadTo?.address === worker) return takeBack(m, ts);
   if (ts.processingOn?.address !== worker) return;
   assert(ts.state === State.PROCESSING, "An unsendable task is not in the state `processing`");
@@ -212,11 +213,12 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     // not be recorded then, because the worker's confirmation of the order would not remove it from the
     // records.
     const mayBeGone = ts?.isData !== false && isFreeing(m, ws, key);
-    // Each free order to a Python worker is followed by a query. This worker has not answered that query yet,
-    // so it has not processed the order, which will drop this replica.
+    // Ignore the report of a Python worker that has not yet processed the order to free this value, because
+    // the order will drop this replica anyway.
     if (mayBeGone && ws.pool.runtime !== "deno") continue;
-    // The next free order may find nothing to free, and then the worker never confirms it. The worker's next
-    // report of a replica would be distrusted, too. So ask the worker how many orders it has processed.
+    // Ask the worker how many orders to free keys it has processed. An order that finds nothing to free is
+    // never confirmed, so without that count the worker's next report of this replica would be distrusted,
+    // too.
     if (mayBeGone) ws.needsFreeCount = true;
     if (isHeld && !mayBeGone && isToFetch(m, ts, ws)) {
       addReplica(m, ts, ws);
@@ -387,7 +389,8 @@ function refreshWhoHas(
   for (const key of keys) {
     const ts = m.tasks.get(key);
     if (ts === undefined) {
-      freeValue(m, key, ws); // it may be a scattered value that a client sends again
+      // Use `freeValue`, which records the order: the key may be a scattered value that a client sends again.
+      freeValue(m, key, ws);
       continue;
     }
     const isCutOff = !isFullyConnected && ts.whoHas.size > 0 && !m.reach.canHave(ws, ts);

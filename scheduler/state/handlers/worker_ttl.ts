@@ -33,8 +33,8 @@ export function silentWorkers(m: SchedulerMachine, now: number): readonly Worker
   const since = now - m.lastTtlCheck;
   assert(since >= 0, "The time of the last check for silent workers is in the future");
   m.lastTtlCheck = now;
-  // If this check is long overdue, the scheduler's own process was suspended and could not receive messages.
-  // The workers are not to blame for the silence.
+  // If this check is long overdue, remove no workers: the scheduler's own process was suspended, and could
+  // not receive their messages.
   if (since >= 2 * m.workerTtl / CHECKS_PER_TTL) return [];
   const limit = Math.max(m.workerTtl, 10 * heartbeatInterval(m.workers.size));
   return [...m.workers.values()].filter((ws) => now - ws.lastSeen > limit);

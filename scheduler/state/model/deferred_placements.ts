@@ -26,7 +26,7 @@ export class DeferredPlacements {
   #last: TaskState | null = null;
   #isPlacing = false;
 
-  /** Whether no task is postponed. */
+  /** Whether no task's placement is deferred. */
   get isEmpty(): boolean { // hot: per task
     return this.#last === null;
   }
@@ -70,7 +70,7 @@ export class DeferredPlacements {
     this.#last = null;
     this.#isPlacing = true;
     for (const { ts } of turns.sort((left, right) => left.load - right.load)) {
-      // It may have been released meanwhile, or have lost an input.
+      // Skip a task that was released meanwhile, or that has lost an input.
       if (ts.state === State.WAITING && ts.waitingOn.size === 0 && ts.recommended === NO_STATE) place(ts);
     }
     this.#isPlacing = false;

@@ -22,8 +22,8 @@ import type { Rank, TaskState } from "./task_state.ts";
 import { isRootish } from "./task_traits.ts";
 
 /**
- * Maximum number of priority lines (`PriorityLine`) that are remembered, and of generations per line. Tasks
- * of older generations are treated as if they were at the start of their line.
+ * Maximum number of `PriorityLine`s (task orders, one per user priority) that are remembered, and of graph
+ * generations in each. Tasks of older generations are treated as if they were first in their order.
  */
 const HISTORY_MAX = 1000;
 
@@ -63,11 +63,14 @@ interface Work {
 /** Assigns priorities to graphs, so that clients share the cluster fairly. */
 export class FairShare {
   readonly #work: Work;
-  /** One line for each user priority (`urgency`). */
+  /** The task order for each user priority (`urgency`). */
   readonly #lines = new Map<number, PriorityLine>();
-  /** The line that was used last. */
+  /** The most recently used entry of `#lines`, cached to save a lookup. */
   #line: PriorityLine | undefined;
-  /** Queue-jumping ranges by task and by client. All clients opened by a task share that task's range. */
+  /**
+   * The positions that are reserved for subtasks to jump the queue, by parent task and by client. All clients
+   * opened by a task share that task's positions.
+   */
   readonly #leads = new WeakMap<TaskState | ClientState, Lead>();
 
   constructor(work: Work) {
@@ -123,7 +126,8 @@ export class FairShare {
    */
   ended(ts: TaskState): void { // hot: per task
     const { urgency, generation, order } = ts;
-    if (order < 0 || !Number.isInteger(generation)) return; // a subtask that jumped the queue is on no line
+    // Ignore subtasks that jumped the queue, because they have no position in the regular order.
+    if (order < 0 || !Number.isInteger(generation)) return;
     this.#lineOf(urgency).noteEnd(generation, order, isRootish(ts));
   }
 
@@ -199,7 +203,7 @@ class PriorityLine {
     return [this.urgency, this.#generations[index] ?? 0, position - (this.#starts[index] ?? 0)];
   }
 
-  /** Whether the last task on the line belongs to a client. */
+  /** Whether the last task in this order belongs to the client `cs`. */
   endsWith(cs: ClientState): boolean {
     return this.ends.get(cs) === this.#end;
   }

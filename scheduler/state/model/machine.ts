@@ -242,7 +242,7 @@ export class SchedulerMachine {
   followerCount = 0;
   /** Workers on which a thread ran out of work in this batch, once per thread; see `spreading.ts`. */
   readonly freedThreads: WorkerState[] = [];
-  /** Ready tasks whose placement is deferred until the other ready tasks of their group are placed. */
+  /** Ready tasks whose placement is postponed until the other ready tasks of their group are placed. */
   readonly postponed: DeferredPlacements = new DeferredPlacements();
   /** Seconds that high-priority tasks waited on workers before they were recalled; see `urgent_tasks.ts`. */
   readonly urgentWaits: WeakMap<TaskState, number> = new WeakMap();

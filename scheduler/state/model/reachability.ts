@@ -72,7 +72,8 @@ export class Reachability {
     const blamed = this.#count(holder);
     const reasons = new Map<Reader | string, string>();
     for (const [who, { reason }] of failures) {
-      // Ignore a reader that fails with at least as many peers as the holder does: its own network is broken.
+      // Ignore the report of a worker that has fetch failures with at least as many peers as the holder has.
+      // The reporting worker's own network is then the more likely cause.
       if (who === null || this.#count(who) < blamed) reasons.set(reporterOf(who, holder), reason);
     }
     return reasons.size < REPORTERS_MIN ? undefined : reasons.values().next().value;

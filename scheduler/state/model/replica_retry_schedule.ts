@@ -9,13 +9,11 @@
  * for missing replicas should be repeated.
  */
 const SECONDS = 2;
-/**
- * For each batch of this number of missing replicas, the requests are repeated one renewal interval later.
- */
+/** The delay before replica requests are repeated grows by `SECONDS` for every this many missing replicas. */
 export const COPIES_PER_RENEWAL = 5000;
 /**
- * Maximum number of renewal intervals before requests are repeated. It must be below 15, because `replicate`
- * may time out after 15 intervals without a new replica.
+ * Maximum delay before replica requests are repeated, in intervals of `SECONDS`. It must be below 15, because
+ * `replicate` may time out after 15 intervals without a new replica.
  */
 const RENEWALS_MAX = 10;
 
@@ -25,9 +23,11 @@ const RENEWALS_MAX = 10;
  * decoding them.
  */
 export class Renewal {
-  /** Time of the next renewal, in seconds since the epoch. The first is due immediately. */
+  /**
+   * Time of the next check whether to repeat the requests, in seconds since the epoch. Initially due at once.
+   */
   at = 0;
-  /** Number of renewals since the replicas were last requested. */
+  /** Number of calls of `renew` since the replicas were last requested. */
   #count = 0;
 
   /** Returns the schedule for replicas that were requested just now. */
@@ -37,7 +37,7 @@ export class Renewal {
     return renewal;
   }
 
-  /** Schedules the next renewal. Returns whether to repeat the request now, given `missing` replicas. */
+  /** Schedules the next check. Returns whether to repeat the requests now, given `missing` replicas. */
   renew(now: number, missing: number): boolean {
     this.at = now + SECONDS;
     this.#count++;

@@ -131,6 +131,7 @@ export function retryDelayOf(
 function hashToFraction(text: string): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  hash = Math.imul(hash ^ hash >>> 15, 0x2c1b3c6d); // keys often differ only in their last character
+  // Mix the bits once more, because keys often differ only in their last character.
+  hash = Math.imul(hash ^ hash >>> 15, 0x2c1b3c6d);
   return ((hash ^ hash >>> 13) >>> 0) / 2 ** 32;
 }

@@ -26,7 +26,7 @@ export interface TaskFailure {
   readonly traceback: unknown;
   /** Worker on which the error was raised; absent if the scheduler raised it. */
   readonly worker?: Address;
-  /** Number of the culprit's runs so far. */
+  /** Number of times that the task `culprit` has run so far. */
   readonly attempt?: number;
 }
 

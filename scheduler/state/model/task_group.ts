@@ -61,7 +61,7 @@ export class TaskGroup {
    * there, too. Written by `placement.ts` if queuing is off, and by `sibling_batching.ts` otherwise.
    */
   lastWorker: WorkerState | null = null;
-  /** Number of siblings that may still go to `lastWorker`. */
+  /** Number of further tasks of this group that may still go to `lastWorker`. */
   lastWorkerTasksLeft = 0;
   /** Whether the group has no tasks, and is kept only for its learned durations. */
   isKept = false;

@@ -16,7 +16,7 @@ const NOTHING: Set<TaskState> = new Set();
  * sets of the same kind, those keep it in a hash table.
  */
 abstract class TaskSet extends IntrusiveOrderedSet<TaskState> {
-  /** Members whose stored index belongs to another set. */
+  /** Members that can't go into the array, because their one index field is in use by another set. */
   #others: Set<TaskState> = NOTHING;
 
   /** Number of tasks. */

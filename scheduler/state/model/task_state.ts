@@ -190,8 +190,8 @@ export class TaskState extends DetailedTask {
     this.references = isOfFunction && runSpec[2].length > 0 ? runSpec[2] : NO_REFERENCES;
     this.pool = pool;
     this.group = group;
-    // Separate fields, because an array for each of a million tasks would cost memory and comparison time.
-    this.urgency = rank[0]; // destructuring would use the slower array iterator
+    // The rank is stored in three fields, because an array per task would cost memory and comparison time.
+    this.urgency = rank[0]; // Read by index, because destructuring would use the slower array iterator.
     this.generation = rank[1];
     this.order = rank[2];
     this.sequence = sequence;

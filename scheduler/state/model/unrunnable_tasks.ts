@@ -116,7 +116,8 @@ export function warnOfUnrunnable(m: SchedulerMachine, now: number): void { // ho
 function noticesOf(m: SchedulerMachine, tasks: Iterable<TaskState>): Map<ClientState, Map<string, string>> {
   const found = new Map<ClientState, Map<string, string>>();
   const note = (cs: ClientState, reason: string, what: string) => {
-    if (m.clients.get(cs.id) !== cs) return; // an extension's internal client
+    // Skip clients that are not registered, because they can't be warned.
+    if (m.clients.get(cs.id) !== cs) return;
     const notice = found.get(cs);
     if (notice === undefined) found.set(cs, new Map([[reason, what]]));
     else if (!notice.has(reason)) notice.set(reason, what);

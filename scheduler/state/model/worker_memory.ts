@@ -17,7 +17,7 @@ export class UnmanagedMemory {
 
   /** Adds a reading. The window is the last `recent` seconds (`recent-to-old-time`). */
   add(time: number, bytes: number, recent = 30): void {
-    // A reading can't be the minimum any more once a later one is no larger.
+    // Drop earlier readings that are at least as large as this one, because they can't be the minimum again.
     while ((this.#readings.at(-1)?.bytes ?? -1) >= bytes) this.#readings.pop();
     this.#readings.push({ time, bytes });
     while ((this.#readings[0]?.time ?? time) < time - recent) this.#readings.shift();

@@ -149,9 +149,9 @@ export class WorkerState {
   /** Recent orders to free scattered values, oldest first. */
   readonly freeing: Map<Key, FreeOrder> = new StringMap();
   /**
-   * Scattered values that this worker received before it processed the free order with this number may have
-   * been deleted. It is the latest order that freed an unregistered value and has since expired from
-   * `freeing`.
+   * Sequence number of the latest order to free a value that no client had registered, among the orders that
+   * have expired from `freeing`. A scattered value that this worker received before it processed that order
+   * may have been deleted.
    */
   doubtfulBefore = 0;
   /**

@@ -11,7 +11,10 @@
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** A fold counts as lagging if the inputs for this number of its next steps are already computed. */
+/**
+ * A fold (a chain such as `sum = add(sum, load(i))`) counts as lagging if the inputs for this number of its
+ * next steps are already computed.
+ */
 const LATE_STEPS = 2;
 /**
  * Minimum duration, in seconds, of a queued task that is held back for the sake of a fold. For shorter tasks,
@@ -26,7 +29,10 @@ const BYTES_MIN = 64 * 1024;
 /** Maximum number of a worker's most recent tasks that are examined. */
 const EXAMINED_MAX = 32;
 
-/** Whether a queued task would delay a lagging fold if it were sent to this worker. */
+/**
+ * Whether sending a queued task to this worker would delay a fold (a chain of accumulating tasks) that
+ * already lags behind its inputs.
+ */
 export function delaysFold(queued: TaskState, ws: WorkerState): boolean { // hot: per task
   const { largestBytes, prefix } = queued.group;
   return largestBytes >= BYTES_MIN && queued.dependents.size > 0 && prefix.durationAverage >= LONG_SECONDS &&

@@ -122,9 +122,11 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
  */
 function hasItsShare(ws: WorkerState, { group }: TaskState): boolean { // hot: per task
   const { pool } = ws;
-  if (pool.queued.size === 0) return false; // newly arriving tasks are distributed evenly anyway
+  // Apply no limit while the queue is empty, because newly arriving tasks are distributed evenly anyway.
+  if (pool.queued.size === 0) return false;
   const share = group.taskCount * ws.nthreads / pool.nthreads - 1; // minus the task that just ended
-  // Workers count their tasks only by prefix. Testing `busy` first saves most of these lookups.
+  // Compare the worker's count for the task prefix, because it keeps none per group. Testing `busy` first
+  // saves most of these lookups.
   return ws.busy >= share && ws.prefixCounts.of(group.prefix) >= share;
 }
 
@@ -147,11 +149,11 @@ function countBehindSeceded(ws: WorkerState): number {
 function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskState | undefined): number {
   if (next === undefined || m.allowedFailures === 0) return 0;
   const { group: { largestBytes, counts, hasSeceded }, dependents } = next;
-  // Tasks that secede appear to be short, but keep running. If a worker got many of them, all would start
-  // before their subtasks arrive, each in its own thread.
+  // Allow no extra tasks if tasks of this group secede. They appear to be short, but keep running: if a
+  // worker got many of them, all would start before their subtasks arrive, each in its own thread.
   if (hasSeceded) return 0;
   if (counts[State.MEMORY] === 0 || largestBytes >= LARGE_BYTES || dependents.size > FEW_DEPENDENTS) return 0;
-  // As in Dask, finish chains before starting new ones.
+  // Allow no extra tasks if `next` starts a chain, so that, as in Dask, chains finish before new ones start.
   if (dependents.list.some((dependent) => isNextInChain(dependent, next))) return 0;
   // Refill a full worker only when half of its tasks are done, so that it gets adjacent tasks, whose results
   // are used together.
@@ -248,7 +250,7 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
   for (const ws of notFull) {
     if (compared === MANY_WORKERS || load === 0) break;
     const own = ws.processing.size / ws.nthreads;
-    // Durations may have grown since this worker was last checked.
+    // Check again whether the worker is full, because expected task durations may have grown since.
     if (own < load && isWorkerFull(m, ws, ts)) {
       notFull.delete(ws);
       continue;
@@ -281,7 +283,8 @@ function joinPartner(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerStat
   if (prefix.duration > COMPUTE_TO_TRANSFER_RATIO * largestBytes / m.bandwidth || !mayGoTogether(m, pool)) {
     return null;
   }
-  if (pool.queued.size <= pool.nthreads) return null; // other threads could be left without work
+  // Don't add to one worker's load if the queue is short, because other threads could be left without work.
+  if (pool.queued.size <= pool.nthreads) return null;
   const inputs = ts.dependents.list[0]?.dependencies.list;
   if (inputs === undefined || inputs.length > PARTNERS_MAX) return null;
   for (const other of inputs) {
@@ -375,7 +378,7 @@ export function decideWorker(
   let several: Set<WorkerState> | null = null;
   for (const dts of ts.dependencies.list) {
     const { list } = dts.whoHas;
-    // rotate if there are many holders, as after a broadcast
+    // If there are many holders, as after a broadcast, compare only a rotating subset of them.
     const begin = list.length > MANY_WORKERS ? placements : 0;
     for (let i = 0; i < Math.min(list.length, MANY_WORKERS); i++) {
       const ws = list[(begin + i) % list.length] as WorkerState;

@@ -16,7 +16,7 @@ const EXAMINED_MAX = 256;
 
 /**
  * Called when a task ends. If its worker is still full, and another client's queued task should have run
- * first, records that the worker owes the queue a slot.
+ * first, records that the worker must take one queued task anyway.
  */
 export function noteMissedTurn(ts: TaskState, ws: WorkerState): void { // hot: per task
   const { notFull, queued, owingTurns } = ws.pool;
@@ -24,9 +24,14 @@ export function noteMissedTurn(ts: TaskState, ws: WorkerState): void { // hot: p
   if (first !== undefined && first.submitter !== ts.submitter && runsBefore(first, ts)) owingTurns.push(ws);
 }
 
-/** Removes and returns a worker that owes the queue a slot and may get `ts`; null if there is none. */
+/**
+ * Removes and returns a worker from `owingTurns` (full workers that must take a queued task anyway) that may
+ * get `ts`; null if there is none.
+ */
 export function takeOwedTurn(ts: TaskState, { owingTurns, running }: Pool): WorkerState | null {
-  if (ts.suspicious > 0) return null; // if it crashes a full worker, all tasks there become suspects
+  // Don't send a task that may have crashed a worker to a full worker. If it crashed that one too, all tasks
+  // there would be suspected.
+  if (ts.suspicious > 0) return null;
   for (let ws = owingTurns.pop(); ws !== undefined; ws = owingTurns.pop()) {
     if (running.has(ws) && hasRoomFor(ts, ws)) return ws;
   }

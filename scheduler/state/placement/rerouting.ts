@@ -49,9 +49,9 @@ export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
     again === null || again.length > 0,
     "A task must wait for recomputed inputs, but none is listed",
   );
-  // Other tasks may have started before this one while it waited for an input. In that case, the order of the
-  // tasks on its worker does not show which of them are running. Only an attempt to recall the task shows
-  // that.
+  // Guess whether this task is running from the order of the tasks on its worker. The guess can be wrong,
+  // because later tasks may have started while this one waited for an input. Only an attempt to recall the
+  // task shows for certain.
   const seemsToRun = ts.processingOn !== null && mayRun(ts, ts.processingOn);
   if (again !== null && (seemsToRun || !again.some(isInUse))) return { again };
   if (able.length > 0) return { workers: new Set(others.length > 0 ? others : able) };

@@ -19,7 +19,10 @@ const HANDLING_SECONDS = 20e-6;
 /** Minimum number of workers that share the tasks, if there are enough workers and tasks. */
 const WORKERS_MIN = 20;
 
-/** Returns the worker whose open batch of siblings has room for `ts`; null if there is none. */
+/**
+ * Returns the worker that is being sent a batch of tasks from the group of `ts`, if the batch has room for
+ * `ts`; else null.
+ */
 export function joinSiblings(m: SchedulerMachine, ts: TaskState): WorkerState | null { // hot: per task
   const { group } = ts;
   const ws = group.lastWorker;
@@ -44,7 +47,8 @@ export function mayGoTogether(m: SchedulerMachine, { runtime }: Pool): boolean {
   // Batching needs work stealing. A batched task can take much longer than expected, and only stealing would
   // then move the rest of its batch to idle workers.
   if (m.stealingInterval === Infinity || m.workerSaturation === Infinity) return false;
-  if (runtime === "python") return false; // a Python task's name predicts its duration less well
+  // Don't batch Python tasks. They are grouped by name, which predicts their duration less well.
+  if (runtime === "python") return false;
   return m.workerQueueTime > 0;
 }
 
@@ -56,7 +60,8 @@ export function mayGoTogether(m: SchedulerMachine, { runtime }: Pool): boolean {
 function bestBatchSize(m: SchedulerMachine, ts: TaskState, { pool }: WorkerState): number {
   const { group } = ts;
   const { counts, prefix: { durationAverage, runs } } = group;
-  const { mean } = runs; // the running average soon forgets that some tasks of a function are long
+  // Use the mean of all runs as well, because `durationAverage` soon forgets occasional long tasks.
+  const { mean } = runs;
   if (durationAverage < 0 || Number.isNaN(mean) || mustNotBeBatched(ts)) return 1;
   const seconds = Math.max(durationAverage, mean) + HANDLING_SECONDS + dependentSeconds(ts);
   const begun = (counts[State.QUEUED] ?? 0) + (counts[State.PROCESSING] ?? 0);
@@ -72,7 +77,8 @@ function bestBatchSize(m: SchedulerMachine, ts: TaskState, { pool }: WorkerState
 function dependentSeconds({ dependents }: TaskState): number {
   let seconds = 0;
   for (const { dependencies, group } of dependents.list) {
-    if (dependencies.size === 1) return Infinity; // a chain of any length may follow
+    // A dependent with one input may start a chain of any length, so assume unlimited work.
+    if (dependencies.size === 1) return Infinity;
     seconds += group.prefix.duration / dependencies.size;
   }
   return seconds;

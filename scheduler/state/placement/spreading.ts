@@ -60,7 +60,9 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
   if (!maySpread(m, holder.pool) || !isMovable(ts)) return holder;
   const isPython = holder.pool.runtime === "python";
   if (isPython && !isMovableInPython(m, ts)) return holder;
-  const mayWaitElsewhere = hasLearned && !isPython; // otherwise the gain is too uncertain
+  // A task may move to another busy worker only if its duration is known and it is not a Python task.
+  // Otherwise the gain is too uncertain.
+  const mayWaitElsewhere = hasLearned && !isPython;
   let [found, earliest] = [holder, startOn(m, ts, holder) - LATENCY_SECONDS];
   for (const ws of candidates(holder.pool)) {
     if (!isPossibleWorker(m, ts, ws)) continue;
@@ -90,7 +92,8 @@ export function noteFreedThread(m: SchedulerMachine, ws: WorkerState): void { //
 
 /** Recalls one waiting task for each recorded thread that is still free at the end of the batch. */
 export function recallForFreedThreads(m: SchedulerMachine): void {
-  const served = new Map<WorkerState, number>(); // a thread is recorded again after each step of a chain
+  // Count the entries per worker, because one thread is recorded again after each step of a task chain.
+  const served = new Map<WorkerState, number>();
   for (const to of m.freedThreads.splice(0)) {
     const count = served.get(to) ?? 0;
     served.set(to, count + 1);
@@ -113,7 +116,8 @@ function latestWaiting(m: SchedulerMachine, to: WorkerState): TaskState | null {
     left -= ws.processing.size;
     const ts = lastSent(ws);
     if (ts === null || (found !== null && ts.runId < found.runId) || !isMovableAnywhere(ts)) continue;
-    const { mean } = ts.group.prefix.runs; // the running average soon forgets that some tasks are long
+    // Use the mean of all runs, because the moving average soon forgets occasional long tasks.
+    const { mean } = ts.group.prefix.runs;
     if (mean >= RECALL_SECONDS_MIN && isWorthFetching(m, ts, to, mean)) found = ts;
   }
   return found;
@@ -135,7 +139,8 @@ function canBegin(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean 
 }
 
 function maySpread(m: SchedulerMachine, pool: Pool): boolean {
-  return pool.queued.size === 0 && mayMoveTasks(m); // with a queue, all workers have enough to do
+  // Don't move tasks while any are queued, because all workers then have enough to do.
+  return pool.queued.size === 0 && mayMoveTasks(m);
 }
 
 function isMovableInPython(m: SchedulerMachine, ts: TaskState): boolean {

@@ -71,7 +71,8 @@ export class Thief implements HeapItem {
     let nbytes = 0;
     for (const dts of ts.dependencies.list) {
       if (this.worker.hasWhat.has(dts)) continue;
-      // On a busy worker, an input that is already being fetched arrives before a thread is free.
+      // On a busy worker, don't count an input that is already being fetched: it arrives before a thread is
+      // free.
       if (this.#hasFreeThread || !this.#getsAnyway(dts)) nbytes += dts.size;
     }
     const wait = secondsForResources(this.#m, ts, this.worker, this.#demand);

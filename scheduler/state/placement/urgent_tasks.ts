@@ -37,8 +37,8 @@ const EXAMINED_MAX = 32;
 /** Maximum number of tasks for which one scan compares workers. */
 const COMPARED_MAX = 64;
 /**
- * Maximum time for the transfers that a move from one busy worker to another causes, as a fraction of the
- * task's time. It is small, because the transfers are extra work for workers that are already busy.
+ * A task moves from one busy worker to another only if the resulting transfers take at most this fraction of
+ * the task's time. The fraction is small, because the transfers are extra work for busy workers.
  */
 const TRANSFER_SHARE = 0.01;
 
@@ -53,7 +53,9 @@ export function overtakes({ urgency }: TaskState, ws: WorkerState): boolean { //
   return pool.runtime === "deno" && !hasFreeThread(ws) && urgencyCounts.countUpTo(urgency, many) < many;
 }
 
-/** Marks a worker for the next scan if the task that it is about to get overtakes others there. */
+/**
+ * Marks a worker for the next work-stealing scan if its new task `ts` will run ahead of lower-priority tasks.
+ */
 export function noteOvertaking(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
   if (!overtakes(ts, ws)) return;
   if (ws.urgencyCounts.countUpTo(ts.urgency, 1) === 0) ws.overtakenAt = m.now;
@@ -92,7 +94,8 @@ export function urgentTasksToMove(m: SchedulerMachine, { overtaken }: Pool): Map
       if (left-- <= 0) break;
       const others = [...candidates(m, ts, ws, secondsWaited(m, ws))];
       if (recall(m, ts, ws, others, promised)) tasks.unshift(ts);
-      else if (others.length > 0) break; // earlier tasks would gain even less
+      // If this task is not worth moving, stop: tasks that were sent earlier would gain even less.
+      else if (others.length > 0) break;
     }
     if (tasks.length > 0) leaving.set(ws, tasks);
   }

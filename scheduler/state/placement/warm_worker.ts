@@ -20,7 +20,10 @@ const WARM_SECONDS = 0.1;
  */
 const KEPT_BYTES = 2 ** 20;
 
-/** Marks the worker that just reported a result as warm. Python workers are always used round-robin. */
+/**
+ * Marks the worker that just reported a result as warm, so that it is preferred for the next single task.
+ * Python workers are always used round-robin.
+ */
 export function noteWarm(ws: WorkerState, { key }: TaskState): void { // hot: per task
   const { pool } = ws;
   if (pool.runtime === "python") return;
@@ -28,14 +31,17 @@ export function noteWarm(ws: WorkerState, { key }: TaskState): void { // hot: pe
   pool.warmKey = key;
 }
 
-/** Returns the warm worker if it should get the unconstrained task `ts`; else null. */
+/**
+ * Returns the warm worker (the one that has just finished a task) if it should get the unconstrained task
+ * `ts`; else null.
+ */
 // hot: per task
 export function warmWorker(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
   const ws = pool.warm;
   if (ws === null || m.now - ws.progressAt > WARM_SECONDS) return null;
   const isAlone = ts.dependencies.size === 0 && m.recommendations.depth === 0 && pool.queued.size === 0;
   if (!isAlone || ws.processing.size > 0 || !pool.idle.has(ws) || ws.nthreads === 0) return null;
-  // Results that are kept must not pile up on one worker.
+  // Use normal placement if the group's results take much memory, so that they don't pile up on one worker.
   if (ts.group.heldBytes >= KEPT_BYTES) return null;
   return m.tasks.get(pool.warmKey)?.whoHas.has(ws) === true ? null : ws;
 }

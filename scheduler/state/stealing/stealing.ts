@@ -227,7 +227,8 @@ class Victim {
 }
 
 function mostFirst(left: Victim, right: Victim): number {
-  return left.delay === right.delay ? 0 : right.delay - left.delay; // both can be infinite
+  // Test for equality first, because subtracting two infinite delays would give NaN.
+  return left.delay === right.delay ? 0 : right.delay - left.delay;
 }
 
 /** Returns up to `most` of the `tasks` of a worker that others could start earlier, in their order. */
@@ -246,7 +247,8 @@ function tasksToMove(
     if (thief === undefined) continue;
     const { duration } = ts.group.prefix;
     const cost = duration + secondsToFetch(m, ts, worker);
-    // Dask's rule. A task that is moved for a smaller gain would soon be moved back.
+    // As in Dask, the gain must exceed half of the task's cost. A task moved for less would soon be moved
+    // back.
     const gain = victim.delay - duration / Math.max(victim.threads, 1) - cost / 2 - thief.startOf(ts);
     if (gain < 0) {
       scheduleScan(m, m.now - gain);

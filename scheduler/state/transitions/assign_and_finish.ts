@@ -37,7 +37,9 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
   ts.readyAt = tickOf(m.now);
   if (takesDetour(m, ts)) return;
   if (isRootish(ts)) {
-    const first = poolOf(ts).queued.peek(); // a worker may have room that was not offered to the queue yet
+    // If a queued task has a higher priority, queue this task too, even if a worker has room: that room may
+    // not have been offered to the queued tasks yet.
+    const first = poolOf(ts).queued.peek();
     const ws = first !== undefined && runsBefore(first, ts) ? null : decideWorkerRootish(m, ts);
     if (ws !== null) place(m, ts, ws);
     else m.recommendations.add(ts, m.workerSaturation === Infinity ? State.NO_WORKER : State.QUEUED);
@@ -45,7 +47,8 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
     const ws = decideWorkerNonRootish(m, ts);
     if (ws === null) return m.recommendations.add(ts, State.NO_WORKER);
     if (overtakes(ts, ws)) return place(m, ts, spreadUrgent(m, ts, ws));
-    if (!m.postponed.isEmpty && m.postponed.offer(ts, ws)) return; // siblings of a postponed task wait, too
+    // If other tasks of this group are postponed, postpone this one, too.
+    if (!m.postponed.isEmpty && m.postponed.offer(ts, ws)) return;
     const to = spread(m, ts, ws);
     if (to === ws || !m.postponed.offer(ts, ws)) place(m, ts, to);
   }
@@ -92,7 +95,8 @@ export function noWorkerProcessing(m: SchedulerMachine, ts: TaskState): void {
  */
 function takesDetour(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
   if (m.reach.isFullyConnected(m.now) && ts.unreachableHolders === null) return false;
-  if (ts.waitingOn.size > 0) return true; // an input is being recomputed for another task
+  // Don't place the task yet: one of its inputs is being recomputed for another task.
+  if (ts.waitingOn.size > 0) return true;
   const detour = findDetour(m, ts);
   if (detour === null) return false;
   if ("again" in detour) {

@@ -120,8 +120,8 @@ export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
   const isData = ts.isData; // scattered values can't be recomputed
   if (!isData) reportToWanters(m, ts, { op: "lost-data", key: ts.key });
   if (isData || ts.hasLostDependencies) m.recommendations.add(ts, State.FORGOTTEN);
-  // A result that is still needed is computed again. Dask skips this if a dependency has failed meanwhile, so
-  // that clients that want the task wait forever.
+  // A result that is still needed is computed again. Dask skips this if a dependency has failed meanwhile,
+  // which leaves the task's clients waiting forever.
   else if (ts.needed) m.recommendations.add(ts, State.WAITING);
   for (const dts of ts.waiters.list) {
     if (dts.state === State.NO_WORKER || dts.state === State.PROCESSING || dts.state === State.QUEUED) {
@@ -140,8 +140,9 @@ function hasErredDependency(ts: TaskState): boolean {
 }
 
 /**
- * Fails a task because a dependency failed. The failed dependency is looked up here. Dask instead records it
- * when it recommends this transition, and that record goes stale if the recommendation is replaced.
+ * Fails a task because a dependency failed. The failed dependency is looked up here. Dask instead records the
+ * dependency earlier, when it recommends the state `erred`; that record goes stale if another state is
+ * recommended afterwards.
  */
 export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
   ts.failure ??= failureOfDependency(ts);

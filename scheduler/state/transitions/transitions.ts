@@ -136,8 +136,8 @@ export function runTransitions(m: SchedulerMachine): void {
 function placePostponed(m: SchedulerMachine): void {
   m.postponed.placeAll((ts) => {
     transition(m, ts, State.PROCESSING);
-    // If placing the task made it fail, apply that transition immediately. Otherwise the failure of the next
-    // deferred task could replace the recommendation.
+    // Placing a task can recommend the state `erred` for it. Apply that immediately, because the failure of
+    // the next postponed task could otherwise replace this task's recommended state.
     if (ts.recommended === State.ERRED) {
       m.recommendations.take(ts);
       transition(m, ts, State.ERRED);

@@ -328,8 +328,8 @@ function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
   if (queued.size > 0) {
     for (const ws of running) {
       if (ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads)) continue;
-      // The worker may have been left without a queued task so that a lagging fold can catch up
-      // (`lagging_folds.ts`). It is checked again when one of its tasks ends.
+      // The worker may have been left without a queued task so that a chain of accumulating tasks can catch
+      // up with its inputs (`lagging_folds.ts`). The worker is checked again when one of its tasks ends.
       const mayFold = ws.busy >= ws.nthreads && [...ws.processing].some((ts) => ts.dependencies.size > 0);
       check(mayFold || isWorkerFull(m, ws), `tasks are queued, although worker ${ws.address} has room`);
     }

@@ -85,7 +85,8 @@ function encodedObject(value: object): unknown {
   if (fields.some(([name]) => name.startsWith("$"))) {
     return { $object: fields.map(([name, field]) => [name, encoded(field)]) };
   }
-  const plain: Record<string, unknown> = Object.create(null); // a key may have any name
+  // Use an object without a prototype, because a key can be any string, even `__proto__`.
+  const plain: Record<string, unknown> = Object.create(null);
   for (const [name, field] of fields) plain[name] = encoded(field);
   return plain;
 }

@@ -60,7 +60,8 @@ export class TaskPrefix {
 
   /** Learns how long a task took, rounded to microseconds as Dask does. */
   addDuration(seconds: number): void {
-    if (!(seconds < SECONDS_MAX)) return; // also false for NaN
+    // Ignore implausibly long durations. The negated comparison also rejects NaN.
+    if (!(seconds < SECONDS_MAX)) return;
     const duration = Math.max(Math.round(seconds * 1e6), 0) / 1e6;
     const before = this.duration;
     this.durationAverage = this.durationAverage < 0 ? duration : 0.5 * duration + 0.5 * this.durationAverage;

@@ -9,8 +9,8 @@ import { Counts } from "./counts.ts";
 import type { DurationSum, TaskPrefix } from "./task_prefix.ts";
 
 /**
- * Number of distinct task prefixes from which a running sum of the task durations is kept. When the number
- * falls to half of this, the sum is discarded, together with its rounding errors.
+ * Once a workload has this number of distinct task prefixes, it keeps a running sum of the task durations.
+ * When the number falls to half of this, the sum is discarded, together with its rounding errors.
  */
 const FEW_PREFIXES = 32;
 
