@@ -58,7 +58,10 @@ export async function connectNode(to: SocketAddress, signal?: AbortSignal): Prom
   }
 }
 
-/** For a host name with several addresses, Node wraps the errors in an `AggregateError` without a message. */
+/**
+ * Unwraps the first error of an `AggregateError`. Node throws one, without a message, for a host name with
+ * several addresses.
+ */
 function firstOf(error: Error): unknown {
   return error instanceof AggregateError ? error.errors[0] ?? error : error;
 }

@@ -58,8 +58,8 @@ export interface ClientTask {
   /** Resolves when the task has ended or, if the task creates an actor, when that actor has ended. */
   readonly ended: Promise<void>;
   /**
-   * Records that the task is being given the error that stops it. The stop checks in its code then no longer
-   * throw, so that the task can clean up.
+   * Records that the task is about to receive its cancellation or time-out error. The checks for cancellation
+   * that were inserted into its code then no longer throw, so that the task can clean up.
    */
   readonly spare: () => void;
 }

@@ -181,7 +181,7 @@ export class AdaptiveLoop implements Adaptive {
     // worker. Ignore that request: if the running workers of this cluster can't materialize the graph, a new
     // one can't either.
     const target = graphs > 0 && running > 0 && asked === workers + 1 ? workers : asked;
-    // Workers started outside this cluster take part of the load.
+    // Workers started outside this cluster take part of the load, so subtract them from the target.
     const others = Math.max(workers - running, 0);
     const wanted = this.#state.within(target - others);
     const spare = running > wanted

@@ -76,11 +76,12 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
 function schedulerConfig(config: Config, processes: boolean): Config {
   const defaults = [
     [VERIFY, false], // local workers are reachable at their listen address
-    // Workers in one process all report the memory of that process.
+    // Measure managed memory (the size of results), because workers in one process all report the same
+    // process memory.
     ...processes ? [] : MEASURES.map((name) => [name, "managed"]),
   ] as const;
   const missing = defaults.filter(([name = ""]) => !config.isGiven(String(name)));
-  // A contact address in this machine's configuration files belongs to another cluster.
+  // Ignore a contact address in this machine's configuration files: it belongs to another cluster.
   const own = config.without("distributed.scheduler.contact-address");
   return own.with(Object.fromEntries(missing), "LocalCluster");
 }

@@ -107,7 +107,9 @@ export const LOCAL_CLUSTER_OPTIONS: Validators<LocalClusterOptions> = {
 export interface LocalPlan {
   /** Scheme of every address. */
   readonly protocol: "tls" | "tcp" | "inproc";
-  /** Certificates of all roles; undefined without TLS, or until temporary ones are generated. */
+  /**
+   * Certificates of the scheduler and workers; undefined without TLS, or until temporary ones are generated.
+   */
   readonly security: Security | undefined;
   /** Number of tasks that a worker runs at once. */
   readonly nthreads: number;
@@ -121,7 +123,7 @@ export interface LocalPlan {
   readonly dashboard: boolean;
   /** Where tasks run. */
   readonly executor: ExecutorChoice;
-  /** Configuration of all roles. */
+  /** Configuration of the scheduler and workers. */
   readonly config: Config;
 }
 

@@ -65,7 +65,7 @@ async function main(): Promise<number> {
     await role.finished;
     return 0;
   } catch {
-    return 1; // the role has logged the reason
+    return 1; // the scheduler or worker has logged the reason
   }
 }
 

@@ -32,7 +32,7 @@ export type RemoteRoleSpec =
   | { readonly role: "scheduler"; readonly options: RemoteSchedulerOptions }
   | { readonly role: "worker"; readonly scheduler: Address; readonly options: RemoteWorkerOptions };
 
-/** Start-up instructions for a role's process, as plain data. They include the role's private key. */
+/** Start-up instructions for a remote scheduler or worker, as plain data. They include its private key. */
 export interface RemoteTask {
   /** The scheduler or worker to run, with its options. */
   readonly role: RemoteRoleSpec;

@@ -13,11 +13,11 @@ import { type RemoteAnswer, remoteTask, type RemoteTaskOptions } from "./remote_
 import type { ClusterRole } from "./spec.ts";
 import { checkMayRun } from "./ssh.ts";
 
-/** Milliseconds that a role has to close before its SSH connection is killed. */
+/** Milliseconds that a remote scheduler or worker gets to close before its SSH connection is killed. */
 const GRACE_MS = 10_000;
-/** Number of trailing output lines shown in the error when a role fails to start. */
+/** Number of trailing output lines shown in the error when the remote process fails to start. */
 const LINES_SHOWN = 5;
-/** Module that runs the role. */
+/** Entry module of the remote scheduler or worker process. */
 const ENTRY = "launcher/remote_entry.ts";
 
 /** Options for starting a scheduler or worker on another machine. */
@@ -96,7 +96,7 @@ export class RemoteRole implements ClusterRole {
     }
   }
 
-  /** Asks the role to close, and waits for it to exit. */
+  /** Asks the remote scheduler or worker to close, and waits for it to exit. */
   async close(): Promise<void> {
     this.#child.send({ op: "close" });
     const timer = setTimeout(() => this.#child.kill(), GRACE_MS);

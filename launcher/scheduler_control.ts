@@ -115,7 +115,8 @@ export class SchedulerControl implements AsyncDisposable {
   ): Promise<readonly string[]> {
     const request = { ...limits, n: undefined, minimum: undefined, attribute: "name" } as const;
     const names = await this.#ask(SCHEDULER_OPERATIONS.workers_to_close, request, signal);
-    return names.map(String); // the scheduler sends some names as numbers, for Python's clusters
+    // Convert to strings: the scheduler sends some names as numbers, because Python's clusters expect that.
+    return names.map(String);
   }
 
   /**

@@ -80,7 +80,7 @@ function settingsOf(options: SSHConnectOptions): string[] {
   const { username, port, clientKey, knownHosts, settings = {} } = options;
   const all = {
     BatchMode: "yes",
-    // After 45 s without a reply, treat the machine and its role as gone.
+    // Probe every 15 s. After three unanswered probes, `ssh` exits, and the remote process counts as gone.
     ServerAliveInterval: "15",
     ...clientKey !== undefined && { IdentityFile: onePath(clientKey) },
     ...knownHosts !== undefined && { UserKnownHostsFile: onePath(knownHosts) },

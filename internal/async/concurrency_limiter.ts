@@ -20,7 +20,10 @@ export class ConcurrencyLimiter {
   #width: number;
   #inside = 0;
   #waiting = 0;
-  /** Aborted waiters are removed lazily: when they reach the front, or when no live waiter is left. */
+  /**
+   * The queued callers. An aborted caller is removed lazily: when it reaches the front, or when all others
+   * have left.
+   */
   readonly #queue = new Fifo<Waiter>();
 
   /** @param width Number of permits, which is the maximum concurrency. */

@@ -38,7 +38,7 @@ const waiting: Readonly<Record<Intent, (() => void)[]>> = { "begin": [], "go on"
 const SLICE_MS = 5;
 /** The queue that was served last. */
 let served: Intent = "go on";
-/** When the time slice of that queue started. */
+/** When the time slice of the `served` queue started. */
 let servedSince = -Infinity;
 /** Whether a pause is in progress, after which the next queued caller resumes. */
 let isPausing = false;

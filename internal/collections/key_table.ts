@@ -17,8 +17,9 @@ import { codeAt } from "../char_code_at.ts";
 import { StringMap } from "./string_map.ts";
 
 /**
- * Keys are hashed from their last character backwards. Hashing stops after 7 characters in a row without a
- * separator. That covers the chunk indices at the end of a key, and part of the token before them.
+ * Keys are hashed from their last character backwards, until this many characters in a row contain no
+ * separator. So the hash covers the chunk indices at the end of a task key, and part of the random token
+ * before them.
  */
 const WORD = 7;
 /** Maximum number of characters that are hashed. */

@@ -97,7 +97,7 @@ function noObjects(): never[] {
   return list as never[];
 }
 
-/** An object that caches the singleton set of itself. */
+/** An object that caches a set containing only itself, so that such sets need no allocation. */
 export interface Member<T> {
   /** The set that contains only this object. */
   readonly alone: Members<T>;

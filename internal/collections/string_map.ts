@@ -16,7 +16,7 @@
 const GUARD = "\u0001#";
 const GUARD_FIRST = GUARD.charCodeAt(0);
 const GUARD_LENGTH = GUARD.length;
-/** With fewer than 7 digits, at most 1,000 strings can collide. */
+/** Numbers with fewer than 7 digits need no prefix, because at most 1,000 of them can collide. */
 const DIGITS_MIN = 7;
 const DIGITS_MAX = 10;
 const ZERO = 0x30;

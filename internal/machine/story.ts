@@ -33,11 +33,13 @@ export interface EntryWithRecommendations<StateName extends string> extends Stor
   readonly recommendations: Readonly<Record<string, StateName>>;
 }
 
-/** A transition whose recommendations are still being matched to later entries. */
+/**
+ * A logged transition that recommended further transitions, not all of which have been found in the log yet.
+ */
 interface Recommender<StateName extends string> {
-  /** Stack index of its first recommendation. */
+  /** Index of the transition's first recommendation in the stack of recommendations. */
   readonly begin: number;
-  /** Stack index after its last unmatched recommendation. */
+  /** Stack index just past the last recommendation that has not been found in the log yet. */
   end: number;
   /** The matched recommendations; undefined if this entry is not part of the result. */
   readonly found: Record<string, StateName> | undefined;

@@ -18,7 +18,8 @@ const inFlight = new Map<string, Promise<Exports>>();
 export async function importModule(url: string, type?: "text"): Promise<Exports> {
   const first = inFlight.get(url);
   if (first !== undefined) {
-    // Until a module is loaded, each `import()` of it makes Deno walk its whole dependency graph.
+    // Wait for the import that is in progress. Until a module is loaded, each further `import()` of it would
+    // make Deno walk its whole dependency graph again.
     await first.catch(() => {}); // the retry below gives each caller its own error
     return await importNow(url, type);
   }

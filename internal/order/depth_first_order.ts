@@ -12,8 +12,9 @@ import { assert } from "../assert.ts";
 import type { Edges } from "./adjacency_lists.ts";
 
 /**
- * Limit for detours. The walk takes a detour only for a result with at most 8 dependents, each of which can
- * be computed by running at most 8 more tasks.
+ * Limit for detours, in which the walk computes all dependents of a result early so that the result can be
+ * freed. A detour is taken only for a result with at most 8 dependents, each of which needs at most 8 more
+ * tasks.
  */
 const NEAR = 8;
 /** Sentinel for "no task". */
@@ -52,7 +53,9 @@ export class Walk {
   readonly #results: number[] = [];
   /** Ready tasks that free a result or have no dependents. These go first. */
   readonly #free: number[] = [];
-  /** New results with 2 to `NEAR` dependents: the candidates for a detour. */
+  /**
+   * New results with 2 to `NEAR` dependents. The walk may take a detour to compute those dependents early.
+   */
   readonly #shared: number[] = [];
 
   /**

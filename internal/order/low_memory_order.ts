@@ -108,7 +108,10 @@ interface Candidate extends HeldResults {
   readonly order: Uint32Array;
 }
 
-/** Walks the graph with and without detours, and returns the better order. Neither wins on all graphs. */
+/**
+ * Orders the graph twice, with and without detours (computing a result's dependents early to free it), and
+ * returns the better order. Neither way is better on all graphs.
+ */
 function* bestWalk(
   inputs: Edges,
   dependents: Edges,

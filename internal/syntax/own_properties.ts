@@ -118,7 +118,7 @@ function knownKeyOf(property: SyntaxNode): string {
   return nodesOf(key?.["expressions"]).length > 0 ? ANY : keyOf(property);
 }
 
-/** Returns the name that an expression stands for. */
+/** Returns the property name given by a literal or a private name; `ANY` for other expressions. */
 function literalOf(node: SyntaxNode | undefined): string {
   if (node?.type === "PrivateIdentifier") return `#${node["name"]}`;
   return node?.type === "Literal" ? String(node["value"]) : ANY;

@@ -133,7 +133,10 @@ function redeclares(node: SyntaxNode, names: ReadonlySet<unknown>): boolean {
   );
 }
 
-/** Whether a block declares a function whose name `owner` uses where no inner scope declares it. */
+/**
+ * Whether a block declares a function that `owner` also uses outside the block. Only sloppy mode makes the
+ * function visible there.
+ */
 function leaksFunction(block: SyntaxNode, owner: SyntaxNode): boolean {
   return childrenOf(block).some((declaration) => {
     if (declaration.type !== "FunctionDeclaration") return false;
@@ -143,7 +146,7 @@ function leaksFunction(block: SyntaxNode, owner: SyntaxNode): boolean {
     const statements = nodesOf(asNode(scope["body"])?.["body"]);
     if (statements.some((statement) => outerNamesOf(statement).has(name))) return true;
     return nodesIn(scope).some((node) =>
-      // `outerNamesOf` omits the operands of `typeof`.
+      // Search the operands of `typeof` separately, because `outerNamesOf` omits them.
       node["operator"] === "typeof" && asNode(node["argument"])?.["name"] === name &&
       (node.start < block.start || node.end > block.end)
     );

@@ -11,7 +11,7 @@
  * @module
  */
 
-/** Minimum array length for which the check pays off. */
+/** Minimum array length at which checking for floats is worth its cost. */
 const LENGTH_MIN = 64;
 
 const { at } = Array.prototype; // tasks may replace it

@@ -18,7 +18,8 @@ const ENUMERABLE = 2;
 const FEW = 16;
 
 /**
- * The internal function behind `inspect`. Only Deno exposes it. It is 5 to 20 times faster than `inspect`.
+ * Type of the internal function with which `inspect` lists non-index properties. Only Deno exposes that
+ * function. Calling it is 5 to 20 times faster than calling `inspect`.
  */
 type ListNames = (object: object, filter: number) => readonly PropertyKey[];
 

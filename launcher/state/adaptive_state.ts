@@ -8,7 +8,9 @@ import { assert } from "../../internal/assert.ts";
 
 /** Maximum back-off after failed worker starts, in polls. */
 const PAUSE_MAX = 64;
-/** Maximum multiplier of `waitCount` after workers were closed too early. */
+/**
+ * Upper limit of the factor by which `waitCount` grows when workers turn out to have been closed too early.
+ */
 const PATIENCE_MAX = 8;
 
 /** Limits of adaptive scaling. */

@@ -100,8 +100,8 @@ export const DEFAULTS: ConfigSection = {
         // allocate. Without the `hwcaps` part, glibc can ignore the `hugetlb` part.
         GLIBC_TUNABLES: "glibc.malloc.hugetlb=1:glibc.cpu.hwcaps=-AVX512VL",
         MALLOC_TRIM_THRESHOLD_: 65_536,
-        // Dask does not set this variable. Without it, TLS requests memory from the OS again for each slice
-        // of a large message.
+        // Dask does not set this variable. It makes `malloc` keep 2 MiB in reserve. Without it, TLS would
+        // request memory from the OS again for each slice of a large message.
         MALLOC_TOP_PAD_: 2 * 2 ** 20,
         OMP_NUM_THREADS: 1,
         MKL_NUM_THREADS: 1,
@@ -187,7 +187,7 @@ export const FREE_SECTIONS: readonly string[] = [
   "distributed.logging",
 ];
 
-/** Dask's settings and sections that have no effect here, by parent section. */
+/** Dask's settings and sections that have no effect in this package, by parent section. */
 const WITHOUT_EFFECT: Readonly<Record<string, string>> = {
   "distributed":
     "version dashboard.export-tool deploy.cluster-repr-interval diagnostics.computations diagnostics.cudf diagnostics.nvml p2p rmm ucx logging-file-config",

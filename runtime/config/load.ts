@@ -98,8 +98,8 @@ export function reloadConfig(config: Config): Config {
 }
 
 /**
- * Like {@linkcode reloadConfig}, for a role's start-up: settings from a deleted file are kept. If a file is
- * invalid, logs a warning and returns `config` unchanged.
+ * Like {@linkcode reloadConfig}, for use when a scheduler, worker or client starts: settings from a deleted
+ * file are kept. If a file is invalid, logs a warning and returns `config` unchanged.
  */
 export function freshConfig(config: Config): Config {
   try {

@@ -148,7 +148,7 @@ function writeLine(name: string, level: LogLevel, original: string, fields?: Log
   try {
     if (!exportLine(level, printed)) runtime.print("stderr", encoder.encode(`${printed}\n`));
   } catch {
-    // A closed stderr must not take a role down.
+    // Ignore the error: a closed stderr must not crash a scheduler, worker or client.
   }
 }
 

@@ -30,7 +30,10 @@ const PREFIXES = ["VIRTUAL_ENV", "CONDA_PREFIX"];
 /** Dask's environment variables that hold paths of configuration files, not settings. */
 const PLACES = ["DASK_CONFIG", "DASK_ROOT_CONFIG"];
 
-/** A known setting that `DEFAULTS` lacks, because its parent defaults to null. */
+/**
+ * Path of a valid setting that is missing from `DEFAULTS`, because its parent `authorization` defaults to
+ * null.
+ */
 const NESTED = "distributed.comm.tls.authorization.rules";
 
 /**

@@ -88,7 +88,8 @@ export class Tree {
         this.#merge(section, value, source, `${path}.`);
         continue;
       }
-      if (value === null && isSection(old)) continue; // an empty section in YAML
+      // keep the old section: YAML reads an empty section as null
+      if (value === null && isSection(old)) continue;
       into[name] = value;
       this.#origins.delete(plainPath(path)); // re-insert, so that the latest comes last
       this.#origins.set(plainPath(path), source);

@@ -102,7 +102,7 @@ export function ineffectiveSettings(layers: readonly ConfigLayer[]): string | un
       if (UNUSED.some((known) => isBelow(path, known))) unused.push(`${given} (${source})`);
       else {
         const guess = nearestPath(path, [...KNOWN, ...UNUSED, ...OUTER_SECTIONS]);
-        // Other top-level sections belong to Dask's collections.
+        // Don't report unknown settings outside `distributed`: they may belong to Dask's collections.
         if (guess === undefined && !path.startsWith("distributed.")) continue;
         unknown.push(`${given} (${source}${guess === undefined ? "" : `; did you mean ${guess}?`})`);
       }

@@ -1,5 +1,6 @@
 /**
- * Manages the plugins of one role. Errors from a plugin are logged with its name and do not propagate.
+ * Manages the plugins of one scheduler, worker or nanny (a "role"). Errors from a plugin are logged with its
+ * name and do not propagate.
  *
  * @module
  */
@@ -36,7 +37,7 @@ export const PLUGIN: Validator = {
 
 /** Seconds after which a slow setup or teardown is logged. */
 const SLOW_SECONDS = 10;
-/** Maximum seconds that a closing role, or a replacement plugin, waits for a teardown. */
+/** Maximum seconds to wait for a plugin's teardown, when its host closes or another plugin replaces it. */
 const TEARDOWN_SECONDS = 30;
 
 /** A plugin whose setup has begun. */
@@ -62,7 +63,7 @@ interface Teardown {
   giveUp(): void;
 }
 
-/** Plugins that the scheduler had when a role registered. */
+/** The plugins that a worker or nanny receives from the scheduler when it registers. */
 export interface Registered<Shipped> {
   /** The plugins as they were sent, by name. */
   readonly shipped: Readonly<Record<string, Shipped>>;
@@ -126,8 +127,9 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   /**
-   * Sets up a role's initial plugins in sequence: its own, then the scheduler's. Skips plugins that a later
-   * call has replaced or removed. `signal` aborts the wait; {@linkcode close} then tears the plugins down.
+   * Sets up the initial plugins in sequence: first `own`, then those that the scheduler sent. Skips plugins
+   * that a later call has replaced or removed. `signal` aborts the wait; {@linkcode close} then tears the
+   * plugins down.
    */
   async start<Shipped>(
     own: readonly Plugin[],
@@ -166,7 +168,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   async #replace(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
-    if (this.#isClosed) return void await making; // nothing would tear the plugin down
+    if (this.#isClosed) return void await making; // skip setup, as no teardown would follow
     const dropped = Promise.withResolvers<undefined>();
     const drop = () => dropped.resolve(undefined);
     const isLatest = () => this.#coming.get(name) === drop;
@@ -197,7 +199,8 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     removal.promise.catch(() => {}); // avoid an unhandled rejection if setup throws synchronously
     const giveUp = () => removal.reject(new RemovedEarly());
     this.#plugins.set(name, { plugin, failed: new Set(), giveUp });
-    // A setup that never finishes must not keep the role from closing.
+    // Stop waiting if the plugin is removed, so that a setup that never finishes can't keep its host from
+    // closing.
     const setUp = () => Promise.race([plugin.setup?.(this.#host), removal.promise]);
     return await this.#try(name, "set up", setUp);
   }

@@ -12,7 +12,7 @@ export interface TransitionSource {
   watchTransitions(onTransition: (entry: StoryEntry<string>) => void): void;
 }
 
-/** Plugins of a role that has tasks. */
+/** The plugins of a scheduler or worker. */
 interface Plugins {
   has(hook: "transition"): boolean;
   call(hook: "transition", ...args: unknown[]): void;

@@ -130,7 +130,7 @@ export class Child implements AsyncDisposable {
     try {
       this.#process.kill(signal);
     } catch (error) {
-      // The process may have just exited.
+      // Ignore the errors that mean that the process has just exited.
       if (!(error instanceof TypeError || error instanceof Deno.errors.NotFound)) throw error;
     }
   }

@@ -7,7 +7,10 @@
 
 import { moduleUrl } from "../../internal/modules/import_module.ts";
 
-/** Milliseconds between checks of the parent, and for the main thread to exit by itself before SIGKILL. */
+/**
+ * `POLL_MS` is the time between checks of the parent. `GRACE_MS` is the time that the main thread then gets
+ * to exit by itself before SIGKILL. Both are in milliseconds.
+ */
 const [POLL_MS, GRACE_MS] = [1000, 5000];
 
 /**
@@ -28,6 +31,6 @@ setInterval(async () => {
 export function endWithParent(): void {
   if (Deno.build.os === "windows") return;
   const thread = new Worker(moduleUrl(SOURCE), { type: "module" });
-  // An unhandled error in the thread would end this process.
+  // Ignore errors in the watchdog thread. Left unhandled, they would end this process.
   thread.addEventListener("error", (event) => event.preventDefault());
 }

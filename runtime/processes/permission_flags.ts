@@ -65,8 +65,8 @@ export async function childFlags(
 }
 
 /**
- * Returns the `--allow-…` flag for the entries of `known` that are of this kind, and that this process is
- * permitted itself.
+ * Returns an `--allow-…` flag limited to the entries of `known` that have this `kind`. Leaves out entries for
+ * which this process has no permission itself.
  */
 async function partOf(kind: Permission, known: readonly KnownNeed[]): Promise<string[]> {
   const found: string[] = [];

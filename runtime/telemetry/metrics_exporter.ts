@@ -78,7 +78,7 @@ export class MetricsExporter implements Disposable {
     try {
       readings = await this.#read();
     } catch {
-      return; // the role is closing
+      return; // skip this export: the scheduler or worker is closing
     }
     const own = this.#attributes();
     for (const { name, value } of readings) {

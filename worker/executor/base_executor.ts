@@ -101,7 +101,8 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   #flushPending(): void {
     const outcomes = this.#pending;
     this.#pending = [];
-    // Not `report`: the entries are already deleted, and a key may have been submitted again since.
+    // Call the callback directly, not through `report`, which deletes entries by key. These entries are
+    // already deleted, and a new request may have the same key by now.
     if (!this.isClosing) this.#onOutcomes(outcomes);
   }
 

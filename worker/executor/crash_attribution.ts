@@ -13,12 +13,15 @@
 
 import type { ExecutionRequest } from "./executor.ts";
 
-/** Suspicion score at which a seceded task is blamed. Each unexplained crash adds 1. */
+/**
+ * Suspicion score at which a seceded task is blamed for crashing its thread or process. The score rises by 1
+ * for each unexplained crash during which the task was running.
+ */
 const SUSPICION_MAX = 3;
 /**
- * Suspicion score that a seceded task gets for a crash with a likelier cause: either another function was
- * named as the cause, or a suspect was running. The score is not 0, because the seceded task may be
- * resubmitting the crashing task on each of its runs.
+ * Amount added to a seceded task's suspicion score for a crash that has a likelier cause: another function
+ * was reported as the cause, or an already suspected task was running. The amount is not 0, because the
+ * seceded task may be resubmitting the crashing task on each of its runs.
  */
 const SMALL_SUSPICION = 0.25;
 
@@ -67,8 +70,8 @@ export function blame<T extends Suspect>(
   const blamed = seceded.filter(({ suspicion }) => suspicion >= SUSPICION_MAX);
   if (blamed.length > 0) return blamed;
   if (alone.length > 0 && seceded.length === 0) {
-    // The culprit is found. It became a suspect through a previous crash, which also raised the suspicion
-    // scores of seceded tasks. Take that increase back.
+    // The task that crashed while running alone is the culprit. Its previous crash, which made it a suspect,
+    // wrongly raised the suspicion scores of seceded tasks, so lower those scores again.
     for (const task of all) task.suspicion = Math.max(task.suspicion - 1, 0);
     return alone;
   }

@@ -63,8 +63,9 @@ export interface ExecutionRequest {
    */
   readonly after?: Key | undefined;
   /**
-   * Recycled shared buffers for the result's large frames. Requires {@linkcode Executor.takesSpares}. An
-   * empty list only asks for {@linkcode ExecutionSuccess.isSelfContained}.
+   * Recycled shared buffers into which the result's large frames may be written. Requires
+   * {@linkcode Executor.takesSpares}. An empty list offers no buffers, but still makes the outcome report
+   * {@linkcode ExecutionSuccess.isSelfContained}.
    */
   readonly spares?: readonly Uint8Array[];
 }

@@ -19,15 +19,21 @@ import { Serialized, type SerializedHeader } from "../../../protocol/msgpack/ser
 /** Minimum bytes of a frame that always gets its own buffer. */
 const LARGE_FRAME_BYTES = 64 * 1024;
 const ARENA_BYTES_START = 64 * 1024;
-/** Above this size in bytes, an arena takes no more medium frames, and is not reused for the next batch. */
+/**
+ * Size limit in bytes of the arena, the buffer that holds a batch's small frames. A larger arena takes no
+ * more medium frames, and is not reused for the next batch.
+ */
 const ARENA_BYTES_KEPT = 4 * 2 ** 20;
-/** Minimum bytes of a frame that can get its own buffer when the arena is full. */
+/** Minimum bytes of a "medium" frame. It gets its own buffer once the common buffer (the arena) is full. */
 const MEDIUM_FRAME_BYTES = 4096;
 
 /** Minimum bytes of an input whose decoded value may be cached. Caching smaller ones saves little. */
 export const REUSED_BYTES_MIN = 4096;
 
-/** Header index of plain data. A negative index is `-1 - kind`, and the batch has no header for it. */
+/**
+ * Header index that marks a payload as plain data. Payloads of a predefined kind are sent without a header,
+ * and have the index `-1 - kind`.
+ */
 export const PLAIN: number = -1 - PayloadKind.plain;
 /** Header index of a single-frame value of the `javascript` serializer family. */
 export const JAVASCRIPT: number = -1 - PayloadKind.javascript;
@@ -51,7 +57,7 @@ export interface PackedExtras {
   readonly alone?: true;
   /** W3C trace context of the parent span; default: none. */
   readonly traceparent?: string;
-  /** Key of the preceding task in a series; default: none. */
+  /** Key of the task that must run directly before this one; see `ExecutionRequest.after`. Default: none. */
   readonly after?: Key;
   /**
    * Locations of recycled buffers that the result may be copied to. Absent if the worker recycles none for
@@ -116,7 +122,10 @@ export const OutcomeKind = {
   skipped: 2,
   /** The task threw `Reschedule`. */
   rescheduled: 3,
-  /** The task did not start, because its series had ended. */
+  /**
+   * The task did not start, because it could not run directly after its predecessor
+   * (`ExecutionRequest.after`).
+   */
   declined: 4,
   /**
    * Like `success`, for a task that was offered spare buffers. The memory of its inputs and of its result can
@@ -149,7 +158,7 @@ export type PackedOutcome = [
  * other threads read it too.
  */
 export interface PackedBytes<Large = ArrayBufferLike> {
-  /** Frames without a buffer of their own. */
+  /** One buffer that holds all frames without a buffer of their own. */
   readonly arena: ArrayBuffer;
   /** Buffers of the large frames, and of the medium frames that were added after the arena was full. */
   readonly buffers: readonly Large[];

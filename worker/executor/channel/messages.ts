@@ -44,7 +44,10 @@ export type ThreadCommand =
   | RunTasks
   | PackedCalls
   | {
-    /** Aborts the signal of a task that must stop. The stop request itself is in the shared `Slots`. */
+    /**
+     * Aborts the `AbortSignal` of a task that must stop. The stop request itself is sent through shared
+     * memory (`Slots`).
+     */
     readonly op: "interrupt";
     /** Slot of the task. */
     readonly slot: number;

@@ -58,7 +58,7 @@ export class Slots {
   /** Start time of the task in each slot, in milliseconds since the thread's time origin. */
   readonly begins: Float64Array;
   /**
-   * The control words that stop checks read:
+   * The integers that are read by stop checks, the code inserted into tasks' loops to interrupt them:
    *
    * - Index 0: the slot of the running task, {@linkcode NOBODY} or {@linkcode STOP}.
    * - Index 1: the number of tasks with a stop request, or {@linkcode ALL}.

@@ -29,7 +29,7 @@ const NONE: readonly never[] = [];
 /** Values below 64 bytes are packed once per task, which is faster than deduplicating them. */
 const TINY_BYTES = 64;
 
-/** A request that has been assigned a slot. */
+/** A request that has been assigned a slot: an index in the task table of a thread or process. */
 export interface SlottedRequest {
   /** The request as the worker submitted it. */
   readonly request: ExecutionRequest;

@@ -150,7 +150,7 @@ export class ThreadChannel<Sent extends { readonly op: string }, Received extend
 
   /** Sends a message. The buffers in `moved` may be transferred, and must not be used afterwards. */
   post(message: Sent, moved: ArrayBuffer[] = []): void {
-    // A batch in the mailbox must not overtake messages that are still in the port.
+    // Use the mailbox only if the port is empty, so that a batch can't overtake earlier messages.
     const out = this.#out;
     const op = numberOf(message.op);
     if (op >= 0 && out.isPortEmpty && out.write(message as unknown as Batch, op)) {
@@ -165,7 +165,7 @@ export class ThreadChannel<Sent extends { readonly op: string }, Received extend
   listen(onMessage: OnMessage<Received>): void {
     this.#onMessage = onMessage;
     listenTo<Received>(this.#port, (message) => {
-      this.take(); // batches in the mailbox were sent earlier
+      this.take(); // first deliver the batches in the mailbox, which were sent earlier
       add(this.#in.counters, Counter.received, 1);
       onMessage(message, true);
     });

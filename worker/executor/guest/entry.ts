@@ -74,14 +74,18 @@ function onAwait(is: boolean): void {
 /** Moves a result's frame to shared memory. Once it is reported, only the worker refers to it. */
 function toShared(frame: Uint8Array): ArrayBufferLike {
   const buffer = shared(frame);
-  if (buffer !== frame.buffer) noteDropped(frame.byteLength); // a reused buffer was counted when it arrived
+  // Count new memory as dropped. A reused buffer was already counted when it arrived.
+  if (buffer !== frame.buffer) noteDropped(frame.byteLength);
   return buffer;
 }
 
-/** An actor's result has only one reader, so it is transferred, not shared. That saves the reader a copy. */
+/**
+ * Converts a large frame of a result for sending. An actor's result has only one reader, so it is
+ * transferred, not shared, which saves the reader a copy.
+ */
 const large = settings.keepsState ? (frame: Uint8Array) => frame.slice().buffer : toShared;
 
-// Node's threads lack the global `self`, which modules written for Web Workers use.
+// Define the global `self`: modules written for Web Workers use it, and Node's threads lack it.
 Object.defineProperty(globalThis, "self", { value: globalThis, writable: true, configurable: true });
 
 /**
@@ -113,7 +117,8 @@ function exit(): void {
 }
 
 /**
- * Maximum milliseconds to busy-wait for V8 to stop an exiting thread. See `exit` for why there is a limit.
+ * Maximum milliseconds to busy-wait for V8 to stop an exiting thread. Without a limit, a thread that is
+ * terminated during the wait would spin forever.
  */
 const END_MS = 1000;
 const now = performance.now.bind(performance);

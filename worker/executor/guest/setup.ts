@@ -67,13 +67,14 @@ function freeMemory(inputs: SharedInputs): void {
 }
 
 /**
- * Registers a client for the calling task. If the task creates an actor, the client lives as long as the
- * actor.
+ * Records that the calling task has created a client. If the task creates an actor, the client lives as long
+ * as the actor.
  */
 function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
   const ended = THREAD.endOfActorMadeBy(loop.caller() ?? loop.origin());
   if (ended === undefined) return loop.noteClient();
-  // A constructor can't await, so its task may have ended by the time the client's code is loaded.
+  // An actor's constructor can't await, so its task may have ended by the time the client's code is loaded.
+  // The client is then tied only to the actor.
   if (loop.caller() === undefined) return { stopped: new Promise(() => {}), ended, spare() {}, secede() {} };
   return { ...loop.noteClient(), ended };
 }
@@ -82,8 +83,8 @@ function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
 export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const { settings, post, large, largeArgument, exit, onAwait = () => {} } = host;
   let isEnding = false;
-  // The close request arrives both as a message and through the slots, as a task can block either one. Exit
-  // listeners must run only once.
+  // Guard against a second call, as exit listeners must run only once. The close request arrives twice, as a
+  // message and through shared memory, because a task can block either route.
   const end = (): void => {
     if (isEnding) return;
     isEnding = true;
@@ -111,7 +112,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const calls = new CallSender({ large: largeArgument ?? large, post });
   const { at: actorAt } = new TaskActors({
     send: (request, onPart) => calls.send(request, onPart),
-    // A stopped task's actor calls are rejected through the same promise as the waits of its client.
+    // Reject a task's actor calls when the task must stop. Its client's waits use the same promise.
     stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
   });
   const parts = { ...host, onAwait, pauses, inputs, actorAt, builtins };
@@ -145,7 +146,8 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   };
   process.on("uncaughtException", (error) => onStray(error, throwerOf(error)));
   process.on("unhandledRejection", (error) => onStray(error, loop.origin()));
-  // A task that exits its thread must not lose the unreported results of other tasks.
+  // Report buffered outcomes before exiting, so that a task that exits its thread doesn't lose the results of
+  // other tasks.
   onExit(() => {
     loop.flush();
     post({ op: "exit", slot: loop.slot });

@@ -104,7 +104,7 @@ export class TaskLoop<Large> {
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #spans = RunSpans.open();
   readonly #garbage: GcTrigger;
-  /** Set only in threads that keep state, as for actors. */
+  /** Limits how many actor calls run back to back. Set only in threads that keep state, as for actors. */
   readonly #series: Series | undefined;
   readonly #inbox = new Inbox();
   #queue: Job[] = [];
@@ -131,8 +131,8 @@ export class TaskLoop<Large> {
   /** Milliseconds for which the last task blocked seceded tasks, if at least `LONG_MS`; else 0. */
   #heldMs = 0;
   /**
-   * A task that a stop check has just ended. Its other async branches are stopped until the next event-loop
-   * turn.
+   * A task that has just ended because a stop check threw in it. Until the next event-loop turn, stop checks
+   * also throw in any asynchronous code that this task left running.
    */
   #justStopped: Job | undefined = undefined;
   #isUnusable = false;
@@ -195,7 +195,10 @@ export class TaskLoop<Large> {
     if (this.#slots.isDue(job.slot)) job.clientEnd?.stopped.resolve();
   }
 
-  /** Exempts a task with a client from further stop checks; see {@linkcode Job.isStoppable}. */
+  /**
+   * Keeps a task with a client from being interrupted again, so that it can clean up; see
+   * {@linkcode Job.isStoppable}.
+   */
   #spare(job: Job): void {
     if (job.clientEnd === undefined || job.isEnded || this.#settings.isIrreplaceable) return;
     job.clientEnd.isSpared = true;
@@ -411,7 +414,8 @@ export class TaskLoop<Large> {
     if (this.#outcomes.size === 0) return;
     if (this.#settings.keepsState) return this.flush(); // don't wait: a user's timer may block the thread
     const { builtins } = this.#parts;
-    // A running task may have patched built-ins temporarily. Leave them, and hold outcomes until it ends.
+    // Flush only if the built-ins are intact. A running task may have patched them temporarily, so they are
+    // not restored, and the outcomes wait until that task ends.
     this.#flushTimer ??= setTimeout(() => builtins.isIntact() && this.flush(), BATCH_MS);
   }
 
@@ -470,12 +474,14 @@ export class TaskLoop<Large> {
   #forgetAwaited(job: Job): void {
     if (this.#awaited.delete(job)) {
       this.#isAlone = false;
-      // The task may have blocked the thread after an `await`. That is not assumed if several tasks may run
-      // per thread, because such tasks mostly wait.
+      // Count the task's run as time for which seceded tasks were blocked, since it may have blocked the
+      // thread after an `await`. Skip that if several tasks may run per thread, because such tasks mostly
+      // wait.
       if (this.#seceded.size > 0 && this.#settings.tasksPerThread === 1) this.#noteHeld(job);
     } else this.#seceded.delete(job);
     const isEmpty = this.#awaited.size + this.#seceded.size === 0;
-    // Other async branches of a stopped task may loop in microtasks, and would starve the event loop.
+    // Also stop any asynchronous code that an interrupted task left running. It may loop in microtasks, and
+    // would starve the event loop.
     if (job.wasInterrupted) this.#justStopped = job;
     if (job.wasInterrupted && isEmpty) this.#slots.setRunner(STOP);
     else this.#noteRunner();

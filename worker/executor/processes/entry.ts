@@ -33,8 +33,8 @@ for (const name of ["localStorage", "sessionStorage", "caches", "location"]) {
   Reflect.deleteProperty(globalThis, name);
 }
 
-// A terminal or supervisor signals the whole process group. The worker gets the signal too, and decides what
-// to do.
+// Ignore termination signals. A terminal or supervisor signals the whole process group, so the worker gets
+// the signal too, and decides what to do.
 Deno.addSignalListener("SIGINT", () => {});
 if (Deno.build.os !== "windows") {
   Deno.addSignalListener("SIGTERM", () => {});
@@ -55,7 +55,8 @@ const post = (report: Parameters<typeof encodeReport>[0]): void => {
 const exit = process.exit.bind(process, 0);
 const { handle } = startTaskLoop({ slots, settings, post, large: (frame) => frame, exit });
 startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }, (data) => {
-  // Report readiness only once the relay runs, or the worker would count its start-up as a task's run time.
+  // Report readiness only once the relay thread reads the worker's messages. Otherwise the worker would count
+  // the relay's start-up as a task's run time.
   if (data === "reading") return post({ op: "ready", timeOrigin: performance.timeOrigin });
   try {
     garbage.add(data);

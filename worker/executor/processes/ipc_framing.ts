@@ -14,7 +14,10 @@ import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.
 export const IpcKind = {
   /** A command for the task loop, or a report from it. */
   tasks: 0,
-  /** To the relay: the slots of tasks to withdraw. From the relay: the slots that were withdrawn. */
+  /**
+   * To a process's control thread (the relay): the slots of tasks to withdraw. In reply: the slots that were
+   * withdrawn.
+   */
   withdraw: 1,
   /** To the relay: a slot, its stop request, and the total number of tasks to stop. */
   stop: 3,

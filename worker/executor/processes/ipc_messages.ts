@@ -250,7 +250,7 @@ export function outcomesFrom(text: string): readonly PackedOutcome[] {
   for (let i = 0; i < rows.length; i++) { // hot: per task
     const row: unknown = rows[i];
     check(Array.isArray(row) && isString(row[4]) && isString(row[5]));
-    check(row[1] !== OutcomeKind.declined); // processes run no series
+    check(row[1] !== OutcomeKind.declined); // only threads can decline a task
     check(row[1] !== OutcomeKind.selfContained); // processes get no spare buffers
     check(row[1] !== OutcomeKind.success || isName(row[4]));
     for (let at = 0; at < row.length; at++) check(typeof row[at] === "number" || at === 4 || at === 5);

@@ -117,9 +117,9 @@ function sandboxEntry(entry: string): string {
 }
 
 /**
- * Returns this package's directory, which the process needs to read only during start-up. Returns undefined
- * if `readable` covers the directory already: revoking the start-up permission would then also revoke the
- * tasks' permission for its ancestors.
+ * Returns this package's directory, which the process may read only during start-up. Returns undefined if a
+ * path in `readable` already contains the directory: revoking the start-up permission would then also revoke
+ * the tasks' permission for that path.
  */
 function unreadableFolder(readable: readonly string[]): string | undefined {
   if (PACKAGE.protocol !== "file:") return undefined;

@@ -77,7 +77,7 @@ export class Pipes {
     const stderr = child.stderr.getReader();
     const reads = Promise.all([this.#readMessages(stdout), this.#readText(stderr)]);
     const status = await child.status;
-    // Subprocesses of a task may hold the pipes open.
+    // Stop reading after a while, because subprocesses of a task may hold the pipes open.
     const timer = setTimeout(() => {
       stdout.cancel().catch(() => {});
       stderr.cancel().catch(() => {});

@@ -99,7 +99,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   readonly #startFailures = new Map<Sandbox, number>();
   readonly #started = Promise.withResolvers<void>();
   readonly #timer: ReturnType<typeof setInterval>;
-  /** Number of set-aside processes per thread at which the next warning is logged. */
+  /** The next warning is logged when there are this many processes in `#aside` per thread. */
   #manyAside = 8;
   #readyCount = 0;
   /** CPU seconds of the processes that have exited. */
@@ -297,7 +297,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   #feed(): void {
     for (const [sandbox, waiting] of [...this.#queues]) {
       this.#dispatch(sandbox, waiting);
-      // A process that rejoins the pool can take requests at once.
+      // Dispatch again after making room: an already running process that rejoins the pool can take requests
+      // at once.
       if (waiting.length > 0 && this.#makeRoom(sandbox, waiting.length)) this.#dispatch(sandbox, waiting);
       this.#queues.delete(sandbox);
       if (waiting.length > 0) this.#queues.set(sandbox, waiting); // re-inserted last, for round-robin order
@@ -352,7 +353,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     else this.#setAside(process);
   }
 
-  /** Removes a process from the set-aside and spare processes. Returns whether it was one of them. */
+  /** Removes a process from `#aside` and `#spares`. Returns whether it was in either. */
   #forgetDisplaced(process: TaskProcess): boolean {
     return this.#aside.delete(process) || this.#spares.delete(process);
   }
@@ -488,7 +489,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     if (!end.wasReady) return []; // the tasks wait for the next process
     if (this.#keepsState) return entries; // the tasks may have started, and can't be rerun
     if (end.culprit !== undefined) return [end.culprit];
-    if (entries.some((entry) => entry.stopReason !== undefined)) return []; // killed to stop that task
+    // the process was killed to stop a task
+    if (entries.some((entry) => entry.stopReason !== undefined)) return [];
     // A task that was sent only just now may have found its process already dead.
     const mayBeOlder = end.isLeftOver || (entries[0]?.seconds ?? 0) <= ALREADY_DEAD_SECONDS;
     return blame(entries, { functionHash: end.functionHash, mayBeOlder }, this.entries.values());

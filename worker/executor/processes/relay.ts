@@ -71,7 +71,8 @@ function relay(
   const { stdin, stdout, pid, memoryUsage } = Deno;
   // Sending SIGKILL to this process needs no permission, and no task can block it.
   const end = () => process.kill(pid, "SIGKILL");
-  // A write fails if the worker has exited. Handle that here, as the main thread may be blocked.
+  // Kill the process on any error, such as a write that fails because the worker has exited. The relay does
+  // this itself, as the main thread may be blocked.
   addEventListener("error", end);
 
   const run = async ({ states, stops, lock, memoryBytes }: RelayStart) => {

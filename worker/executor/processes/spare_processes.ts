@@ -13,7 +13,9 @@ const PER_THREAD = 3;
 const MEMORY_SHARE = 0.25;
 /** Maximum milliseconds for which a spare process is kept. */
 const KEPT_MS = 30_000;
-/** CPU seconds after which a spare process counts as busy with something that a task left running. */
+/**
+ * A spare process that uses this many CPU seconds counts as busy: a task must have left code running in it.
+ */
 const BUSY_SECONDS = 0.5;
 
 /** The record of a spare process. */

@@ -82,8 +82,8 @@ export class Entry {
   /** Whether the task seceded in its latest run. Stays set after the process exits, for crash attribution. */
   hasSeceded = false;
   /**
-   * Factor by which the request may wait longer at the head of a process's queue before it is taken back. It
-   * doubles each time the request is taken back from there. Otherwise a request that every process is slow to
+   * Multiplier of the time that the request may wait at the head of a process's queue before the worker takes
+   * it back. The multiplier doubles each time that happens. Otherwise a request that every process is slow to
    * start would never run.
    */
   backOff = 1;
@@ -299,7 +299,8 @@ export class TaskProcess {
     this.taskCount += entries.length;
     const now = performance.now();
     if (this.#entries.size === 0) this.#progressAt = now;
-    // A seceded task may be blocking the process. If so, the next poll takes these requests back.
+    // Restart the count of polls without progress, so that the next poll takes these requests back if a
+    // seceded task is blocking the process.
     if (this.#seceded.size > 0) this.#silentPolls = 0;
     const slots: number[] = [];
     for (let i = 0; i < entries.length; i++) { // hot: per task
@@ -373,9 +374,9 @@ export class TaskProcess {
    * they can be rerun.
    */
   releaseWaiting(): void {
-    // If the process is still starting, still receiving a batch, or has only ever had one task, no other task
-    // is in the way. A request that was taken back would wait just as long in the next process, and might
-    // never run.
+    // Take nothing back if the process is still starting, is still receiving a batch, or has only ever had
+    // one task. No other task is delaying its requests then, so they would wait just as long in the next
+    // process, and might never run.
     if (!this.#isReady || this.#piping > 0 || this.taskCount === 1) return;
     const isSilent = this.#entries.size > 0 && this.#progressAt === this.#seenAt;
     this.#seenAt = this.#progressAt;
@@ -627,6 +628,6 @@ function writeAll(bytes: Uint8Array): void {
   try {
     runtime.print("stderr", bytes);
   } catch {
-    // A closed stderr must not take a worker down.
+    // Ignore the error: a closed stderr must not crash the worker.
   }
 }

@@ -54,7 +54,10 @@ export function leaksFiles(permissions: Permissions): boolean {
   return permissions.read !== true && (mayUseNpm(permissions) || HIDING_FLAGS === undefined);
 }
 
-/** Prefetches the parser for tasks that may create a client, but may not download npm packages. */
+/**
+ * Prefetches the JavaScript parser (acorn) that clients need, for tasks that may create a client but may not
+ * download npm packages.
+ */
 export async function fetchParser(permissions: Permissions): Promise<void> {
   if (mayUseNpm(permissions) || permissions.import === undefined || permissions.net === undefined) return;
   // If the import fails here, it fails again in the task that needs the parser, which reports the error.
@@ -75,7 +78,7 @@ export function flagsWithoutNpm({ read }: Permissions): string[] {
     "--no-npm",
     ...HIDING_FLAGS ?? ["--no-config"],
     `--import-map=data:application/json,${encodeURIComponent(JSON.stringify({ imports }))}`,
-    // Deno would split the path at a comma, and allow both parts.
+    // Skip paths with a comma: Deno would split the path there, and allow both parts.
     ...files.filter((path) => !path.includes(",")).map((path) => `--allow-read=${path}`),
   ];
 }

@@ -96,8 +96,8 @@ export class ExecutorThread {
   #freeCount = SLOTS;
   readonly #entries = new Entries();
   /**
-   * Medium frames are copied and transferred, not shared: V8 then counts their memory, and a task can own
-   * them.
+   * Packs tasks for the thread. Large frames are shared. Medium frames are copied and transferred instead, so
+   * that V8 counts their memory, and a task can own them.
    */
   readonly #packer = new TaskPacker<ArrayBufferLike>(shared, (frame) => new Uint8Array(frame).buffer);
   /** Entries that have seceded. */
@@ -308,7 +308,8 @@ export class ExecutorThread {
     for (const entry of [...this.#entries]) {
       this.#entries.delete(entry);
       entry.thread = undefined;
-      // A terminated thread can keep running for a moment, and must not start this task then.
+      // Mark a queued task as withdrawn: a terminated thread can keep running for a moment, and must not
+      // start it.
       const state = Atomics.compareExchange(
         this.#slots.states,
         entry.slot,

@@ -63,7 +63,7 @@ export class TaskActors {
    * keeps the calls in order.
    */
   readonly #queues = new Map<string, Fifo<Call>>();
-  /** The pending calls of each task, keyed by the task's stop promise. */
+  /** The pending calls of each task. The key is the promise that resolves when that task must stop. */
   readonly #awaited = new WeakMap<Promise<void>, Set<Call>>();
   /** One handle per actor, so that handles can be compared by identity, as in a `Set`. */
   readonly #handles = new Map<string, WeakRef<object>>();

@@ -21,9 +21,9 @@ const RELEASED_BYTES_MAX = 16 * 1024;
 /** Factor by which a function's longest run time decays with each further run. */
 const LONGEST_DECAY = 0.9;
 /**
- * After a run that took N ms, a function counts as slow for its next N runs. It may use a cache, and be slow
- * only on rare misses. Buffered outcomes are flushed before each run of a slow function, which in total costs
- * only a few percent of those N ms.
+ * After a run that took N ms, a function counts as slow for its next N runs, because it may be slow only
+ * occasionally, as on a cache miss. Before each run of a slow function, the buffered outcomes of earlier
+ * tasks are sent. In total, that costs only a few percent of those N ms.
  */
 const WARY_RUNS_PER_MS = 1;
 
@@ -36,7 +36,10 @@ export class LoadedFunction {
   #waryRuns = 0;
   /** Duration of the longest recent run in milliseconds; `Infinity` before the first run. */
   longest = Infinity;
-  /** Whether the function is compiled, and on the allow-list of `internal/syntax/plain_reads.ts`. */
+  /**
+   * Whether the function is compiled, and is known to only read its inputs
+   * (`internal/syntax/plain_reads.ts`).
+   */
   onlyReads = false;
   /** Whether Python is likely to read the function's results. */
   isForPython = false;

@@ -29,7 +29,7 @@ import type { Slots } from "../../channel/slots.ts";
 export interface StepFunction {
   /** Calls the step's function. */
   readonly call: (...args: unknown[]) => unknown;
-  /** Whether the function is on the allow-list: it modifies no argument, and retains nothing. */
+  /** Whether static analysis has shown that the function modifies no argument, and retains nothing. */
   readonly onlyReads: boolean;
 }
 
@@ -152,8 +152,9 @@ class Run {
 }
 
 /**
- * Whether the next step could see that a typed array covers only part of its buffer. For a view of a stored
- * result, only the offset is checked, because steps that get such views are not allowed to read `buffer`.
+ * Whether the next step could see that a typed array covers only part of its buffer. If the array is a view
+ * of a result in the worker's shared memory, only its offset is checked, because steps that get such views
+ * never read `buffer`.
  */
 function isPartOfBuffer(value: unknown): boolean {
   if (!ArrayBuffer.isView(value)) return false;

@@ -141,8 +141,8 @@ function decodeBody(body: Uint8Array): Readonly<Record<string, unknown>> {
 let callLater = (): (fn: () => unknown) => unknown => (fn) => fn();
 
 /**
- * Sets the wrapper for a module function's first call, which has to await the import. `later` is called
- * before the import, and returns the wrapper. This carries a task's time-out across the import.
+ * Lets a task's time-out apply to a function whose module must be imported first. `later` is called before
+ * the import starts. It returns a wrapper, through which the imported function is then called.
  */
 export function callImportedBy(later: typeof callLater): void {
   callLater = later;
@@ -173,7 +173,8 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
     : undefined;
   let fn: TaskFunction | undefined;
   let check: Imported["check"];
-  // Dynamic imports are known only once the function has finished, so they are verified then.
+  // Check the imported modules again when the function has finished, as only then are its dynamic imports
+  // known.
   const checked = (result: unknown) =>
     check !== undefined && result instanceof Promise ? result.finally(check) : result;
   const prepare = async (args: readonly unknown[]) => {

@@ -119,7 +119,7 @@ export class Builtins {
    */
   repair(): Change | undefined {
     if (this.#isIntact()) return undefined;
-    // Prototypes first: with a replaced prototype, any array access could run the task's code.
+    // Restore prototypes first: with a replaced prototype, any array access could run the task's code.
     const inherited = restorePrototypes(this.#owners);
     if (!inherited.isRepaired) return inherited;
     // Restore `Object.prototype` second, because property descriptors inherit anything that was added to it.

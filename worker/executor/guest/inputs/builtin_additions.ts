@@ -10,7 +10,10 @@ import { Buffer } from "node:buffer";
 
 const { getPrototypeOf, ownKeys } = Reflect;
 
-/** One value of each class that an input, or a function on the allow-list, can have. */
+/**
+ * One sample value of each built-in class that a task with shared inputs can use. The prototypes of these
+ * values are watched for added properties.
+ */
 const EXAMPLES: readonly unknown[] = [
   ...[
     [],

@@ -86,8 +86,8 @@ export class GcTrigger {
   }
 
   /**
-   * Whether the process would near its limit if each thread of this worker grew by half as much as this one
-   * has.
+   * Whether the process would come close to its memory limit if every thread of this worker grew by half of
+   * `growth`, which is this thread's own memory growth.
    *
    * @param dropped Bytes of shared memory that this thread has dropped. They alone never trigger a
    * collection, as the worker may still hold them.

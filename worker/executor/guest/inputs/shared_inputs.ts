@@ -61,7 +61,10 @@ interface Cached {
   task: object;
 }
 
-/** Each payload has three cache keys: for copies, for views, and for marked functions. */
+/**
+ * Each payload has three cache keys: for a decoded copy, for views of the stored result, and for the copy
+ * that `readOnly` functions get.
+ */
 const KEYS_PER_PAYLOAD = 3;
 
 /** The shared inputs of one thread. */
@@ -101,9 +104,9 @@ export class SharedInputs {
   }
 
   /**
-   * Returns how a task may use its inputs now. The allow-list assumes that the methods it names are the
-   * unmodified built-in ones. So it does not apply if built-ins were changed. Nor does it apply to a task
-   * that takes an actor, because an actor's methods can have any name.
+   * Returns how a task may use its inputs now. The static analysis that proves a function read-only
+   * (`plain_reads.ts`) assumes that the function calls only unmodified built-in methods. So its verdict is
+   * ignored if built-ins were changed, or if the task takes an actor, whose methods can have any name.
    */
   useFor(declared: InputUse, hasActor: boolean): InputUse {
     if (declared.sharing === "none") return declared;
@@ -112,7 +115,7 @@ export class SharedInputs {
     return isProven ? { ...declared, isReadOnly: false } : { ...declared, sharing: "none" };
   }
 
-  /** Notes that code outside of the allow-list may have run, and may have changed the built-ins. */
+  /** Notes that code which is not proven read-only may have run, so the built-ins must be checked again. */
   noteOtherCode(): void {
     this.#areBuiltinsOriginal = undefined;
   }
@@ -141,8 +144,8 @@ export class SharedInputs {
     const { isNeeded } = this.#latest;
     const value = this.#decode(job, use, input);
     const size = measureInput(value);
-    // The allow-list assumes that a `length` property is a size. If it were a buffer, `new
-    // Uint8Array(x.length)` would be a writable view of the cached value.
+    // Don't cache a value that has a buffer as a `length` property. The read-only analysis assumes that
+    // `length` is a size, but `new Uint8Array(x.length)` would then be a writable view of the cached value.
     const isSafe = use.isReadOnly || !size.hasBufferAsLength;
     const isCached = isSafe && size.heapBytes + size.bufferBytes >= REUSED_BYTES_MIN &&
       this.#cache.add(key, { value, task: job.task }, size, isNeeded);

@@ -30,7 +30,8 @@ function buffersAt(bytes: PackedBytes, places: readonly number[]): Uint8Array[] 
  */
 export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
   const index = bestFit(spares, nbytes);
-  if (index < 0) noteDropped(nbytes); // a spare buffer was counted on arrival
+  // Count new memory as dropped. A spare buffer was already counted when it arrived.
+  if (index < 0) noteDropped(nbytes);
   const memory = index < 0 ? sharedMemory(newSize(spares, nbytes)) : spares.splice(index, 1)[0] as Uint8Array;
   return memory.subarray(0, nbytes);
 }

@@ -123,8 +123,8 @@ function decodeOwn(batch: Batch, row: PackedValue, isRepeat: boolean): unknown {
 }
 
 /**
- * Whether a payload is plain data or columns. Decoding such a value copies all of its data, so its frame can
- * be read in place, without a copy.
+ * Whether a payload is plain data or in the columnar encoding. Decoding such a value copies all of its data,
+ * so its frame can be read in place, without a copy.
  */
 function isPlainOrColumns(batch: Batch, row: PackedValue): boolean { // hot: per input
   return row[0] === PLAIN || (row[0] === JAVASCRIPT && isColumns(firstFrame(batch, row)));
@@ -141,7 +141,8 @@ function firstFrame({ bytes }: Batch, row: PackedValue): Uint8Array { // hot: pe
 function claimViews(job: Job, position: number, row: PackedValue, validate: boolean): boolean {
   if (isPlainOrColumns(job.batch, row)) return false;
   const buffers = largeFramesOf(job.batch.bytes, row);
-  // Two inputs in the same memory would overlap in a result that contains both.
+  // Allow no views of a buffer that the task already has views of: the two inputs would overlap in a result
+  // that contains both.
   if (buffers.length === 0 || buffers.some((one) => !isShared(one) || job.viewed?.has(one))) return false;
   job.viewed ??= new Map();
   for (const buffer of buffers) {

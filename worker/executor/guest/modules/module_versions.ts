@@ -118,7 +118,7 @@ export function setHooks(): void {
   requireByVersion((url) => versionedFiles.has(url), requiredFile);
   setImportHooks({
     resolve: (name, context, next) => {
-      // In `node_modules`, Deno would drop the version.
+      // Resolve an uploaded module here, because Deno would drop the version from a URL in `node_modules`.
       if (known.get(name)?.text !== undefined) return { url: name, shortCircuit: true };
       const { parentURL = "" } = context;
       const parent = known.get(parentURL);

@@ -15,7 +15,10 @@ import { cancelledError, timeoutError } from "../../stop_errors.ts";
 
 /** Promises that notify a task's clients when the task must stop, and when it has ended. */
 interface ClientEnd extends Readonly<Record<"stopped" | "ended", PromiseWithResolvers<void>>> {
-  /** Whether the task has received its stop error, and so is exempt from further stop checks. */
+  /**
+   * Whether the task has received its cancellation or time-out error. It is then not interrupted again, so
+   * that it can clean up.
+   */
   isSpared: boolean;
 }
 
@@ -69,7 +72,7 @@ export class Job {
   viewed: Map<ArrayBufferLike, ViewedInput> | undefined = undefined;
   /** Whether a stop check has thrown in this task. */
   wasInterrupted = false;
-  /** Set if the task has a client, or has called an actor. */
+  /** Promises for the task's stop and end. Set only if the task has a client, or has called an actor. */
   clientEnd: ClientEnd | undefined = undefined;
   /** Whether the task has seceded. */
   hasSeceded = false;
@@ -99,8 +102,8 @@ export class Job {
   }
 
   /**
-   * Whether stop checks may throw in this task. A task with a client gets one stop error, from a wait or a
-   * stop check, and may then clean up undisturbed.
+   * Whether the stop checks inserted into the task's loops may throw. A task with a client gets its
+   * cancellation or time-out error only once, from a wait or a stop check, and may then clean up undisturbed.
    */
   get isStoppable(): boolean { // hot: per task
     return !this.isEnded && this.clientEnd?.isSpared !== true;
@@ -111,7 +114,7 @@ export class Job {
     return this.task[7]?.alone === true;
   }
 
-  /** Key of the preceding task in a series. */
+  /** Key of the task that must run directly before this one; see `ExecutionRequest.after`. */
   get after(): Key | undefined {
     return this.task[7]?.after;
   }

@@ -7,7 +7,10 @@
 
 import type { Key } from "../../../../protocol/messages/types/fields.ts";
 
-/** Milliseconds after which a series ends, so that other callers get their turn. */
+/**
+ * Milliseconds after which a series (one caller's back-to-back actor calls) ends, so that other callers get
+ * their turn.
+ */
 const SERIES_MS = 2;
 /** Bytes of results after which a series ends, as the caller may be slow to forward them. */
 const SERIES_BYTES = 2 ** 20;
