@@ -151,7 +151,8 @@ export class SchedulerShell {
       holders: (keys) => state.whoHas(keys),
       onLacking: (worker, keys) => driver.handle([{ op: "lacking", worker, keys }]),
       onUnreachable: (worker, keys, reason) => {
-        // If the scheduler is outside the workers' network, this is not the worker's fault.
+        // Report the worker as unreachable only if the scheduler is expected to reach workers. With
+        // `verifiesContact` off, the scheduler may simply be outside the workers' network.
         if (verifiesContact) driver.handle([{ op: "unreachable", worker, keys, reason }]);
       },
     }, platform);

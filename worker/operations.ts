@@ -122,11 +122,12 @@ export function workerOperations(
     update_data: (request, comm) => {
       started(); // throws while the worker is starting, when it cannot store values yet
       const values = new Map(Object.entries(request.data)) as Map<Key, Serialized>;
-      // Values from Python clients are not checked for orphans. The check could free a value that the client
-      // reports to the scheduler later, and the scheduler could not tell that such a report is stale.
+      // For a Python client, don't pass the connection, so that its values are never freed as unreported. The
+      // client may still report such a value later, and the scheduler could not tell that it has been freed.
       const taken = takeData(values, isPython(comm.peerInfo) ? undefined : comm);
       const reply = { ...taken, status: "OK" } as const;
-      // Backpressure: pausing the worker does not stop uploads, which can outrun spilling to disk.
+      // Delay the reply if spilling to disk has fallen behind, because pausing the worker does not stop
+      // uploads.
       return store.catchUp?.(sum(Object.values(taken.nbytes), (size) => size))?.then(() => reply) ?? reply;
     },
     run: (request, _comm, signal) => started().run(request, signal),
@@ -208,7 +209,8 @@ class DataServer {
       Math.ceil(TRANSFER_SHARE * (this.#memoryLimit() || Infinity)),
     );
     if (unread > maxBytes && !isPython(comm.peerInfo)) {
-      // The peer reacts by splitting the request in two. Python peers would not, so they are exempt.
+      // Refuse the request as too large, so that the peer splits it in two. Python peers can't, so they are
+      // exempt.
       await comm.write(errorReply(tooLarge("bytes", unread, maxBytes)));
       return DONT_REPLY;
     }
@@ -218,7 +220,8 @@ class DataServer {
     using place = large && this.#transfers.admit(large[0], large[1].nbytes);
     if (place === null) return { status: "busy" };
     const data: Record<string, Serialized> = {};
-    // Dask's Python scheduler also fetches on behalf of JavaScript clients, which name their serializer.
+    // Choose the format by the request's `serializers` if given, not by the peer's language: Dask's Python
+    // scheduler also fetches on behalf of JavaScript clients.
     const isForPython = serializers === undefined
       ? isPython(comm.peerInfo)
       : !serializers.includes("javascript");

@@ -197,8 +197,8 @@ export class ReconnectingWorker {
     const end = this.#clock.now() + limit;
     const level = lost instanceof Restarted ? "info" : "warning";
     logger[level](`Looking for a scheduler for ${limit / 1000} s, to register as a new worker`);
-    // A certificate rotation may have caused the disconnect. A failed reload is logged, and keeps the old
-    // certificates.
+    // Reload the certificates first, because their rotation may have caused the disconnect. If reloading
+    // fails, the error is logged and the old certificates stay in use.
     await this.#credentials.reload(undefined).catch(() => {});
     for (let cause: unknown = lost;;) {
       try {

@@ -430,8 +430,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#pool.liveness.watch({
       comm,
       address,
-      // A silent stream indicates a problem only during registration, which the scheduler answers
-      // immediately. If the stream dies later, the reply to a heartbeat reveals that.
+      // Expect traffic on the stream only during registration, which the scheduler answers immediately. Later
+      // the stream may be quiet, and the replies to heartbeats reveal whether it has died.
       isRegular: () => !this.#isRegistered,
       timeoutFactor: () => SCHEDULER_TIMEOUT_FACTOR,
       signs: () => this.#heartbeats.answers + (comm.receivedBytes ?? 0),

@@ -148,7 +148,9 @@ export class Driver {
     return (await this.askLater<"wait-for-workers">(request, signal)).workers;
   }
 
-  /** Waits until a worker has confirmed that it freed `keys`, or until the wait times out. */
+  /**
+   * Waits until a worker has confirmed that it freed `keys`, or until the state machine's timeout expires.
+   */
   async waitUntilFreed(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<void> {
     await this.askLater<"wait-until-freed">({ op: "wait-until-freed", worker, keys }, signal);
   }

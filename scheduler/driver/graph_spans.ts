@@ -33,7 +33,7 @@ export class GraphSpans {
     this.#clock = clock;
   }
 
-  /** Returns undefined if tracing is off. */
+  /** Creates a `GraphSpans`, or returns undefined if tracing is off. */
   static open(clock: Clock): GraphSpans | undefined {
     const tracing = Tracing.open();
     return tracing === undefined ? undefined : new GraphSpans(tracing, clock);

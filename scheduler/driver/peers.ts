@@ -165,7 +165,8 @@ export class Peers {
       this.sendToWorker(address, [{ op: "close", reason: "scheduler-close" }]);
     }
     for (const [client, { comm }] of this.clients) {
-      // A Python client that received `stream-closed` would never try to reconnect to a restarted scheduler.
+      // Don't send `stream-closed` to Python clients: they would never try to reconnect to a restarted
+      // scheduler.
       if (!isPython(comm.peerInfo)) this.sendToClient(client, [{ op: "stream-closed" }]);
     }
     const streams = [...this.workers.values(), ...this.clients.values()].map(({ stream }) => stream);
@@ -174,11 +175,12 @@ export class Peers {
 }
 
 function sendAll<Message>(stream: BatchedSend<Message> | undefined, messages: readonly Message[]): void {
-  if (stream === undefined || stream.closed) return; // the disconnect is already being handled
+  if (stream === undefined || stream.closed) return; // drop the messages: the peer has disconnected
   try {
     for (const message of messages) stream.send(message); // hot: per message
   } catch (error) {
-    // the backlog overflowed; the peer was dropped and logged
+    // Ignore `CommClosed`: the peer's send queue overflowed, and the stream has dropped the peer and logged
+    // that.
     if (!(error instanceof CommClosed)) throw error;
   }
 }

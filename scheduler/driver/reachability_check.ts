@@ -93,7 +93,7 @@ async function identityMismatch(
   { name, server_id }: RegisterWorker,
   signal: AbortSignal | undefined,
 ): Promise<string | undefined> {
-  // A Python worker answers no requests until it is registered.
+  // Skip the check for a Python worker, because it answers no requests until it is registered.
   if (isPython(comm.peerInfo)) return undefined;
   try {
     const { id } = await call(comm, WORKER_OPERATIONS.identity, {}, signal);

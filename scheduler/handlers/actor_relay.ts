@@ -27,7 +27,7 @@ export async function* relayCalls(
   { op: _, worker, ...request }: RelayedCalls,
   signal: AbortSignal,
 ): AsyncGenerator<ActorReplies> {
-  // A client must not be able to make the scheduler dial an arbitrary address.
+  // Relay only to a worker that holds the actor, so that a client can't make the scheduler dial any address.
   if (!state.holdersOf(request.actor).includes(worker)) {
     return yield { replies: [{ status: "lost" }], hasMore: false };
   }

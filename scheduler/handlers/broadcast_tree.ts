@@ -21,7 +21,10 @@ export class BroadcastTree {
   readonly #waiting = new Fifo<(source: Source) => void>();
   #hasFailed = false;
 
-  /** Calls `give` when a source is free. `give` resolves to whether `worker` has stored the values. */
+  /**
+   * Waits until a sender is free, then calls `give` with it to copy the values to `worker`. `give` resolves
+   * to whether `worker` has stored them.
+   */
   async inTurn(worker: Address, give: (source: Source) => Promise<boolean>): Promise<boolean> {
     const free = this.#hasFailed ? null : this.#free.pop();
     const source = free !== undefined ? free : await new Promise<Source>((go) => this.#waiting.push(go));

@@ -100,13 +100,13 @@ async function openProgress(
         : host.clock.sleep(milliseconds, signal),
     [Symbol.asyncDispose]: async () => {
       const lasting = new AbortController().signal; // the connection's signal may be aborted already
-      // fails only if the scheduler is closing
+      // Ignore errors: this request fails only if the scheduler is closing.
       await host.request({ op: "progress_end", id }, lasting).catch(() => {});
     },
   };
 }
 
-/** Returns a function that returns the runs of tasks that ended since its last call. */
+/** Returns a function that lists the task runs that have finished since that function was last called. */
 async function eventsSince(host: FeedHost, comm: Comm, signal: AbortSignal): Promise<() => Promise<unknown>> {
   const ask = async (from: number | null) =>
     await host.request({ op: "runs_since", from }, signal) as NewRuns;

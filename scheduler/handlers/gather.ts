@@ -38,7 +38,7 @@ const KEYS_LOGGED = 10;
 export interface GatherHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
-  /** Knows which values workers were told to free. */
+  /** The state machine, which tracks the keys that each worker was told to free. */
   readonly state: Pick<SchedulerState, "freesOf" | "willFree">;
   /** Returns the addresses of the workers that hold each key now; an empty list for an unknown key. */
   holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
@@ -102,7 +102,8 @@ export class Gatherer {
     }, signal);
     if (missing.length === 0) return { status: "OK", data: Object.fromEntries(data) };
     const shown = missing.slice(0, KEYS_LOGGED).join(", ") + (missing.length > KEYS_LOGGED ? ", …" : "");
-    // Clients repeat the request; the reason was logged the first time.
+    // If a worker was unreachable, log only at debug level: `#ask` has logged the cause, and clients keep
+    // retrying.
     if (wasReached) this.#log.write("clients", `Couldn't gather keys: ${shown}`);
     else logger.debug(`Couldn't gather keys: ${shown}`);
     return { status: "error", keys: missing };

@@ -41,7 +41,9 @@ export interface RestartHost {
   readonly clock: Clock;
 }
 
-/** What a restart of the whole cluster needs. It removes the workers before it contacts their nannies. */
+/**
+ * Dependencies for restarting the whole cluster, which removes the workers before contacting their nannies.
+ */
 export interface ClusterRestartHost extends RestartHost {
   /** Keeps answering the heartbeats of removed workers until their nannies restart them. */
   readonly watch: Pick<PeerLiveness, "leaveToNanny">;

@@ -44,8 +44,8 @@ const RELEASES_MS = 30;
 const WAIT_MAX = 3600;
 
 /**
- * For each key, the workers that stored its value, each with the number of `free-keys` commands that it had
- * processed at that time.
+ * Maps each key to the workers that stored its value. Each worker is mapped to the number of `free-keys`
+ * commands that it had processed when it stored the value.
  */
 type Holders = ReadonlyMap<Key, Map<Address, number>>;
 
@@ -103,7 +103,8 @@ export class ScatterRelay {
     const { client, data, broadcast, workers, timeout, typescript } = request;
     const { driver, state, peers, clock } = this.#host;
     const keys = Object.keys(data) as Key[];
-    // The request may have overtaken a release of the same key, which would then free the new value.
+    // If the client already holds one of these keys, wait briefly. Its release of that key may still be on
+    // the way, and would free the new value if it arrived later.
     if (peers.isPythonClient(client) && keys.some((key) => state.isWanted(key, client))) {
       await clock.sleep(RELEASES_MS, signal);
     }
@@ -146,9 +147,9 @@ export class ScatterRelay {
     };
     const copies = copiesOf(broadcast, running.length);
     using atEnd = new DisposableStack();
-    // While the scheduler waits for one worker, another worker that already stored its values may leave, or
-    // be told to free the same key. `#give` only watches its own worker, so those cases are retried here.
-    // `#give` does its own retries first, so that a worker on which they all fail is skipped.
+    // Scatter again if a value was lost: while the scheduler waits for one worker, another worker that
+    // already stored its values may leave, or be told to free the same key. `#give` retries only for the
+    // single worker that it sends to, and a worker on which all those attempts fail is skipped.
     for (let tries = 1; tries <= TRIES; tries++) {
       const passOn = this.#withPeerFetches(data, running, copies, give, atEnd);
       await scatterToWorkers(data, running, copies, turn, passOn);

@@ -9,7 +9,9 @@ import type { Address, RawMessage } from "../../protocol/messages/types/fields.t
 import type { Broadcast } from "../driver/broadcast.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
-/** Maximum number of consecutive attempts to notify the workers during which none of them acknowledges. */
+/**
+ * Number of attempts to notify the workers before giving up. The count restarts when any worker acknowledges.
+ */
 const INPUTS_TRIES = 5;
 /**
  * Milliseconds between two attempts. Polling is needed because no event signals that a worker has recovered.

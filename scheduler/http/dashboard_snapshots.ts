@@ -47,9 +47,9 @@ export class DashboardSnapshots {
   readonly #source: SnapshotSource;
   readonly #encoder = new TextEncoder();
   #moments: KeptMoment[] = [];
-  /** The latest tables, and the number of the sample with which they were taken. */
+  /** The latest tables of workers and tasks, and the sequence number of the snapshot that included them. */
   #present: Omit<KeptMoment, "time"> = { number: 0, event: new Uint8Array() };
-  /** Earliest time at which a snapshot includes the tables again. */
+  /** Earliest time at which a snapshot includes the tables of workers and tasks again. */
   #nextPresent = -Infinity;
   #count = 0;
   /** Earliest time of the next snapshot. */

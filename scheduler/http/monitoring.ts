@@ -33,7 +33,7 @@ export interface MonitoredScheduler extends MetricsHost {
 /** Returns the HTTP routes by path. */
 export function monitoringRoutes(scheduler: MonitoredScheduler): Routes {
   const { clock } = scheduler;
-  // the first request enables these totals
+  // Request the task run totals once now, because the scheduler only starts counting at the first request.
   void scheduler.request({ op: "run_totals" }, new AbortController().signal);
   const numbers = ttlCached(clock, CACHE_MS, (signal) => counts(scheduler, signal));
   const metrics = ttlCached(clock, CACHE_MS, (signal) => metricsText(scheduler, signal));

@@ -248,7 +248,7 @@ export class GraphQueue {
         if (refusal !== undefined) break;
         if (tried.size > 0) {
           await this.#waitForWorker(RETRY_DELAY_SECONDS, signal);
-          tried.clear(); // a worker that was started again may have its old address
+          tried.clear(); // allow all workers again: a restarted one may have its old address
           continue;
         }
         this.#host.onWait(client, graphs.length);
@@ -261,7 +261,7 @@ export class GraphQueue {
         if (tries === 0 && areSmall(graphs)) return await this.#askTwoIfSlow(worker, tried, ask, signal);
         return await ask(worker, tries > 0, signal);
       } catch {
-        // `ask` has recorded the reason.
+        // Try the next worker. `ask` has already recorded why this attempt failed.
       }
     }
     if (hasCrashedTwo) return await this.#oneByOne(client, graphs, signal, tried);

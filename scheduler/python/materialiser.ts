@@ -36,7 +36,10 @@ const FUNCTION = encodePickle(new PyObject(EVAL, READ_GRAPHS));
 /** A pickle that consists of one out-of-band buffer: PROTO 5, NEXT_BUFFER, STOP. */
 const ONE_BUFFER = Uint8Array.of(0x80, 5, 0x97, 0x2e);
 
-/** Inline bytes, or the index of a large frame. The request's frames come first, then the reply's. */
+/**
+ * Either the bytes themselves, or an index into the list of large frames. That list has the request's frames
+ * first, then the reply's.
+ */
 type Piece = Uint8Array | number;
 
 /** The result for one graph, in the format that the Python worker returns. */

@@ -116,7 +116,7 @@ function permitted(
   return messages.filter((message) => {
     const op = ruleFor(message);
     if (mayUse(CLIENT_STREAM[op].access, grant)) return true;
-    // The user did not ask for these topics, so deny them silently.
+    // Deny a subscription silently if the client made it automatically, without its user asking.
     if (message.op === "subscribe-topic" && isAutomaticSubscription(comm, message.topic)) return false;
     countRefusal();
     const reason = whyDenied(CLIENT_STREAM[op].access, peer.name, grant);

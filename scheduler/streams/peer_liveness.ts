@@ -37,7 +37,7 @@ export class PeerLiveness {
   readonly #lost = new Set<Address>();
   /** Workers that were removed, and whose nannies are being asked to restart them. */
   readonly #replaced = new Set<Address>();
-  /** Multiplexed connections that are watched on behalf of the clients on their channels. */
+  /** Multiplexed connections that are already being watched. Each carries the streams of several clients. */
   readonly #carriers = new WeakSet<Comm>();
 
   constructor(liveness: LivenessMonitor, peers: Peers) {
@@ -90,7 +90,8 @@ export class PeerLiveness {
       return { status: "OK", time, "heartbeat-interval": REPLACED_INTERVAL };
     }
     if (this.#lost.has(address)) return { ...reply, lost: true };
-    // An unknown worker that still has its stream was removed on purpose by this scheduler.
+    // If the worker is unknown but its stream is still open, the scheduler removed it on purpose. Reply with
+    // `lost: false`, so that it does not rejoin.
     return reply.status === "missing" && peer !== undefined ? { ...reply, lost: false } : reply;
   }
 

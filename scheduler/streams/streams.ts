@@ -94,7 +94,8 @@ export class Streams {
     if (unfit !== undefined) throw new MessageError(unfit);
     const departed = this.#departed.get(client);
     if (departed?.owner === ownerOf(comm)) {
-      // Python clients reconnect under their old name, and give up if they are refused or have to wait.
+      // The same client is reconnecting under its old name, as Python clients do. Drop its pending graphs so
+      // that its old registration ends now: a Python client gives up if it is refused or has to wait.
       graphs.forget(client);
       await departed.removed;
     }
@@ -261,7 +262,7 @@ export class Streams {
       const end = await handleStream(comm, inbox, workerStreamParts, first);
       logInvalidMessage(log, end, comm, `worker ${address}`);
     } finally {
-      // Another worker may have registered with the same address by now.
+      // Remove the worker only if no other worker has registered with the same address meanwhile.
       if (peers.workers.get(address) === peer) {
         const stimulusId = `handle-worker-cleanup-${clock.time()}`;
         driver.handle([{ op: "remove-worker", worker: address, stimulusId }]);

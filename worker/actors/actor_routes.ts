@@ -26,8 +26,9 @@ import { checkNet } from "./task_connection_proxy.ts";
 const { actor_execute: EXECUTE } = WORKER_OPERATIONS;
 
 /**
- * A reply is cut off after this many bytes of results. The task's thread resends the remaining calls once it
- * has read them, so that results do not pile up while the task computes.
+ * Bytes of results after which an actor stops running the calls of one request. The calling task's thread
+ * resends the remaining calls once it has read those results, so that results do not pile up while it
+ * computes.
  */
 const RESULT_BYTES = 4 * 2 ** 20;
 

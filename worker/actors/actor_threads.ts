@@ -34,7 +34,7 @@ const IDLE_MS = 1000;
  * `memoryLimit` is in bytes; 0 for no limit.
  */
 export function defaultActorThreads({ nthreads, isSandbox }: Executor, memoryLimit = 0): number {
-  if (isSandbox === true) return Infinity; // the process executor is chosen for isolation
+  if (isSandbox === true) return Infinity; // no sharing: the process executor is meant to isolate
   return Math.max(nthreads, Math.min(extraThreadLimit(memoryLimit), OWN_THREADS_MAX));
 }
 
@@ -50,7 +50,7 @@ export interface ActorThreadsParts {
   ) => Promise<Executor>;
   /** Maximum number of actors with a dedicated thread. */
   readonly ownThreads: number;
-  /** Called when a request secedes to wait for other tasks, after running for `seconds`. */
+  /** Called when a request that has run for `seconds` secedes: it frees its slot to wait for other tasks. */
   readonly onSecede: (key: Key, seconds: number) => void;
 }
 
@@ -82,7 +82,7 @@ export class ActorThread {
       keepsState: true,
       isIrreplaceable: isShared,
       onSecede: (key, seconds) => {
-        this.endConstruction(key); // the constructor may wait for an actor queued behind it
+        this.endConstruction(key); // start the next constructor: this one may be waiting for it
         onSecede(key, seconds);
       },
       onOutcomes: (outcomes) => outcomes.forEach((outcome) => this.#take(outcome)),
@@ -148,15 +148,18 @@ export class ActorThread {
   }
 
   /**
-   * Queues a request that constructs an actor. It occupies a construction slot until
-   * {@linkcode endConstruction}.
+   * Queues a request that constructs an actor. Once started, it counts towards the limit on concurrent
+   * constructions until {@linkcode endConstruction} is called.
    */
   make(request: ExecutionRequest, take: OutcomeHandler): void {
     this.#toMake.set(request.key, [request, take]);
     this.#startConstructions();
   }
 
-  /** Frees an actor's construction slot, or cancels its construction if that is still queued. */
+  /**
+   * Lets the next queued construction start in place of this actor's, or cancels this one if it is still
+   * queued.
+   */
   endConstruction(key: Key): void {
     this.#toMake.delete(key);
     if (this.#making.delete(key)) this.#startConstructions();

@@ -69,7 +69,8 @@ export class Actors implements AsyncDisposable {
   make(request: ExecutionRequest, body: Uint8Array | undefined): void {
     const { key, runId } = request;
     const thread = this.#threads.join(request);
-    // Another actor on this thread may compute for hours, so secede rather than block a task slot.
+    // If the thread is busy, secede: give up the construction's place among the worker's running tasks.
+    // Another actor on this thread may compute for hours, and other tasks should not wait for that.
     if (thread.hasRequests) queueMicrotask(() => this.#secede(key, 0));
     const actor = new Actor(++this.#count, request, thread, (outcome) => {
       if (this.#actors.get(key) !== actor) return;
@@ -84,7 +85,10 @@ export class Actors implements AsyncDisposable {
     });
   }
 
-  /** Frees the task slot of an actor's construction. Method calls do not occupy task slots. */
+  /**
+   * Stops counting an actor's construction as a running task. Does nothing for method calls, which never
+   * count.
+   */
   #secede(key: Key, seconds: number): void {
     if (this.#actors.get(key)?.making !== undefined) this.#parts.onSecede(key, seconds);
   }
@@ -125,8 +129,8 @@ export class Actors implements AsyncDisposable {
 
   /**
    * Runs method calls in order, and yields their replies. Replies are normally yielded together at the end,
-   * but earlier if a call is slow. Stops if the actor turns out to be lost. No new series of calls is started
-   * once the results exceed `resultBytes`.
+   * but earlier if a call is slow. Stops if the actor turns out to be lost. No new batch (series) of calls is
+   * started once the results exceed `resultBytes`.
    */
   async *call(
     key: Key,
@@ -135,7 +139,8 @@ export class Actors implements AsyncDisposable {
     resultBytes = Infinity,
   ): AsyncGenerator<ActorReplies> {
     const actor = this.#actors.get(key);
-    // A closing worker destroys its actors before it drops their keys.
+    // Throw if the key belongs to an ordinary result. Skip this check while the worker closes, because its
+    // actors are then destroyed before their keys are dropped.
     if (actor === undefined && !this.#isClosed && this.#parts.hasResult(key)) {
       throw new TypeError(
         `"${key}" is the key of a result, not of an actor. Create actors with client.actor()`,
@@ -145,7 +150,10 @@ export class Actors implements AsyncDisposable {
     let replies: ActorReply[] = [];
     let bytes = 0;
     let answered = 0;
-    /** The submitted calls that are still unanswered, and the index of their series' first call. */
+    /**
+     * The unanswered calls of the current batch (series), and the index in `calls` at which that batch
+     * starts.
+     */
     let series: Call[] = [];
     let first = 0;
     while (answered < calls.length && replies.at(-1)?.status !== "lost") {
@@ -188,7 +196,10 @@ export class Actors implements AsyncDisposable {
     }
   }
 
-  /** Waits for the first call of a series, then removes the finished calls and returns their replies. */
+  /**
+   * Waits for the first call of a batch (`series`), then removes the finished calls and returns their
+   * replies.
+   */
   async #takeReplies(key: Key, actor: Actor, series: Call[]): Promise<ActorReply[]> {
     await series[0]?.ended();
     const replies: ActorReply[] = [];
@@ -201,10 +212,13 @@ export class Actors implements AsyncDisposable {
     return replies.length > 0 ? replies : await this.#endSeries(key, actor, series.splice(0));
   }
 
-  /** Returns the replies for the rest of a series, starting at the first call that did not succeed. */
+  /**
+   * Returns the replies for the rest of a batch of calls, starting at the first call that did not succeed.
+   */
   async #endSeries(key: Key, actor: Actor, rest: readonly Call[]): Promise<ActorReply[]> {
     for (const call of rest) await call.ended();
-    // If the actor was lost, so were the outcomes of its calls, and more than one of them may have started.
+    // Treat every call up to the last one that was not withdrawn as started. If the actor was lost, so were
+    // the outcomes of its calls, and more than one of them may have run.
     const begun = rest.slice(0, rest.findLastIndex(({ outcome }) => outcome?.kind !== "withdrawn") + 1);
     if (begun.length === 0) return [];
     const outcome = begun[0]?.outcome;
@@ -307,7 +321,10 @@ class Actor {
     });
   }
 
-  /** Submits calls as a series, or only the first call if the executor does not support series. */
+  /**
+   * Submits calls as a series (a batch that runs in order), or only the first call if the executor can't run
+   * series.
+   */
   call(calls: readonly TaskArguments[]): Call[] {
     if (this.#isClosed) {
       const call = new Call();

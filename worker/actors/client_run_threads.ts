@@ -120,7 +120,10 @@ export class RunThreads {
     return call.promise.finally(stop);
   }
 
-  /** Starts threads for queued calls or, at the thread limit, starts the timeout for their wait. */
+  /**
+   * Starts threads for queued calls. If no more threads are allowed, starts the timer that fails queued
+   * calls.
+   */
   #serveWaiting(): void {
     if (this.#isStarting || this.#waiting.size === 0) return;
     if (this.#scope.signal.aborted) return this.#refuseWaiting("the worker is closing");

@@ -118,7 +118,7 @@ export class TaskConnectionProxy implements ProxyServer {
       freeChunk(bytes);
       if (getsReceipt) this.#answer({ kind: "taken", id });
     } catch {
-      // The read loop in `#open` reports the error.
+      // Ignore the write error: the read loop in `#open` reports the broken connection.
     }
   }
 

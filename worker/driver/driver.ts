@@ -334,8 +334,8 @@ export class WorkerDriver {
    * Stores values that a client scattered. Returns the size of each accepted value, and the state machine's
    * count of keys freed so far.
    *
-   * @param sender The connection on which the values arrived. If given, the values are checked for orphans
-   * after it closes.
+   * @param sender The connection on which the values arrived. If given, then after it closes, the scheduler
+   * is asked to free any of the values that the client never reported.
    */
   takeData(
     data: ReadonlyMap<Key, Serialized>,
@@ -525,7 +525,7 @@ export class WorkerDriver {
   #storeResults(results: Results): Map<Key, number> {
     const kept = new StringMap<Key, number>();
     for (const [key, value] of results) {
-      // A client may have scattered the same key in the meantime.
+      // Keep a value that is already stored: a client may have scattered the same key during the transfer.
       if (!this.#parts.store.has(key)) this.#parts.store.set(key, detachedCopy(value));
       kept.set(key, value.nbytes);
     }

@@ -139,7 +139,7 @@ function forJson(value: unknown, seen: Set<unknown>): unknown {
   if (seen.has(value)) return "(as before)";
   seen.add(value);
   if (value instanceof RegExp) return String(value).slice(0, ARGUMENTS_MAX);
-  // Return an object, because `name` and `message` need not be strings.
+  // Return an object instead of a formatted string, because `name` and `message` may not be strings.
   if (value instanceof Error) return { name: value.name, message: value.message };
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) {
     return `(${typenameOf(value)} of ${value.byteLength} bytes)`;

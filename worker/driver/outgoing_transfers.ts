@@ -19,7 +19,7 @@ export const LARGE_BYTES = 64 * 2 ** 20;
 const READERS_MAX = 2;
 /**
  * Minimum transfer rate of a large result, in bytes per millisecond. A worker that fetches more slowly leaves
- * the network idle, so its reader slot is given to another worker.
+ * the network idle, so it stops counting towards `READERS_MAX` and another worker may fetch the result.
  */
 const READER_RATE = 10_000;
 
@@ -69,15 +69,15 @@ export class Transfers {
     });
   }
 
-  /** Whether all reader slots for a large result are in use. */
+  /** Whether the maximum number of workers are already fetching the large result `key`. */
   isSaturated(key: Key): boolean { // hot: per result
     return this.#readers.size > 0 && (this.#readers.get(key) ?? 0) >= READERS_MAX;
   }
 
   /**
-   * Reserves a reader slot for a large result until the returned handle is disposed of. Returns null if no
-   * slot is free. With few concurrent readers, each finishes sooner and can then serve the result to other
-   * workers, so the result spreads as a tree.
+   * Counts one more worker as fetching a large result, until the returned handle is disposed of. Returns null
+   * if the limit is reached. With few concurrent readers, each finishes sooner and can then serve the result
+   * to other workers, so the result spreads as a tree.
    */
   admit(key: Key, nbytes: number): Disposable | null {
     if (this.isSaturated(key)) return null;

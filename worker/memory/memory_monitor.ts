@@ -23,10 +23,10 @@ const SETTLING_CHECKS = 30;
  * a third of a core.
  */
 const QUIET_CHECKS = 100;
-/** Maximum number of checks by which a garbage collection is deferred. */
+/** Maximum number of memory checks for which a garbage collection is delayed. */
 const MAX_DELAY_CHECKS = 10;
 /**
- * A garbage collection is no longer deferred once garbage amounts to this fraction of the memory that is left
+ * A garbage collection is no longer delayed once garbage amounts to this fraction of the memory that is left
  * below the `terminate` threshold.
  */
 const GARBAGE_SHARE = 1 / 3;
@@ -84,7 +84,7 @@ export class MemoryMonitor implements Disposable {
   /** Headroom in bytes before the nanny kills the process; undefined if no trimming is needed. */
   #trimRoom: number | undefined = undefined;
   #isPaused = false;
-  /** Consecutive checks at which the worker was paused with nothing left to free. */
+  /** Number of consecutive memory checks at which the worker was paused with nothing left to free. */
   #idleChecks = 0;
   /**
    * The memory usage, in bytes, at the time when the worker had nothing left to free. The system allocator
@@ -175,8 +175,8 @@ export class MemoryMonitor implements Disposable {
   }
 
   /**
-   * Whether a garbage collection can be deferred until more results are spilled. A collection costs the same
-   * regardless of how much it frees.
+   * Whether a garbage collection can be delayed until more results are spilled. Delaying saves time, because
+   * a collection costs the same regardless of how much it frees.
    */
   #mayDelayCollection(share: number): boolean {
     const { limit, thresholds, evict, results, dropped } = this.#parts;

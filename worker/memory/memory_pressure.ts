@@ -32,7 +32,7 @@ export interface Relief {
  */
 export const TRANSFER_SHARE = 0.01;
 
-/** Number of checks for which memory keeps growing before a pause takes effect. */
+/** Number of periodic memory checks for which usage keeps growing after the worker decides to pause. */
 const PAUSE_LAG_CHECKS = 3;
 
 /**
@@ -68,7 +68,8 @@ export function pressureResponse(
     Math.min(stuck + limit * STUCK_MARGIN, limit * Math.min(terminate, HARD_LIMIT)),
   );
   const isLow = used > limit * spill;
-  // A pause takes effect late: running tasks still finish, and spilling produces garbage.
+  // Pause early if usage is about to reach the `terminate` threshold. A pause takes effect late, because
+  // running tasks still finish and spilling produces garbage.
   const isUrgent = isLow && pause < Infinity && used + PAUSE_LAG_CHECKS * growth > limit * terminate;
   return { evict: isLow ? Math.ceil(used - goal) : 0, isPaused: used > pauseAt || isUrgent };
 }

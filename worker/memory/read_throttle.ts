@@ -14,7 +14,8 @@ import { Fifo } from "../../internal/collections/fifo.ts";
  */
 const WAIT_CHECKS_MAX = 20;
 /**
- * Maximum milliseconds for which reads are held back. A closing worker has only seconds to move its results.
+ * Maximum milliseconds for which reads are held back. Short, because a closing worker has only seconds to
+ * read its spilled results and move them to other workers.
  */
 const WAIT_MS_MAX = 2000;
 /** Bytes that may be read before `hasRoom` is called again. Calling it costs as much as a small read. */

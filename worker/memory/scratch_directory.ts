@@ -66,7 +66,7 @@ export async function removeStaleDirectories(parent: string): Promise<void> {
       logger.info(`Removing "${path}", which a worker left behind`);
       await removeFolder(path);
     } catch (error) {
-      // Another worker removed the directory first, or it belongs to another user.
+      // Skip this directory: another worker removed it first, or it belongs to another user.
       logger.debug(`Cannot remove "${path}": ${messageOf(error)}`);
     }
   }
@@ -74,7 +74,8 @@ export async function removeStaleDirectories(parent: string): Promise<void> {
 
 /**
  * Returns the path of the shared scratch directory; undefined if it is missing or belongs to another user.
- * Another user could put a named pipe there, and opening that would block forever.
+ * Another user's directory is not cleaned, because it could contain a named pipe that blocks forever when
+ * opened.
  */
 async function sharedToClean(parent: string): Promise<string | undefined> {
   const mayScan = (folder: string) =>
@@ -148,7 +149,10 @@ function lockOf(path: string): string {
   return `${path}.lock`;
 }
 
-/** Takes the lock that marks a worker's directory as in use. Lustre and NFS may be mounted without locks. */
+/**
+ * Takes the lock that marks a worker's directory as in use. A failure is only a warning, because Lustre and
+ * NFS may be mounted without support for locks.
+ */
 async function hold(lock: Deno.FsFile, path: string): Promise<void> {
   try {
     await lock.lock(true);

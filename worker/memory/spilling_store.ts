@@ -40,8 +40,8 @@ const FILE_RESULTS_MAX = 1000;
 const RETRY_MS = 10_000;
 
 /**
- * When spilling falls behind, the reply to an upload is delayed by up to 1 ms for every this many bytes
- * uploaded. Small uploads therefore hardly wait.
+ * When spilling falls behind, the reply to a client that scatters data is delayed by up to 1 ms for every
+ * this many bytes that it uploaded. Small uploads therefore hardly wait.
  */
 const UPLOAD_BYTES_PER_MS = 4000;
 /** Maximum delay of an upload's reply, in ms; well below the client's timeout. */

@@ -123,7 +123,7 @@ export class WorkerMemory implements AsyncDisposable {
       await removeStaleDirectories(directory).catch((error) =>
         logger.warning(`Cannot clean up leftovers of other workers in "${directory}": ${messageOf(error)}`)
       );
-      // after the clean-up, which frees disk space
+      // Create and test the directory only after the clean-up above, which may free space on a full disk.
       if (settings.directory !== undefined) await makeParent(directory);
     }
     return new WorkerMemory(settings, limit, directory, clock, onLost);
@@ -184,7 +184,7 @@ export class WorkerMemory implements AsyncDisposable {
     await this.#scope?.close();
     if (!(this.store instanceof SpillingStore)) return;
     await this.store[Symbol.asyncDispose]().catch((error) =>
-      // The worker closes regardless.
+      // Only log the failure, because it must not stop the worker from closing.
       logger.warning(`Cannot remove results from "${this.directory}": ${messageOf(error)}`)
     );
   }

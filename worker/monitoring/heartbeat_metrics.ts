@@ -33,8 +33,11 @@ export class Metrics {
   }
 
   /**
-   * Takes a sample. `stored`: bytes of results by tier. `taskCounts`: number of tasks by state. `bandwidth`:
-   * bytes per second of transfers.
+   * Returns the current metrics.
+   *
+   * @param stored Bytes of results in memory and on disk.
+   * @param taskCounts Number of tasks by state.
+   * @param bandwidth Estimated transfer rate from other workers, in bytes per second.
    */
   sample(
     stored: StoredBytes,

@@ -54,8 +54,8 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     needed: ["net", "read"],
     withheld: ["run"],
     known: optionalPermissions(options, config),
-    // These flags are omitted if the process gets `--allow-all`. They would restrict `--allow-run`, and Deno
-    // then refuses to spawn processes if LD_LIBRARY_PATH is set.
+    // The executor's flags are omitted if the process gets `--allow-all`. They would narrow `--allow-run` to
+    // one program, and Deno then refuses to spawn processes if LD_LIBRARY_PATH is set.
     unlessAll: await executorFlags(options, config),
     given: options.denoFlags ?? [],
   });
@@ -118,7 +118,8 @@ export class WaitingProcess implements AsyncDisposable {
       onMessage: (message) => this.#listener?.onMessage(message),
       onLine: (line) => {
         if (this.#listener !== undefined) return this.#listener.onLine(line);
-        // Before the start message is sent, any output comes from Deno itself.
+        // The worker has not started yet, so this output comes from Deno itself. Relay it with the worker's
+        // name.
         passOn({ ...line, text: relayedLine(line.text, name ?? `worker ${this.#child.pid}`) });
       },
     });

@@ -164,7 +164,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const addresses = checkAddresses(address, own, links, config);
     using search = new SchedulerSearch(addresses.scheduler, { signal, timeout, links, platform, logger });
     await using stack = new AsyncDisposableStack();
-    // Watch the certificate files already, because they may be rotated while the nanny looks for its
+    // Start watching the certificate files now, because they may be rotated while the nanny looks for its
     // scheduler.
     const credentials = stack.use(new Credentials(links.context));
     const comm = await search.reach();
@@ -333,7 +333,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     }
     const own = [...this.#resources.preloads, ...this.#options.plugins ?? []];
     const shipped = reply["nanny-plugins"];
-    // Plugins set up the environment of new processes, so a process that was spawned early cannot be used.
+    // If there are plugins, kill the process that was spawned early: plugins may change the environment, and
+    // that affects only processes that are spawned afterwards.
     if (own.length + Object.keys(shipped).length > 0) await this.#resources.first?.[Symbol.asyncDispose]();
     await this.#plugins.start(own, signal, { shipped, add: (name, plugin) => this.addPlugin(name, plugin) });
     logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);
@@ -390,7 +391,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const options = workerOptionsOf(this.#options);
     const task: WorkerStartMessage = {
       scheduler: this.#scheduler,
-      // The copy of `security` includes the private keys.
+      // Copy `security` to a plain object, so that its private keys are sent to the worker's process too.
       options: { ...options, ...security !== undefined && { security: { ...security } } },
       config: recipeOf(config, launch.env),
       nanny: this.address,

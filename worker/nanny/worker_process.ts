@@ -42,7 +42,8 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
     const config = configBy(recipe);
     announceConfig(config, "worker");
     announceOwnProcess();
-    // Check again, because this process has its own environment and rereads the configuration files.
+    // Stop the pre-started threads if this process's configuration rules them out. It can differ from the
+    // nanny's, because this process has its own environment and rereads the configuration files.
     if (!mayStartThreads(options, config)) await ahead[Symbol.asyncDispose]();
     const deathTimeout = options.deathTimeout ?? (task.isReplacement ? REPLACEMENT_MS : undefined);
     const starting = ReconnectingWorker.start(scheduler, {

@@ -123,7 +123,8 @@ export class DaskCommands {
         commands.push({ ...message, resource_restrictions: ownResources(message["resource_restrictions"]) });
         break;
       case "steal-request":
-        // A short task may be queued in a thread, where stealing cannot reach it, so also recall it.
+        // Also send `recall-tasks`, because `steal-request` can't take back a task that is queued in a
+        // thread.
         commands.push(message, { op: "recall-tasks", keys: [key], stimulus_id });
         break;
       case "worker-status-change":

@@ -11,7 +11,7 @@ import type { WorkerMachine } from "./machine.ts";
 import { State, type TaskState, urgencyOf } from "./task_state.ts";
 import { transition } from "./transitions.ts";
 
-/** Starts ready tasks in priority order while there are free slots. */
+/** Sends ready tasks to the executor in priority order, as long as it has room for them. */
 export function ensureComputing(m: WorkerMachine): void { // hot: per batch
   if (!m.running) return;
   let ts = m.nextReady();

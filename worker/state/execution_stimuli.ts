@@ -18,7 +18,9 @@ import type {
 } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";
 
-/** Records that a task has finished, and frees its slot. `seconds` is its run time, if known. */
+/**
+ * Records that a task has finished, and frees its place in the executor. `seconds` is its run time, if known.
+ */
 function executionDone(m: WorkerMachine, ts: TaskState, seconds: number | undefined): void { // hot: per task
   assertTask(!ts.done, ts, "finished twice");
   ts.done = true;
@@ -75,7 +77,7 @@ export function executeFailure(m: WorkerMachine, stimulus: ExecuteFailure): void
   m.recommend(ts, State.ERROR, stimulus);
 }
 
-/** Handles a task that seceded: it keeps running without occupying a slot. */
+/** Handles a task that seceded: it keeps running, but no longer counts towards the limit on running tasks. */
 export function secede(m: WorkerMachine, stimulus: Secede): void {
   const ts = m.tasks.get(stimulus.key);
   if (ts?.state === State.EXECUTING) m.recommend(ts, State.LONG_RUNNING, stimulus);

@@ -6,7 +6,10 @@
 
 import type { WorkerMachine } from "./machine.ts";
 
-/** Number of tasks that can close their clients within one grace period. This takes 0.125 s when idle. */
+/**
+ * Number of interrupted tasks that can close their own `Client` connections within one grace period. Closing
+ * this many takes 0.125 s on an idle machine.
+ */
 const CLIENTS_PER_GRACE = 200;
 
 /**

@@ -9,8 +9,8 @@
 import type { TaskState } from "./task_state.ts";
 
 /**
- * Bytes from which a task's inputs count as large, singly or in total. A task that adds fewer bytes of inputs
- * may always be queued, because even a full queue of such tasks fits in memory.
+ * Size in bytes from which a task's inputs count as large, singly or in total. A task whose new inputs are
+ * smaller than this may always be queued, because even a full queue of such tasks fits in memory.
  */
 const LARGE = 1 << 18;
 /**

@@ -94,7 +94,9 @@ export class WorkerMachine {
   readonly ready = new Heap<TaskState>(isBefore);
   /** Tasks in `CONSTRAINED`: ready, but requiring abstract resources. */
   readonly constrained = new ConstrainedTasks();
-  /** Tasks that occupy a slot: those in `EXECUTING`, or cancelled or resumed from that state. */
+  /**
+   * Tasks that count towards the executor's capacity: those in `EXECUTING`, or cancelled or resumed from it.
+   */
   readonly executing = new ActiveTaskSet();
   /** Seceded tasks: those in `LONG_RUNNING`, or cancelled or resumed from that state. */
   readonly longRunning = new Set<TaskState>();
@@ -313,7 +315,8 @@ export class WorkerMachine {
     let known = 0;
     for (let i = 0; i < workers.length; i++) {
       const worker = workers[i] as Address;
-      // The scheduler may still list this worker, if it has not yet received the replica's release.
+      // Skip this worker's own address. The scheduler may still list it, if it has not yet learned that this
+      // worker dropped its copy.
       if (worker === this.address) continue;
       if (!ts.whoHas.has(worker)) this.addHolder(ts, worker);
       known++;
@@ -348,7 +351,7 @@ export class WorkerMachine {
     if (ts.executingRunId !== null) this.freeSlot(ts);
   }
 
-  /** Releases the slot and resources of a task that has left the executor. */
+  /** Releases the executor capacity and the resources that a task held, once it has left the executor. */
   freeSlot(ts: TaskState): void { // hot: per task
     if (this.executing.delete(ts)) this.largeInputs.delete(ts);
     else this.longRunning.delete(ts);
@@ -358,7 +361,9 @@ export class WorkerMachine {
     if (ts.holdsResources) this.resources.release(ts);
   }
 
-  /** Returns the next task to run, whether or not a slot is free; `undefined` if none can run. */
+  /**
+   * Returns the next task to run, whether or not the executor has room for it; `undefined` if none can run.
+   */
   nextReady(): TaskState | undefined { // hot: per task
     const constrained = this.constrained.next(this.resources);
     const ready = this.ready.peek();
@@ -380,7 +385,7 @@ export class WorkerMachine {
     this.#chain.ended(ts, seconds);
   }
 
-  /** Gives a ready task a slot and its resources. */
+  /** Takes a ready task off its queue, counts it as executing, and reserves its resources. */
   takeSlot(ts: TaskState): void { // hot: per task
     assertTask(this.running, ts, "gets a slot while the worker is paused");
     const heap = ts.state === State.READY ? this.ready : this.constrained;

@@ -23,7 +23,7 @@ const AHEAD_MAX = 256;
 /** Weight of the newest duration in the moving average. */
 const WEIGHT = 0.05;
 
-/** Derives the number of executor slots from a moving average of task durations. */
+/** Derives how many tasks the executor may hold (`slots`) from a moving average of task durations. */
 export class PrefetchDepth {
   #nthreads: number;
   /** Maximum number of concurrent async tasks per thread. */

@@ -15,7 +15,10 @@ type Tasks = Pick<ReadonlyMap<Key, TaskState>, "get">;
 /** Tracks the current chain step: the last task sent to the executor that has a dependent on this worker. */
 export class PriorityChain {
   readonly #tasks: Tasks;
-  /** Key of the current step. Not a reference, so that a forgotten task can be garbage-collected. */
+  /**
+   * Key of the current step. The key is stored instead of the task, so that the task can be
+   * garbage-collected.
+   */
   #step: Key | undefined = undefined;
   #urgency = Infinity;
   /** Time after which the current step is considered a long task, and no longer blocks prefetching. */

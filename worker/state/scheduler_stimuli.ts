@@ -151,8 +151,8 @@ export function removeReplicas(m: WorkerMachine, stimulus: RemoveReplicas): void
 /** Drops a result, if this worker has it. */
 export function dropResult(m: WorkerMachine, key: Key): void {
   const ts = m.tasks.get(key);
-  // Dask refuses to drop a result that a running task needs. Here running tasks already hold their inputs, so
-  // no such check is needed.
+  // Drop the result even if a running task needs it. Dask refuses to, but here running tasks already hold
+  // their own references to their inputs.
   if (ts === undefined || ts.state !== State.MEMORY) return;
   m.note(ts, "remove-replica");
   m.recommend(ts, State.RELEASED);
@@ -163,7 +163,7 @@ export function acquireReplicas(m: WorkerMachine, stimulus: AcquireReplicas): vo
   for (const name in stimulus.who_has) {
     const nbytes = stimulus.nbytes[name];
     const ts = m.ensureTask(name as Key, REPLICA_PRIORITY);
-    if (ts.state === State.MEMORY) { // Dask would not report a value scattered during registration
+    if (ts.state === State.MEMORY) { // already here: tell the scheduler, which may not know
       sendAddKeys(m, ts);
       continue;
     }

@@ -16,7 +16,9 @@ export interface TaskSnapshot {
   readonly key: Key;
   /** Name of the current state. */
   readonly state: string;
-  /** State that is still in progress, if the task is cancelled or resumed. */
+  /**
+   * If the task is cancelled or resumed, its earlier state, whose execution or transfer is still in progress.
+   */
   readonly previous: string | null;
   /** State that is wanted next, if the task is resumed. */
   readonly next: string | null;
@@ -24,7 +26,7 @@ export interface TaskSnapshot {
   readonly done: boolean;
   /** ID of the latest assignment. */
   readonly run_id: number;
-  /** The scheduler's priority, followed by the generation. */
+  /** The scheduler's priority tuple, followed by the worker's tie-breaker (`generation`). */
   readonly priority: readonly number[];
   /** Bytes of the result, if known. */
   readonly nbytes: number | null;
@@ -52,7 +54,7 @@ export interface WorkerStateSnapshot {
   readonly ready: readonly Key[];
   /** Keys of the ready tasks that require resources, by priority. */
   readonly constrained: readonly Key[];
-  /** Keys of the tasks that occupy a slot. */
+  /** Keys of the tasks that are running or queued in the executor, except seceded ones. */
   readonly executing: readonly Key[];
   /** Keys of the seceded tasks. */
   readonly long_running: readonly Key[];

@@ -69,7 +69,10 @@ export interface ExecuteFailure {
   readonly stimulus_id: string;
 }
 
-/** A task gave up its slot and keeps running, so that another one can start (Dask: `SecedeEvent`). */
+/**
+ * A task keeps running, but no longer counts as occupying a thread, so another can start (Dask:
+ * `SecedeEvent`).
+ */
 export interface Secede {
   readonly op: "secede";
   readonly key: Key;

@@ -29,7 +29,7 @@ export const State = {
   CONSTRAINED: 4,
   /** Sent to the executor. */
   EXECUTING: 5,
-  /** Running without a slot, because it seceded. */
+  /** Running, but no longer counted as occupying a thread, because it seceded. */
   LONG_RUNNING: 6,
   /** To be fetched from a peer. */
   FETCH: 7,
@@ -83,7 +83,7 @@ export function stateName(state: State): StateName {
   return STATE_NAMES[state];
 }
 
-/** Data attached to a recommendation: the executor's report about the task. */
+/** Data passed along with a recommended transition: the executor's report about the task. */
 export type Payload = ExecuteSuccess | ExecuteFailure | Secede | null;
 
 /**
@@ -122,7 +122,7 @@ export class TaskState implements HeapItem {
   state: State = State.RELEASED;
   /** Recommended next state, or `NONE`. */
   recommended: State = State.NONE;
-  /** Data attached to the recommendation. */
+  /** Data passed along with the transition to the `recommended` state. */
   payload: Payload = null;
   /**
    * If the task is cancelled or resumed, the state that is still in progress: `EXECUTING`, `LONG_RUNNING` or
@@ -166,17 +166,17 @@ export class TaskState implements HeapItem {
   /** The peer from which the result is being fetched. */
   comingFrom: Address | null = null;
   /**
-   * Whether the result was ever fetched or scattered to this worker. If so, freeing it is always confirmed to
-   * the scheduler. The reason is that the report of the new copy can reach the scheduler after the scheduler
-   * has freed the result. Unlike `task-finished`, that report has no run ID by which it could be recognized
-   * as stale.
+   * Whether the result was ever fetched or scattered to this worker. If so, the worker always tells the
+   * scheduler when it frees the result. Otherwise a late report of the new copy could make the scheduler
+   * believe that the copy still exists: unlike `task-finished`, such a report has no run ID that would reveal
+   * it as stale.
    */
   wasAdded: boolean = false;
   /** Number of consecutive failed transfers. */
   failedTransfers: number = 0;
   /** The abstract resources that the task requires. */
   resources: Readonly<Record<string, number>> | null = null;
-  /** Whether the task currently holds those resources. */
+  /** Whether the task has currently reserved its `resources`. */
   holdsResources: boolean = false;
   /** Bytes of the result; -1 if unknown. */
   nbytes: number = -1;

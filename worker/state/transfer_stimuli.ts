@@ -60,7 +60,7 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
       m.recommend(ts, State.FETCH);
       missing.push(ts);
     } else {
-      // The size that the scheduler reported takes precedence, as in Dask.
+      // Use the received size only if the scheduler reported none, as Dask does.
       if (ts.nbytes < 0) ts.nbytes = nbytes;
       ts.failedTransfers = 0;
       m.recommend(ts, State.MEMORY);
@@ -113,7 +113,7 @@ export function gatherBusy(m: WorkerMachine, worker: Address): void {
     m.recommend(ts, State.FETCH);
     if (isEveryHolderBusy(m, ts)) keys.push(ts.key);
   }
-  // All known holders are busy; the scheduler may know of others.
+  // For results whose known holders are all busy, ask the scheduler whether there are other holders.
   if (keys.length > 0) {
     m.instructions.push({ op: "request-refresh-who-has", keys, stimulus_id: m.stimulusId });
   }

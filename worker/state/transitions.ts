@@ -1,7 +1,8 @@
 /**
- * The transition table, and the loop that runs transitions. A step updates the state, recommends further
- * transitions and adds instructions. A pair of states that is not in the table goes through `released`.
- * Mirrors `_transition` and `_transitions` of distributed/worker_state_machine.py.
+ * The transition table, and the loop that runs transitions. Each transition updates a task's state,
+ * recommends further transitions and adds instructions. If the table has no direct transition between two
+ * states, the task goes through `released`. Mirrors `_transition` and `_transitions` of
+ * distributed/worker_state_machine.py.
  *
  * @module
  */
@@ -51,7 +52,7 @@ export type Step = (m: WorkerMachine, ts: TaskState, payload: Payload) => void;
 /** The story event for a transition that went through `released` because it is not in the table. */
 export const VIA_RELEASED = "via-released";
 
-/** The step for each valid pair of start and finish states. */
+/** The transition function for each valid pair of start and finish states. */
 export const TRANSITIONS: TransitionTable<State, Step> = new TransitionTable(STATE_NAMES.length, [
   [State.CANCELLED, State.ERROR, cancelledReleased],
   [State.CANCELLED, State.FETCH, cancelledFetch],

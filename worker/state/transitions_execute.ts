@@ -25,7 +25,8 @@ export function releasedWaiting(m: WorkerMachine, ts: TaskState): void { // hot:
   for (const dependency of ts.dependencies) {
     if (dependency.state === State.MEMORY) continue;
     ts.addWaitingFor(dependency);
-    // Unlike Dask's, this scheduler may send a task while this worker is still computing its input.
+    // Don't fetch an input that this worker is computing itself. Unlike Dask's scheduler, this package's may
+    // send a task before its input is finished.
     if (dependency.whoHas.size === 0 && dependency.isProcessing()) continue;
     // Skip a dependency in `FETCH`: it may have just lost its last holder, and be recommended for `MISSING`.
     if (dependency.state !== State.FETCH && !isEnding(dependency)) m.recommend(dependency, State.FETCH);
@@ -110,7 +111,7 @@ export function executingMemory(m: WorkerMachine, ts: TaskState, payload: Payloa
   sendTaskFinished(m, ts, payload);
 }
 
-/** Frees the slot of a task that seceded. The task keeps its resources. */
+/** Stops counting a task that seceded as occupying a thread. The task keeps its abstract resources. */
 export function executingLongRunning(m: WorkerMachine, ts: TaskState, payload: Payload): void {
   assertTask(payload?.op === "secede", ts, "is long-running without a secede stimulus");
   assertTask(m.executing.delete(ts), ts, "seceded, but does not occupy a slot");

@@ -10,8 +10,8 @@ import type { WorkerMachine } from "./machine.ts";
 import { State, type TaskState } from "./task_state.ts";
 
 /**
- * Whether the task's execution or transfer has just ended, and its recommendation is still pending. That
- * recommendation must not be overwritten.
+ * Whether the task's execution or transfer has just ended, and the transition that was recommended as a
+ * result has not run yet. Callers must not replace it with another recommendation.
  */
 export function isEnding(ts: TaskState): boolean {
   return ts.done && ts.recommended !== State.NONE;

@@ -39,8 +39,8 @@ import { validateMachine } from "./validate.ts";
 export type { WorkerStateOptions, WorkerStateSnapshot };
 
 /**
- * If the worker has more than this many seconds of ready work, it may delay `task-finished` for batching
- * without running out of tasks.
+ * If the worker has more than this many seconds of ready work, it may delay `task-finished` messages to batch
+ * them, because it will not run out of tasks meanwhile.
  */
 const BACKLOG_SECONDS = 0.02;
 

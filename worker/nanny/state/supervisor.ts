@@ -143,7 +143,8 @@ export class Supervisor {
       case "alive":
         return this.#onAlive(stimulus.memory);
       case "leaving":
-        // A pending request from the nanny, such as a cluster-wide restart, takes precedence.
+        // Don't restart a worker that closes by itself. If the nanny asked it to close, for example for a
+        // cluster-wide restart, the nanny's decision stands.
         if (!this.#wasAskedToClose) this.#shouldRestart = false;
         return;
       case "signalled":
@@ -229,7 +230,8 @@ export class Supervisor {
   #onExit(code: number, signal: string | null): void {
     const wasAskedToClose = this.#wasAskedToClose;
     if (!this.#shouldRestart) return this.#end(0);
-    // Deno also exits with 1 when it panics. A registered worker never uses that code itself.
+    // Treat exit code 1 from a registered worker as a crash, and restart it. The worker itself uses that code
+    // only when it can't start, but Deno also exits with 1 when it panics.
     const isPanic = code === ExitCode.refused && this.#phase === "running";
     if (!wasAskedToClose && signal === null && FINAL_CODES.includes(code) && !isPanic) {
       this.#log("error", `Worker exited with code ${code}, and will not be restarted`);
