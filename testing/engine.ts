@@ -48,7 +48,7 @@ const NAMED_MAX = 5;
 export interface EngineOptions {
   /** Seed of all random choices. */
   readonly seed: number;
-  /** Configuration of all roles. */
+  /** Configuration of the scheduler, workers and clients. */
   readonly config: Config;
   /** Default latency and bandwidth. */
   readonly way: Way;
@@ -106,7 +106,7 @@ export class Engine {
   #machines = 0;
   #calls = 0;
 
-  /** Creates a world with no roles. */
+  /** Creates an empty simulation, without a scheduler, workers or clients. */
   constructor(options: EngineOptions) {
     this.#options = options;
     this.world = new World(options.seed);

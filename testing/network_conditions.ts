@@ -32,18 +32,18 @@ export class NetworkConditions implements Faults {
     this.#normal = normal;
   }
 
-  /** Sets the speed of the route between two roles; undefined restores the default. */
+  /** Sets the speed of the route between two simulated processes; undefined restores the default. */
   setWay(one: string, other: string, way: Way | undefined): void {
     if (way === undefined) this.#slow.delete(pair(one, other));
     else this.#slow.set(pair(one, other), way);
   }
 
-  /** Blocks all traffic between two roles. */
+  /** Blocks all traffic between two simulated processes. */
   cut(one: string, other: string): void {
     this.#cut.add(pair(one, other));
   }
 
-  /** Unblocks the traffic between two roles. */
+  /** Unblocks the traffic between two simulated processes. */
   uncut(one: string, other: string): void {
     this.#cut.delete(pair(one, other));
   }

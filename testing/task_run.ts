@@ -40,8 +40,8 @@ export interface RunPlace {
   /** The actors on the task's thread. */
   readonly actors: ActorHost;
   /**
-   * Functions that each return whether an actor on this thread is waiting for its client, or a task for a
-   * call to an actor.
+   * Predicates that are true while code on this thread waits for the cluster: an actor for its client, or a
+   * task for the result of an actor call.
    */
   readonly waits: Set<() => boolean>;
   /** Called when the task secedes, with the seconds that it has run. */
@@ -102,8 +102,8 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   }
 
   /**
-   * Resolves when the task is asked to stop, unless the task has read its abort signal and so can stop
-   * itself.
+   * Resolves when the task is asked to stop. It does not resolve if the task has read its abort signal,
+   * because such a task is expected to stop itself.
    */
   get stopped(): Promise<void> {
     return this.#stopped.promise;

@@ -116,8 +116,8 @@ export class TaskRunner implements Executor {
     if (run === undefined) return this.withdraw([key]);
     run.stopReason ??= reason;
     run.stop(this.#stopError(run));
-    // End a task that is not awaiting anything at once. A real executor would stop it by the checks that it
-    // inserts into loops.
+    // If the task is not awaiting anything, end it immediately. A real executor would stop it by the checks
+    // that it inserts into loops.
     if (!run.isAwaiting) return this.#end(run, this.#stopped(run));
     const rules = settingsOf(this.#options);
     if (!rules.isIrreplaceable) return;

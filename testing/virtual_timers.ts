@@ -23,7 +23,7 @@ export function runIn<T>(surroundings: Surroundings, fn: () => T): T {
   return around.run(surroundings, fn);
 }
 
-/** Returns the calling code's surroundings; undefined outside a simulation. */
+/** Returns the virtual timers and randomness of the calling code; undefined outside a simulation. */
 export function surroundings(): Surroundings | undefined {
   return around.getStore();
 }

@@ -51,8 +51,8 @@ const TRUSTED_RUN_BYTES = 512 * 2 ** 20;
  */
 const OUTGOING_RUN_BYTES = 4 * 2 ** 30;
 /**
- * Memory for a run of shards that exceeds these limits is allocated only once 1/64 of the run has arrived.
- * The shards received until then are copied into it.
+ * If the shards of one frame (a run) are too large to allocate up front, their contiguous memory is allocated
+ * once 1/64 of their bytes have arrived. The shards received until then are copied into it.
  */
 const RUN_BYTES_PER_ARRIVED = 64;
 /**
@@ -121,9 +121,10 @@ function mergeSmall(frames: readonly Uint8Array[], start: number, chunks: Uint8A
 }
 
 /**
- * Writes the message header, including the size of the receiver's first bulk read. That read ends before the
- * second big buffer, so that a Python peer can free each buffer separately. The shards of one buffer stay in
- * the same read (`distributed/comm/tcp.py`, `_add_frames_header`).
+ * Writes the message header, which includes the number of bytes that the receiver should fetch in its first
+ * bulk read. That read ends before the second big buffer, so that a Python peer can free each buffer
+ * separately. The shards of one buffer stay in the same read (`distributed/comm/tcp.py`,
+ * `_add_frames_header`).
  */
 function writeHead(head: Uint8Array, frames: readonly Uint8Array[]): void {
   let firstRead = 8 + 8 * frames.length;

@@ -28,7 +28,7 @@ export interface EncodeOptions {
   readonly shardBytes?: number;
   /** The peer's limits on message size. Default: none. */
   readonly limits?: MessageLimits;
-  /** Compact forms that the peer supports, used for the messages of a batch. Default: none. */
+  /** The compact forms (encodings without field names) that the peer accepts in a batch. Default: none. */
   readonly forms?: CompactForms | undefined;
 }
 
@@ -176,8 +176,8 @@ function bodyOf(frames: readonly Uint8Array[]): Uint8Array {
 
 /**
  * Resolves the placeholders in a message body to the payloads in the following frames. As in Dask, payloads
- * must be in the order of their placeholders, and must not share a frame. This keeps a small message from
- * expanding to more payloads or payload frames than the frames that were received.
+ * must be in the order of their placeholders, and must not share a frame. Otherwise a small message could
+ * expand to a huge number of payloads by referring to the same frames repeatedly.
  */
 class FramePayloads implements PayloadSource {
   readonly #frames: readonly Uint8Array[];

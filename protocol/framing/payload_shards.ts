@@ -25,8 +25,8 @@ export function splitFrame(frame: Uint8Array, limit: number, itemBytes = 1): Uin
 }
 
 /**
- * Whether a payload has to be split or compressed. A payload that another role already split or compressed
- * stays unchanged.
+ * Whether a payload has to be split or compressed. False if another process has already split or compressed
+ * it.
  */
 export function needsSplit(payload: Serialized, compression: Compression, shardBytes: number): boolean {
   const { frames, header } = payload;

@@ -68,7 +68,8 @@ function* write(value: unknown, pieces: Uint8Array[]): Generator<undefined, numb
     pieces[place] = headOf(value.length, 0xdd);
     return values;
   }
-  // The slice is a `Map`, because V8 would create a hidden class for each name added to a plain object.
+  // Collect the entries of a slice in a `Map`. With a plain object, V8 would create a hidden class for each
+  // added name.
   const slice = new Map<string, unknown>();
   for (const entry of value instanceof Entries ? value.entries : Object.entries(value as object)) {
     const [name, item] = entry;

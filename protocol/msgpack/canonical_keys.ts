@@ -26,7 +26,9 @@ export function canonicalKey(raw: unknown): string | undefined { // hot: per key
   return keyWithin(raw, Infinity);
 }
 
-/** Like {@linkcode canonicalKey}, but also `undefined` if the form has more than `most` characters. */
+/**
+ * Like {@linkcode canonicalKey}, but also returns `undefined` if the result would exceed `most` characters.
+ */
 export function keyWithin(raw: unknown, most: number): string | undefined { // hot: per key
   if (typeof raw === "string" && raw.charCodeAt(0) !== MARK_CODE) return raw.length > most ? undefined : raw;
   return hasPrefix(raw) ? formOf(raw, most) : undefined;

@@ -13,7 +13,7 @@ import { EnumMember } from "./serialized.ts";
 
 /** Bit flags for the special keys seen in a record so far: `MARKED` and `INDEXED`. */
 export type Rare = number;
-/** Flag: a key starts with `__`, as Dask's markers do. */
+/** Flag: a key starts with `__`, like the keys with which Dask marks special values, such as `__Set__`. */
 export const MARKED = 1;
 const INDEXED = 2;
 
@@ -86,8 +86,8 @@ export function isSafeStringKey(key: unknown): boolean {
 /** Number of buckets for numeric strings, which V8 hashes by the low bits of their number. */
 const RESIDUES = 2 ** 16;
 /**
- * Maximum number of numeric string keys in one hash bucket. This few collisions cost no more time than the
- * numeric keys that are allowed anyway.
+ * Maximum number of numeric string keys in one hash bucket. Up to this number, their collisions cost no more
+ * time than the ordinary numeric keys that a map is allowed to have.
  */
 const ALIKE_MAX = 16;
 
@@ -95,7 +95,7 @@ const ALIKE_MAX = 16;
 export class NumericKeys {
   readonly #most: number;
   #count = 0;
-  /** For numeric strings beyond the limit: how many fall into each bucket. */
+  /** For each hash bucket, the number of numeric string keys that were added after the limit was reached. */
   #alike: Uint8Array | undefined;
 
   /**

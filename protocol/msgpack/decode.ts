@@ -66,7 +66,9 @@ export type SeriesReader = Pick<Decoder, "next" | "floats">;
 const PREALLOCATED_ENTRIES = 4096;
 /** Minimum length of an array for which the all-numbers fast path is tried. */
 const NUMBER_ENTRIES = 8;
-/** Minimum bytes of a value whose records are decoded by shape (`record_shapes.ts`). */
+/**
+ * Minimum input bytes for decoding records with code specialized for their field names (`record_shapes.ts`).
+ */
 const ROWS_BYTES_MIN = 256;
 
 /** Work between two yields of {@linkcode Decoder.decodeInSlices}, counted as bytes read plus 64 per value. */
@@ -76,7 +78,7 @@ const VALUE_WORK = 64;
 export const STEP_BYTES = 4096;
 /** Entries preallocated for an array in a large message. */
 const FIRST_ENTRIES = 32;
-/** Returned instead of a value when a step ends inside a container. */
+/** Returned instead of a value when incremental decoding pauses in the middle of an array or map. */
 const OPENED = Symbol("opened");
 
 const NO_BYTES = new Uint8Array(0);
@@ -97,13 +99,16 @@ export class Decoder implements ValueReader {
   readonly #stringTable = new StringTableReader();
   /** Position at which {@linkcode Decoder.decodeInSlices} next checks whether to yield. */
   #stepEnd = 0;
-  /** Per compact form, the repeatable fields of the previous message. */
+  /**
+   * For each compact form (a message encoding without field names), the field values of its previous message,
+   * which the next message may reuse.
+   */
   #lastFields: (unknown[] | undefined)[] = [];
-  /** The repeatable fields of the compact form being read. */
+  /** The entry of `#lastFields` for the compact form that is being read. */
   #fields: unknown[] = [];
-  /** Index of the next repeatable field. */
+  /** Index of the next field in `#fields`. */
   #field = 0;
-  /** Bit mask of the repeatable fields that equal those of the previous message. */
+  /** Bit mask of the fields that the sender omitted because they equal those of the previous message. */
   #same = 0;
 
   /** @param strings The string cache, which decoders may share. */
@@ -160,7 +165,8 @@ export class Decoder implements ValueReader {
         this.#stepEnd = at + STEP_BYTES;
         let value = this.#valueOrContainer(begun);
         while (begun.length > 0) open.push(begun.pop() as Container);
-        // After a placeholder, `#at` points into the payload's header, so the difference can be negative.
+        // Clamp the bytes read to 0: when the decoder has switched to a payload's header, `#at` is an offset
+        // into that header, so the difference can be negative.
         work += Math.max(this.#at - at, 0) + VALUE_WORK * (1 + this.#values - values);
         while (value !== OPENED) {
           const container = open[open.length - 1];
@@ -220,7 +226,8 @@ export class Decoder implements ValueReader {
   }
 
   /**
-   * Reads a value. Containers that are incomplete when the step ends are added to `begun`, innermost first.
+   * Reads a value, stopping at `#stepEnd`. Arrays and maps that are still incomplete then are added to
+   * `begun`, innermost first.
    */
   #valueOrContainer(begun: Container[]): unknown { // hot: per value of a large message
     const tag = this.#bytes[this.#at] ?? 0;
@@ -261,12 +268,15 @@ export class Decoder implements ValueReader {
     return this.#finished(map, begun);
   }
 
-  /** Reads the next entry of a container, unless this step is over. */
+  /** Reads the next entry of an array or map. Returns `OPENED` instead if it is time to check for a yield. */
   #entry(begun: Container[]): unknown { // hot: per value of a large message
     return this.#at < this.#stepEnd ? this.#valueOrContainer(begun) : OPENED;
   }
 
-  /** Returns the value of a complete container. For a placeholder, opens the payload's header instead. */
+  /**
+   * Returns the value of a complete array or map. If the map is a placeholder for a payload, starts reading
+   * the payload's header instead.
+   */
   #finished(container: Container, open: Container[]): unknown {
     if (container instanceof HeaderInProgress) return container.leave();
     this.#depth--;
@@ -350,7 +360,10 @@ export class Decoder implements ValueReader {
     return i;
   }
 
-  /** Reads a repeatable field, or reuses that of the previous message. Only for a compact form's `read`. */
+  /**
+   * For a compact form's `read`: reads the next field, or returns its value in the previous message if the
+   * sender omitted it as unchanged.
+   */
   repeated(): unknown { // hot: per value
     const field = this.#field++;
     return (this.#same >> field & 1) === 1 ? this.#fields[field] : this.#fields[field] = this.#value();
@@ -422,17 +435,17 @@ export class Decoder implements ValueReader {
   }
 
   /**
-   * Returns the shape cache for records with `count` fields, if one should be used. Shapes are used only for
-   * user values, which the decoder `shared` reads. They pay off only if the input has at least
-   * `ROWS_BYTES_MIN` bytes.
+   * Returns the cache of shapes (field-name lists with specialized decoders) for records with `count` fields;
+   * undefined if shapes should not be used. They are used only by the decoder `shared`, which reads user
+   * values, and pay off only if the input has at least `ROWS_BYTES_MIN` bytes.
    */
   #shapeCacheFor(count: number): RecordShapeCache | undefined {
     return this === shared && this.#bytes.length >= ROWS_BYTES_MIN ? shapeCacheFor(count) : undefined;
   }
 
   /**
-   * Reads a map that probably has the given shape. At the first key that differs from the shape, it continues
-   * with the general code.
+   * Reads a map whose keys probably are `names`, in that order. At the first key that differs, continues with
+   * the general code.
    */
   #entriesOfShape({ names, packed, fill }: RecordShape): unknown { // hot: per record
     const view = this.#view();

@@ -35,7 +35,7 @@ import {
 import { writeAscii, writeShortUtf8 } from "./short_utf8.ts";
 import { HAS_TABLE, isTable } from "./table_detection.ts";
 
-/** Initial value of a repeatable field, unequal to every real value. */
+/** Stands for the previous message's field values before there is such a message. It equals no real value. */
 const NOTHING = Symbol();
 
 /** Maximum nesting. Python's packer stops at 511 (`DEFAULT_RECURSE_LIMIT`). */
@@ -55,9 +55,9 @@ const LOOP_LENGTH = 64;
 const NUMBERS_AT_ONCE = 4096;
 
 /**
- * Maximum total characters of repeated long strings in plain data. More are allowed only if they are a small
- * part of the value. A value that exceeds the limit is encoded by structured clone, which writes each string
- * once.
+ * Maximum total characters of repeated long strings in a value that is encoded as plain MessagePack. More are
+ * allowed only if they are a small part of the value. A value that exceeds the limit is encoded by structured
+ * clone, which writes each string once.
  */
 export const REPEATED_MAX = 2 ** 20;
 
@@ -78,7 +78,7 @@ const stringTable = new StringTableWriter();
 export class Encoder implements ValueWriter {
   /** Whether only plain data is accepted: a value that would not round-trip throws {@linkcode NOT_PLAIN}. */
   readonly #plain: boolean;
-  /** Whether canonical forms of keys are converted back to the original keys. */
+  /** Whether task keys in canonical string form are written as the original tuples, numbers or bytes. */
   readonly #keys: boolean;
   #stopsAtTables = false;
   #bytes = new Uint8Array(INITIAL_BYTES);
@@ -93,20 +93,25 @@ export class Encoder implements ValueWriter {
   #first: object | undefined = undefined;
   readonly #others = new Set<object>();
   #longStrings: LongStrings | undefined = undefined;
-  /** The payloads, in order. Their placeholders refer to frames from index 1 on. */
+  /**
+   * The payloads found in the message so far, in order. They are sent in the frames after the message body.
+   */
   #payloads: Payload[] = [];
   #nextFrame = 1;
   #prepare: PreparePayload | undefined = undefined;
   #values = 0;
   /** Whether the string table is in use, for the rest of this batch. */
   #usesStringTable = false;
-  /** Per compact form, the repeatable fields of the previous message. */
+  /**
+   * For each compact form (a message encoding without field names), the field values of its previous message,
+   * which the next message may omit.
+   */
   #lastFields: (unknown[] | undefined)[] = [];
-  /** The repeatable fields of the compact form being written. */
+  /** The entry of `#lastFields` for the compact form that is being written. */
   #fields: unknown[] = [];
-  /** Index of the next repeatable field. */
+  /** Index of the next field in `#fields`. */
   #field = 0;
-  /** Bit mask of the repeatable fields that equal those of the previous message. */
+  /** Bit mask of the fields that are omitted because they equal those of the previous message. */
   #same = 0;
 
   /**
@@ -185,7 +190,7 @@ export class Encoder implements ValueWriter {
    * @throws {MsgpackError} If it can't be written as MessagePack.
    */
   value(value: unknown): void { // hot: per value
-    // Not a `switch`, for which V8 would compute the `typeof` string.
+    // Use `if` statements: for a `switch`, V8 would compute the `typeof` string, which is slower.
     if (typeof value === "string") return this.#string(value);
     if (typeof value === "number") return this.#number(value);
     if (typeof value === "boolean") return this.#byte(value ? 0xc3 : 0xc2);
@@ -258,7 +263,7 @@ export class Encoder implements ValueWriter {
     this.value(message);
   }
 
-  /** Writes a repeatable field unless it equals that of the previous message. Only for a compact form. */
+  /** For a compact form's `write`: writes a field, unless it had the same value in the previous message. */
   repeated(value: unknown): void { // hot: per value
     const field = this.#field++;
     if (Object.is(value, this.#fields[field])) this.#same |= 1 << field;
@@ -541,7 +546,7 @@ export class Encoder implements ValueWriter {
     else this.#plainString(value);
   }
 
-  /** Writes an original key. Strings in it are written verbatim, never treated as canonical forms. */
+  /** Writes a task key in its original Python form, such as a tuple. Strings in it are written verbatim. */
   #rawKey(key: unknown): void {
     if (typeof key === "string") this.#plainString(key);
     else if (Array.isArray(key)) {
@@ -573,7 +578,8 @@ export class Encoder implements ValueWriter {
     }
     if (this.#plain && value.length >= LONG_STRING_LENGTH) {
       (this.#longStrings ??= new LongStrings()).note(value);
-      // The output so far is divided by 4 to estimate its characters, each of which can take 3 bytes.
+      // Give up if repeated strings exceed the limit and dominate the output. `start / 4` is a low estimate
+      // of the characters written so far, since a character can take 3 bytes.
       if (this.#longStrings.repeated > Math.max(REPEATED_MAX, start / 4)) throw NOT_PLAIN;
     }
     const guess = stringHeadBytes(value.length);

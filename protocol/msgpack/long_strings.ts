@@ -39,7 +39,9 @@ export class LongStrings {
   /** Total characters of all repeated occurrences. */
   repeated = 0;
 
-  /** Records a long string. Returns its signature if the same string was recorded before. */
+  /**
+   * Records a long string. If the same string was recorded before, returns its signature (a sampled hash).
+   */
   note(text: string): number | undefined {
     const signature = signatureOf(text);
     const first = this.#bySignature.get(signature);

@@ -11,8 +11,8 @@ import { NOT_PLAIN } from "./plain_data.ts";
 import { HAS_TABLE, hasTableAtTop } from "./table_detection.ts";
 
 /**
- * If the encoder meets a non-plain value, such as a date, within the first this many values, it checks
- * whether the value contains a table that suits the columnar format.
+ * If the encoder meets a non-plain value, such as a date, after at most this many values, it checks whether
+ * the input contains a table (a long array of similar items) that suits the columnar format.
  */
 const SCANNED_VALUES_MAX = 256;
 

@@ -25,8 +25,8 @@ const SIMILAR_MAX = 4;
  */
 export const MISSES_FIRST = 1021;
 /**
- * Upper limit of the number of misses before a shape is added. That number doubles with each eviction,
- * because V8 takes milliseconds to optimize each new codec.
+ * Upper limit on the cache misses that are required before a shape is added. The required number doubles with
+ * each eviction, because V8 takes milliseconds to optimize the code for each new shape.
  */
 const MISSES_MOST = 65_521;
 
@@ -161,8 +161,8 @@ function newShape(given: readonly string[]): RecordShape | undefined {
   const names = Object.keys(dictionary);
   const access = names.length === given.length ? accessorsFor(names.length)?.(...names) : undefined;
   if (access === undefined) return undefined;
-  // Only wide records get a template, because it has a cost: its null fields make V8 box each float that user
-  // code stores in a record of this shape.
+  // Only records with many fields get a template object. It has a cost: the template's null fields make V8
+  // box each float that user code stores in a record of this shape.
   const template = isWide(names.length) ? templateOf(names) : undefined;
   const packed = names.map((name) => new PackedName(name));
   const { read, fill, split, join } = access;
@@ -183,8 +183,9 @@ let sources = 0;
  */
 function accessorsFor(fields: number): ((...names: readonly string[]) => Access) | undefined {
   const each = (text: (i: number) => string) => Array.from({ length: fields }, (_, i) => text(i)).join(", ");
-  // The trailing null in `read` gives all arrays of values the same elements shape. `Row` is a constructor
-  // because V8 then allocates all fields in the object itself, instead of growing it several times.
+  // `read` appends null so that V8 stores all of its result arrays alike, never as arrays of numbers. `Row`
+  // is a constructor because V8 then allocates all fields in the object itself, instead of growing it several
+  // times.
   const source = `"use strict"; // shape ${++sources}
     function Row(columns, i) { ${each((i) => `this[name${i}] = columns[${i}][i]`)} }
     Row.prototype = Object.prototype;

@@ -41,20 +41,22 @@ export function shownPath(path: string): string {
 }
 
 /**
- * The header of a payload: its serializer family, and how to decode it (`distributed/protocol/serialize.py`,
- * `serialize`).
+ * The header of a payload: the name of its serializer, and how to decode it
+ * (`distributed/protocol/serialize.py`, `serialize`).
  */
 export type SerializedHeader = Readonly<Record<string, unknown>>;
 
 /**
- * A serialized value: frames, and a header that says how to decode them (Dask's `Serialized`). A message
- * carries it outside its body. A role that does not need the value forwards it unchanged.
+ * A serialized value: frames, and a header that says how to decode them (Dask's `Serialized`). It is sent in
+ * separate frames after the message body. A process that does not need the value forwards it unchanged.
  *
- * Frames that another role split or compressed stay that way until the value is decoded (`joinFrames` of
+ * Frames that the sender split or compressed stay that way until the value is decoded (`joinFrames` of
  * `protocol/framing/payload_shards.ts`); the header says how. A payload is immutable.
  */
 export class Serialized {
-  /** Family (`serializer`), type, and other fields of the family. */
+  /**
+   * The name of the serializer, the value's type, and other fields that the serializer needs for decoding.
+   */
   readonly header: SerializedHeader;
   /** The data frames, in order. */
   readonly frames: readonly Uint8Array[];

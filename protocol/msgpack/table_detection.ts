@@ -13,8 +13,8 @@ import { LONG_STRING_LENGTH } from "./long_strings.ts";
  */
 const TABLE_LENGTH = 256;
 /**
- * Number of strings that are sampled from an array, and the minimum mean length for the array to count as a
- * table. For single words, plain MessagePack is as fast as the columnar format.
+ * Number of strings that are sampled from an array, and the minimum mean length that they need for the
+ * columnar format to be used. For single words, plain MessagePack is just as fast.
  */
 const SAMPLE_STRINGS = 8;
 const LINE_LENGTH_MIN = 24;
@@ -50,7 +50,8 @@ export function hasTableAtTop(value: unknown): boolean { // hot: per task
 
 /**
  * Whether the columnar format supports a sample of the value: the objects near its root, and the first
- * element of each long array. This avoids encoding a whole table only to fail at a typed array after it.
+ * element of each long array. This check avoids encoding a whole table, only to fail at a later part that the
+ * format does not support, such as a typed array.
  */
 export function seemsToSuitColumns(value: unknown): boolean {
   const objects = [value];

@@ -23,10 +23,10 @@ export const SHAPES_MAX = 64;
 const NAMES_LENGTH_MAX = 8192;
 
 /**
- * The cost of adding a shape to the cache, in credits; each decoded record earns one credit. This limits the
- * rate of new shapes, because a hidden class is slow to create, and objects such as word counts never repeat
- * their names. The cost is a prime, so that when records alternate between shapes, each shape eventually gets
- * added.
+ * The cost of adding a shape (a list of field names) to the cache, in credits; each decoded record earns one
+ * credit. This limits the rate of new shapes, because a hidden class is slow to create, and objects such as
+ * word counts never repeat their names. The cost is a prime, so that when records alternate between shapes,
+ * each shape eventually gets added.
  */
 export const SHAPE_CREDITS = 127;
 /**
@@ -51,7 +51,10 @@ export class WideRecords {
     if (this.#earn()) this.#learn(names);
   }
 
-  /** Returns a record that was just filled, or a fast-mode copy if it is the first of its shape. */
+  /**
+   * Returns a newly decoded record. If it is the first with its field names, returns a copy that is not in
+   * V8's dictionary mode instead.
+   */
   adopt(record: Record<string, unknown>): Record<string, unknown> { // hot: per record
     if (!this.#earn()) return record;
     const names = Object.keys(record);

@@ -332,7 +332,8 @@ class PickleReader {
   }
 
   #put(index: number): true {
-    // Python numbers memo entries from 0. Unbounded indexes would let a peer cause hash collisions.
+    // Reject memo indexes that are implausibly large, since Python counts from 0. A peer could choose such
+    // indexes to cause hash collisions.
     if (index > Math.max(this.#bytes.length, 0xffff)) fail(`the memo index ${index} is too large`);
     const isNext = index === this.#memo.length && this.#scattered.size === 0;
     if (isNext || index < this.#memo.length) this.#memo[index] = this.#top();

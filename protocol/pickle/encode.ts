@@ -13,8 +13,8 @@ import { SerializationError } from "../msgpack/serialized.ts";
 
 const DEPTH_MAX = 100;
 /**
- * Field names longer than this are written once and then referred to. That applies only to names that fit in
- * a shape of the clone format, where a peer can repeat them in very few bytes.
+ * Field names longer than this are written once and then referred to. This applies only to names that a peer
+ * can repeat in very few bytes in the structured-clone format, which would otherwise inflate the pickle.
  */
 const SHORT_NAME = 12;
 
@@ -56,11 +56,11 @@ class Pickler {
   readonly #out: ByteWriter;
   /** The memo index of each object written so far. */
   readonly #memo = new Map<object, number>();
-  /** Memo indexes of long strings, by their signatures. */
+  /** Memo indexes of long strings, by their signatures (hashes of a few sampled characters). */
   #strings: Map<number, { readonly text: string; readonly place: number }> | undefined = undefined;
   /** Memo indexes of long field names. */
   #names: Map<string, number> | undefined = undefined;
-  /** For each memo index, how deeply the memoized object is nested internally. */
+  /** For each memo index, the number of levels of nesting inside the memoized object. */
   readonly #heights: number[] = [];
   /** The greatest depth so far in the object that is being written. */
   #deepest = 0;
@@ -117,10 +117,10 @@ class Pickler {
   /**
    * Writes a long string, or a reference to it if it was written before.
    *
-   * The value may come from a peer's clone, which can repeat one string per signature in very few bytes. So
-   * for each signature this method remembers the latest string instance, even if it equals the previous one.
-   * A repeat of that instance is then recognized at once. To force another full write or comparison, the peer
-   * has to send another string of the same length.
+   * A peer can repeat a long string many times in very few bytes, so repeats must be cheap to recognize. For
+   * each signature (a sampled hash), this method remembers the latest string instance, even if it equals the
+   * previous one. Comparing an instance with itself is instant. To force another full write or comparison,
+   * the peer has to send another string of the same length.
    */
   #longString(text: string): void {
     const signature = signatureOf(text);

@@ -16,7 +16,7 @@ import { Serialized, type SerializedHeader } from "../msgpack/serialized.ts";
 export const PayloadKind = {
   /** Plain data. */
   plain: 0,
-  /** A columnar body, or a clone without large buffers. */
+  /** A value in the columnar format, or a structured clone without large buffers. */
   javascript: 1,
   /** A `Uint8Array`. */
   bytes: 2,
@@ -54,7 +54,7 @@ const FIXED_HEADERS: readonly SerializedHeader[] = [
 
 /**
  * The payload kind of each header that this process created. A header from a peer is not in this map, because
- * it may have extra fields that a kind would lose.
+ * it may have extra fields, which would be lost if only the kind's number were sent.
  */
 const kinds = new WeakMap(FIXED_HEADERS.map((header, kind) => [header, kind]));
 
@@ -98,7 +98,7 @@ export function kindOfArray(className: string): number | undefined {
   return index < 0 ? undefined : FIRST_ARRAY + index;
 }
 
-/** Returns the kind of a payload; undefined if it needs its header. */
+/** Returns the number that can replace a payload's header; undefined if the full header must be sent. */
 export function kindOf({ header, frames }: Serialized): number | undefined { // hot: per task
   if (frames.length !== 1) return undefined;
   if (header === PLAIN_HEADER) return PayloadKind.plain;
@@ -129,7 +129,9 @@ export function toInline(payload: Serialized, most = INLINE_BYTES): Uint8Array |
   return inline;
 }
 
-/** Whether an inline value starts with a kind. Otherwise it is decoded as plain data, which may fail. */
+/**
+ * Whether an inline value starts with `MARK` and a payload kind. If not, it is treated as plain MessagePack.
+ */
 export function isMarked(inline: Uint8Array): boolean { // hot: per task
   return inline[0] === MARK && (inline[1] ?? KIND_COUNT) < KIND_COUNT;
 }

@@ -62,7 +62,7 @@ function encodeData(value: unknown, isOwn: boolean): Uint8Array | Serialized | u
   if (frame !== "has table") return frame;
   if (!seemsToSuitColumns(value)) return undefined;
   const body = encodeColumns(value);
-  // Records that are too irregular for columns may still be plain.
+  // If the records are too irregular for the columnar format, try plain MessagePack.
   return body === undefined ? encodePlain(value, isOwn) : payloadOfKind(PayloadKind.javascript, body);
 }
 
@@ -101,8 +101,9 @@ export function deserializeValue(payload: Serialized, known?: KnownObjects): unk
 }
 
 /**
- * Deserializes a value for a function that only reads it. Its typed arrays in shared memory are not copied,
- * unless they are pickled (`stored_views.ts`). Nothing else of the value is in shared memory.
+ * Deserializes a value for a function that only reads it. Typed arrays that are stored in shared memory are
+ * returned as views without copying, unless they are pickled (`stored_views.ts`). All other parts of the
+ * value are private copies.
  *
  * @throws {SerializationError} If JavaScript can't represent it.
  */
@@ -123,7 +124,7 @@ export function deserializeInline(inline: Uint8Array): unknown { // hot: per tas
   return isMarked(inline) ? deserializeValue(fromInline(inline)) : decodeMsgpack(inline);
 }
 
-/** Deserializes the only frame of a payload of the family `msgpack`. */
+/** Deserializes the only frame of a payload that the serializer `msgpack` wrote. */
 export function deserializeFrame(frame: Uint8Array): unknown { // hot: per task
   return decodeMsgpack(frame);
 }
@@ -164,7 +165,9 @@ function fromFrames(
   }
 }
 
-/** Deserializes a value of the family `javascript`: columns, or else a clone. */
+/**
+ * Deserializes the output of the serializer `javascript`: the columnar format, or else a structured clone.
+ */
 function fromJavascript(frames: readonly Uint8Array[], fromClone: typeof decodeCloneWithViews): unknown {
   const body = frames[0] ?? missing();
   return isColumns(body) ? decodeColumns(body) : fromClone(body, frames.slice(1));

@@ -6,10 +6,10 @@
 
 import type { VirtualComm } from "./virtual_comm.ts";
 
-/** Translates the messages that a role sends and receives. */
+/** Translates the messages that a simulated process sends and receives. */
 export interface PeerEmulation {
   /** Returns the message to send in place of `message`; undefined drops it. */
   onSend(comm: VirtualComm, message: unknown): unknown;
-  /** Returns the message to pass to the shell in place of the received one; undefined drops it. */
+  /** Returns the message that the simulated process gets in place of the received one; undefined drops it. */
   onReceive(comm: VirtualComm, message: unknown): unknown;
 }

@@ -44,7 +44,7 @@ export class Role {
   readonly kind: RoleKind;
   /** Address of the machine that the role runs on. */
   readonly host: string;
-  /** The clock, ids and network for the role's shell. */
+  /** The simulated clock, ID generator and network that this process uses. */
   readonly platform: Platform;
   /** Set if the role emulates another implementation, such as Python's. */
   readonly emulation: PeerEmulation | undefined;
@@ -56,7 +56,10 @@ export class Role {
   readonly #clock: VirtualClock;
   #isDead = false;
   readonly #death: PromiseWithResolvers<undefined> = Promise.withResolvers();
-  /** Callbacks deferred until the role resumes; undefined if it is not halted. */
+  /**
+   * Callbacks that became due while the process is halted, to run when it resumes; undefined if it is not
+   * halted.
+   */
   #due: (() => void)[] | undefined;
 
   /** Creates a process that has just started. */

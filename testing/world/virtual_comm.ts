@@ -18,16 +18,17 @@ import type { World } from "./world.ts";
 
 /** Bytes that a dead connection buffers before writes block. */
 const BUFFER = 65_536;
-/** Seconds after which the kernel closes a dead connection of a Python role, which sets a TCP timeout. */
+/**
+ * Seconds after which the kernel closes a dead connection of a simulated Python process, because Dask sets a
+ * TCP timeout.
+ */
 const KERNEL_SECONDS = 2;
 /**
- * Seconds after which the kernel closes a dead connection to a Python role, at the end that runs this
- * package. Real Linux retransmits for 15 minutes before it gives up.
+ * Seconds after which the kernel closes this package's end of a dead connection to a simulated Python
+ * process. Real Linux retransmits for 15 minutes before it gives up.
  */
 const KERNEL_SECONDS_MOST = 20;
-/**
- * Number of unanswered keep-alive probes after which the kernel closes a connection of this package's roles.
- */
+/** Number of unanswered keep-alive probes after which the kernel closes a connection of a Deno process. */
 const PROBES = 10;
 
 const LIMITS = decodeLimits({ forms: COMPACT_FORMS });
@@ -405,7 +406,8 @@ function decoded(frames: readonly Uint8Array[]): unknown {
 function infoOf(role: Role, peer: Role, ours: HandshakeInfo): HandshakeInfo {
   if (role.emulation === undefined && peer.emulation === undefined) return ours;
   const { javascript: _, ...info } = ours;
-  // A worker's shell only registers with a scheduler of this package, so pretend that the peer is one.
+  // Pretend to a worker that its scheduler runs this package, because the worker would not register
+  // otherwise.
   const isOurs = role.kind === "worker" && peer.kind === "scheduler";
   return isOurs ? { ...info, javascript: { protocol: 1, wire: WIRE_VERSION } } : info;
 }

@@ -40,7 +40,7 @@ const ADDRESS = Symbol.for("@dask/distributed/actorAddress");
 /**
  * An actor and its state are gone, because its worker was lost or its thread exited. If the reason is known,
  * it is the `cause`. A call also fails with this error if its connection breaks, although the actor may still
- * exist, and a call from a task does if the client has disposed of the actor.
+ * exist. A call from a task also fails with it if the client has disposed of the actor.
  *
  * ```ts
  * import { ActorLostError, Client } from "jsr:@dask/distributed";
@@ -111,7 +111,8 @@ export function handleOf(caller: ActorCaller): object {
   const methods = new Map<string | symbol, unknown>([
     [Symbol.dispose, () => caller.release()],
     [ADDRESS, () => caller.addressToSend()],
-    // JavaScript calls these two implicitly, so they must not become remote calls that nobody awaits.
+    // Handle these two methods locally. JavaScript calls them implicitly, so as remote calls nobody would
+    // await them.
     [Symbol.toPrimitive, () => `Actor "${caller.key}"`],
     ["toJSON", () => ({ key: caller.key })],
   ]);

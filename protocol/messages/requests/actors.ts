@@ -43,7 +43,8 @@ export const WORKER_UNREACHABLE = "WorkerOutOfReach";
 
 /**
  * The outcome of one call: the serialized result or error, or `"lost"` if the worker has no such actor. If
- * the actor's thread exited during the call, `exception` says why. A small result is an inline value.
+ * the actor's thread exited during the call, `exception` says why. A small result is sent as bytes in the
+ * message body.
  */
 export type ActorReply =
   | { readonly status: "OK"; readonly result: Uint8Array | Serialized }

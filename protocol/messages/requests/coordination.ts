@@ -79,15 +79,15 @@ export type SharedRecord =
     readonly state: string;
     /** Error of a failed task. */
     readonly exception?: unknown;
-    /** Traceback of that error. */
+    /** Traceback of the error in `exception`. */
     readonly traceback?: unknown;
     /** Token that the client echoes in `variable-future-received-confirm`. */
     readonly token?: string;
   };
 
 /**
- * One transition in a task's story. In `others`, Dask's scheduler lists the further transitions that this one
- * caused.
+ * One transition in a task's story (its history of states). In `others`, Dask's scheduler lists the further
+ * transitions that this transition caused.
  */
 export type StoryRow = readonly [
   key: Key,
@@ -139,8 +139,8 @@ function namesOf(message: RawMessage): DatasetNames {
 }
 
 /**
- * Identifies the flush of a client's stream that the scheduler must wait for before it handles a request.
- * Both fields are null if the client has already waited for the flush itself.
+ * Before it handles a dataset request, the scheduler waits for the client's earlier stream messages to arrive
+ * (a flush). These fields identify the flush. Both are null if the client has already waited for it.
  */
 interface Flushed {
   readonly uid: string | null;
@@ -152,7 +152,7 @@ function flushed(message: RawMessage): Flushed {
   return { uid: checkToken(message), client: checkName(message, "client") as ClientId };
 }
 
-/** Returns the ID of a flush as a string. */
+/** Returns the field `uid`, which identifies a flush of a client's stream, as a string. */
 function checkToken(message: RawMessage): string {
   const { uid } = message as { readonly uid?: unknown };
   if (uid instanceof Uint8Array && uid.byteLength <= 64) return toHex(uid);
@@ -305,8 +305,8 @@ export const COORDINATION = {
     (value) => value,
   ),
 
-  // Peers with a worker's certificate may send this request. Nannies need it, because they have such a
-  // certificate but no stream on which to log events.
+  // Workers and nannies may send this request too. A nanny, which has a worker's certificate, needs the
+  // request because it has no stream on which to log events.
   log_event: forTasks(
     row("log_event", (message) => ({ topic: checkTopics(message), msg: message["msg"] ?? null }), nothing),
   ),
@@ -462,7 +462,9 @@ export type CoordinationRequest = ReturnType<
   typeof COORDINATION[keyof typeof COORDINATION]["request"]
 >;
 
-/** Builds the table row of a client's stream message about one variable, queue, dataset or topic. */
+/**
+ * Builds the operation-table entry for a client's stream message about a variable, queue, dataset or topic.
+ */
 function about<const Op extends string, Fields extends object>(
   op: Op,
   fields: (message: RawMessage) => Fields,

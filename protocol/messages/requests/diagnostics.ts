@@ -95,8 +95,8 @@ function measureOf(message: RawMessage): MemoryMeasure {
 }
 
 /**
- * The table rows for diagnostics requests. Observers may not start a recording, because the scheduler keeps
- * it running until it is told to stop.
+ * The operation-table entries for diagnostics requests. Clients with only observe access may not start a
+ * recording, because a recording uses the scheduler's resources until someone stops it.
  */
 export const DIAGNOSTICS = {
   get_task_stream: {

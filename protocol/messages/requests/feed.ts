@@ -63,8 +63,8 @@ const COLLIDING_MAX = 1000;
  */
 const CHARACTERS_PER_BYTE = 128;
 /**
- * In the limit on the size of keys, each tuple or byte counts as this many characters, because it takes about
- * as long to process.
+ * When the size of task keys is checked against the limit, each tuple and each byte counts as this many
+ * characters, because it takes about as long to process as they do.
  */
 const PART_CHARACTERS = 32;
 

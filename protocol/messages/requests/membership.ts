@@ -81,7 +81,7 @@ export interface StreamStart {
   readonly warning?: string;
   /** If not empty, the registration was refused for this reason. */
   readonly error?: string;
-  /** Not in Dask: the secret for {@linkcode ClientPulse}. */
+  /** Not in Dask: the secret that authenticates the client's {@linkcode ClientPulse} heartbeats. */
   readonly pulse?: string;
   /**
    * Not in Dask: number of the last client message that the scheduler handled; 0 unless the client has
@@ -90,7 +90,10 @@ export interface StreamStart {
   readonly heard?: number;
   /** Not in Dask: `Scheduler-<uuid>`, which changes when the scheduler is restarted. */
   readonly id?: string;
-  /** Not in Dask: the secret for {@linkcode RegisterClient.session}. Absent: the client can't reconnect. */
+  /**
+   * Not in Dask: the secret that the client sends as {@linkcode RegisterClient.session} when it reconnects.
+   * If absent, the client can't reconnect.
+   */
   readonly session?: string;
   /** Not in Dask: the scheduler verifies that it can reach workers, so clients may use it as a relay. */
   readonly relays?: boolean;
@@ -183,7 +186,10 @@ export interface HeartbeatWorker {
   readonly now: number;
   /** Metrics of the worker. */
   readonly metrics: WorkerMetrics;
-  /** The labelled metrics. Not on the wire: the parser extracts them from `metrics`. */
+  /**
+   * The metrics that are identified by a list of labels. This field is not on the wire: the parser extracts
+   * them from `metrics`.
+   */
   readonly digests?: Digests | undefined;
   /** Seconds that each running task has run, by key. */
   readonly executing: Readonly<Record<string, number>>;
@@ -220,9 +226,9 @@ export interface Unregister {
 }
 
 /**
- * Prefix of the `stimulus_id` of a `retire_workers` request whose workers will close even if the retirement
- * fails, as in Dask's `Worker.close_gracefully`. A prefix is used instead of a field, because Dask's
- * scheduler rejects unknown fields.
+ * Prefix for the `stimulus_id` of a `retire_workers` request. It tells the scheduler that the workers will
+ * close even if retiring them fails, as in Dask's `Worker.close_gracefully`. A prefix is used instead of a
+ * field, because Dask's scheduler rejects unknown fields.
  */
 export const CLOSES_ANYWAY = "worker-close-gracefully";
 
@@ -253,13 +259,15 @@ export interface RetireWorkers {
 }
 
 /**
- * Reserved client names, under which the scheduler itself holds tasks (`scheduler/extensions/coordination/`).
+ * Matches the reserved client names under which the scheduler itself keeps tasks alive, for example for a
+ * queue (`scheduler/extensions/coordination/`).
  */
 const HOLDER = /^(?:fire-and-forget$|(?:published|queue|variable)-)/;
 
 /** Parses a `register-client` message. Throws {@linkcode MessageError}. */
 export function parseRegisterClient(message: RawMessage): RegisterClient {
-  // If a client with a reserved name disconnected, all tasks held under that name would be cancelled.
+  // Refuse reserved names: when such a client disconnected, the tasks that the scheduler keeps under its name
+  // would be cancelled.
   if (HOLDER.test(checkName(message, "client"))) {
     refuse(message, "client", "a name that the scheduler does not reserve");
   }
@@ -308,7 +316,8 @@ export function parseRegisterWorker(message: RawMessage): RegisterWorker {
   const { name, nanny } = message as { readonly name?: unknown; readonly nanny?: unknown };
   if (!isWorkerName(name)) refuse(message, "name", `a number, or a name of at most ${NAME_MAX} characters`);
   const extra = stringsOf(message["extra"]);
-  // Dask parses `--name 7` as a number, so a numeric name of this package's workers counts as one too.
+  // If a worker of this package has a name like "7", treat the name as a number, as Dask does with `--name
+  // 7`.
   const isOurs = extra["runtime"] !== undefined;
   return {
     op: "register-worker",

@@ -36,7 +36,8 @@ export const CHANNEL_OPERATIONS: Named<{
   };
 }> = named({
   "open_channels": {
-    // Observers may not open channels, so that the connection limit bounds the memory that they can use.
+    // Require submit access. Clients with only observe access get no channels, so that the limit on
+    // connections also bounds the memory that they can use.
     access: SUBMIT,
     answer: "stream",
     request: plain("open_channels"),

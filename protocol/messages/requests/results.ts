@@ -42,8 +42,8 @@ export interface GetData {
   /** Address of the caller, if it is a worker. */
   readonly who: Address | null;
   /**
-   * Serializer families that the caller can read. Default: all families if the caller runs this package,
-   * otherwise those that Python can read.
+   * Names of the serializers, such as `"pickle"`, whose output the caller can read. Default: all serializers
+   * if the caller runs this package, otherwise those that Python has.
    */
   readonly serializers?: readonly string[];
 }
@@ -54,8 +54,8 @@ export type GetDataReply =
     readonly status: "OK";
     readonly data: Readonly<Record<string, Serialized>>;
     /**
-     * Not in Dask, only between Deno workers: for each requested key, the result as an inline value if it is
-     * small, else null. Inline results are not in `data`.
+     * Not in Dask, only between Deno workers: for each requested key, the bytes of the result if it is small
+     * enough for the message body, else null. Results in this list are not in `data`.
      */
     readonly inline?: readonly (Uint8Array | null)[];
   }
@@ -76,8 +76,8 @@ export interface Gather {
   /** Keys of the tasks. */
   readonly keys: readonly Key[];
   /**
-   * Serializer families that the client can read. Dask's scheduler forwards them to workers; this package's
-   * scheduler infers them from the client's runtime.
+   * Names of the serializers, such as `"pickle"`, whose output the client can read. Dask's scheduler forwards
+   * the list to workers; this package's scheduler infers it from the client's runtime.
    */
   readonly serializers?: readonly string[];
 }
@@ -129,8 +129,9 @@ export interface UpdateWorkerDataReply {
   /** Always `"OK"`. */
   readonly status: "OK";
   /**
-   * Not in Dask: the total number of keys that the scheduler had told the worker to free, at the moment when
-   * the worker stored these values. The scheduler uses it to detect whether a later `free-keys` deleted them.
+   * Not in Dask: how many keys the scheduler had told the worker to free before the worker stored these
+   * values. The scheduler compares this count with its own to detect whether a later `free-keys` deleted the
+   * values.
    */
   readonly frees?: number;
 }

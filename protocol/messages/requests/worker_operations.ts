@@ -168,7 +168,7 @@ export const WORKER_OPERATIONS = named({
     mayWait: true,
   },
   "actor_execute": {
-    // Workers need no access, because tasks call actors through a client of their own.
+    // Workers are not given access, because tasks call actors through a client of their own.
     access: { client: "submit", roles: ["scheduler"] },
     answer: "parts",
     request: parseActorExecute,

@@ -115,7 +115,7 @@ export interface UpdateGraph extends Numbered {
   readonly groups: readonly TaskGroupRows[];
   /** Function bodies that this client has not sent yet, or has released since. */
   readonly functions: readonly HashedBody[];
-  /** Options of the tasks whose group names no variant. */
+  /** Options of the tasks in all groups that have no `variant`. */
   readonly annotations: GraphAnnotations;
   /**
    * Alternative sets of task options, all with the same priority. They allow tasks with different options to
@@ -187,7 +187,7 @@ export interface CancelKeys extends Numbered {
   readonly msg: string | null;
 }
 
-/** Client → scheduler: asks for another report about this key. */
+/** Client → scheduler: asks the scheduler to report the state of this task again. */
 export interface ReportKey {
   /** Operation name. */
   readonly op: "report-key";
@@ -249,7 +249,7 @@ function parseCancelKeys(message: RawMessage): CancelKeys {
   };
 }
 
-/** Parses a message about one task of which only the key has to be checked. */
+/** Parses a message about one task. Only the message's `key` is validated. */
 export function aboutKey<Message>(message: RawMessage): Message {
   return checkAboutKey(message) as unknown as Message;
 }
@@ -310,7 +310,7 @@ function checkVariants(message: RawMessage, { priority }: RawMessage): readonly 
   return variants;
 }
 
-/** Maximum number of workers in a restriction, because the list is scanned for each task. */
+/** Maximum number of workers in a task's `workers` annotation, because the list is scanned for each task. */
 const PLACES_MAX = 10_000;
 
 const ANNOTATIONS: Readonly<Record<string, (value: unknown) => boolean>> = {
@@ -355,8 +355,8 @@ export const CLIENT_STREAM = named({
   },
   "cancel-keys": { access: SUBMIT, parse: parseCancelKeys, parts: cancelParts },
   "update-data": { access: SUBMIT, parse: parseUpdateData, parts: valueParts },
-  // Observers may not send this, because the report can contain a small result, or an error that quotes a
-  // task's arguments.
+  // `report-key` requires submit access, because the scheduler's reply can contain a small result, or an
+  // error that quotes a task's arguments.
   "report-key": { access: SUBMIT, parse: aboutKey<ReportKey> },
   "heartbeat-client": { access: OBSERVE, parse: unchecked<HeartbeatClient> },
   "close-client": { access: OBSERVE, parse: unchecked<CloseClient> },

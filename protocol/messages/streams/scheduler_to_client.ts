@@ -31,8 +31,8 @@ import { withShortError } from "../types/shorten_error.ts";
 import { aboutKey, type CloseStream } from "./client_to_scheduler.ts";
 
 /**
- * Scheduler → client, not in Dask: acknowledges the client's message with this sequence number. Reports that
- * follow the acknowledgement take that message into account; reports that precede it don't.
+ * Scheduler → client, not in Dask: acknowledges the client's message with this sequence number. Task reports
+ * sent after the acknowledgement reflect the acknowledged message; earlier reports don't.
  */
 export interface Heard {
   /** Operation name. */
@@ -51,7 +51,7 @@ export interface KeyInMemory {
   readonly type?: Uint8Array | null;
   /** Addresses of the workers that hold the result. Python's scheduler usually omits this field. */
   readonly workers?: readonly Address[];
-  /** The result itself as an inline value, if it is small and was just computed (see `docs/wire.md`). */
+  /** The serialized result itself, if it is small and was just computed (see `docs/wire.md`). */
   readonly result?: Uint8Array | undefined;
   /** Not in Dask: size in bytes of a result that must be fetched, as measured by its worker. */
   readonly nbytes?: number | undefined;

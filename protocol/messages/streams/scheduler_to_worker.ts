@@ -79,7 +79,7 @@ export interface ComputeTask {
   readonly actor: boolean;
   /** Annotations of the task. */
   readonly annotations: Readonly<Record<string, unknown>>;
-  /** Dask's span, or null. */
+  /** ID of the Dask span (a named group of tasks, for metrics) that the task belongs to, or null. */
   readonly span_id: string | null;
   /**
    * Not in Dask: the dependencies as an array, in place of `who_has` and `nbytes`. Those maps have new
@@ -109,7 +109,7 @@ export interface FreeKeys extends AboutKeys {
   readonly op: "free-keys";
   /**
    * Not in Dask: if true, the scheduler already counts these results as freed on this worker. The worker then
-   * need not confirm freeing a result, if its only report about that result was `task-finished`.
+   * sends no confirmation for a result that it has mentioned only in `task-finished`.
    */
   readonly quiet?: true;
 }

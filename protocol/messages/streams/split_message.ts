@@ -23,8 +23,8 @@ const SIZES = [10_000, 1000, 100, 10, 1];
  */
 const FIRST_PART_SIZE = 125;
 /**
- * Number of leading parts that are split further, into parts of `FIRST_PART_SIZE` tasks. The very first part
- * may hold only the function body.
+ * Number of parts at the start of a large `client.map` that are split further, into parts of
+ * `FIRST_PART_SIZE` tasks. The very first part may hold no tasks, only the function body.
  */
 const FIRST_PARTS = 3;
 

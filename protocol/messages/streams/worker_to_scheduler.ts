@@ -72,8 +72,8 @@ export interface TaskFinished {
   /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
   /**
-   * Not in Dask: the result as an inline value, if {@linkcode ComputeTask.inline_result} asked for it
-   * and it is small.
+   * Not in Dask: the serialized result itself, if {@linkcode ComputeTask.inline_result} asked for it and the
+   * result is small.
    */
   readonly result?: Uint8Array;
 }
@@ -150,8 +150,8 @@ export interface LongRunning {
 }
 
 /**
- * Worker → scheduler: asks for the current holders of these keys, because none of the holders that the worker
- * knows of has them.
+ * Worker → scheduler: asks which workers hold these keys now, because the worker could not get them from any
+ * holder that it knew.
  */
 export interface RequestRefreshWhoHas extends AboutKeys {
   /** Operation name. */
@@ -269,7 +269,7 @@ export function parseStatusChange(message: RawMessage): WorkerStatusChange {
   return message as unknown as WorkerStatusChange;
 }
 
-/** Parses a message about one task of which only the key has to be checked. */
+/** Parses a message about one task. Only the message's `key` is validated. */
 function aboutTask<Message>(message: RawMessage): Message {
   return checkAboutKey(message) as unknown as Message;
 }

@@ -153,7 +153,7 @@ export interface WorkerOwnIdentity {
   readonly nthreads: number;
   /** Memory limit in bytes; null for no limit. */
   readonly memory_limit: number | null;
-  /** Not in Dask: see {@linkcode WorkerMetrics.held_threads}; absent if there are none. */
+  /** Not in Dask: cancelled tasks that still occupy threads; see {@linkcode WorkerMetrics.held_threads}. */
   readonly held_threads?: Readonly<Record<string, number>>;
   /** Not in Dask: the certificates in use, and counts of refused peers and requests. Absent without TLS. */
   readonly security?: SecurityFacts;
@@ -208,7 +208,7 @@ export interface RefusalCounts {
    * Connections refused because the certificate matches no authorization rule, or is for a different role.
    */
   readonly unauthorized: number;
-  /** Requests refused because the peer may not use their operation. */
+  /** Requests refused because the peer is not authorized for the requested operation. */
   readonly operation: number;
   /** Open connections that were closed because their peer is no longer trusted. */
   readonly ended: number;

@@ -32,7 +32,9 @@ export interface ShownWorker {
   readonly results: number;
   /** Bytes of results in memory. */
   readonly managed: number;
-  /** Bytes of old unmanaged memory: process memory not used by results, which has persisted for a while. */
+  /**
+   * Bytes of old unmanaged memory: process memory that holds no results and has stayed in use for a while.
+   */
   readonly unmanaged: number;
   /** Bytes of recent unmanaged memory. */
   readonly recent: number;
@@ -188,7 +190,7 @@ export interface TaskList {
 export interface TaskPage {
   /** The task's key in display form. */
   readonly text: string;
-  /** Keys of the explanation's blockers, in display form. */
+  /** Display form of the keys in `explanation.blockers`: the tasks that this task ultimately waits for. */
   readonly blockerTexts: readonly string[];
   /** Why the task is in its state. Workers are shown with their names too. */
   readonly explanation: TaskExplanation;

@@ -21,8 +21,8 @@ import { KEY_MAX, keyedFromWire, keyFromWire, keysFromWire } from "./keys.ts";
  */
 export type Brand<Base, Name extends string> = Base & { readonly __brand: Name };
 
-// The brands keep these types apart from each other and from unvalidated strings. They don't exist at run
-// time.
+// The `__brand` properties make the type checker keep the following types apart from each other and from
+// unvalidated strings. The properties don't exist at run time.
 
 /** Name of a task, unique in the cluster. */
 export type Key = string & { readonly __brand: "Key" };

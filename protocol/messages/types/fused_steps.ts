@@ -13,7 +13,9 @@ import { decodeMsgpack, encodeMsgpack } from "../../msgpack/msgpack.ts";
 export type FusedStep = readonly [
   /** Index of the step's function in the `bodies` of the fused function. */
   fn: number,
-  /** The step's arguments, as an inline value of any size. */
+  /**
+   * The step's serialized arguments, in the encoding of inline values (`payload_kinds.ts`) but of any size.
+   */
   args: Uint8Array,
   /** Paths to the positions in the arguments where the previous result goes. */
   places: readonly (readonly (string | number)[])[],

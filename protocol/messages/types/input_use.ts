@@ -29,8 +29,8 @@ export interface InputUse {
 export const UNKNOWN_USE: InputUse = { sharing: "none", isReadOnly: false };
 
 /**
- * Returns the use that a function body declares. Fields that older clients sent, such as `changes_nothing`,
- * are ignored, because their analysis was sometimes wrong.
+ * Reads from a function body how the function uses its inputs. Fields that older clients sent, such as
+ * `changes_nothing`, are ignored, because those clients sometimes analyzed functions wrongly.
  */
 export function inputUseOf(body: Readonly<Record<string, unknown>>): InputUse {
   return {
@@ -50,7 +50,9 @@ export function useOfChain(steps: readonly InputUse[]): InputUse {
   };
 }
 
-/** Whether tasks with this use may get the same input object as another task. */
+/**
+ * Whether a task whose function uses its inputs in this way may get the same input object as another task.
+ */
 export function sharesValues({ sharing, isReadOnly }: InputUse): boolean {
   return isReadOnly || sharing !== "none";
 }

@@ -73,8 +73,8 @@ function listParts(field: string): Cut {
 }
 
 /**
- * Marks all but the last part of a numbered message with `more`, so that the receiver does not acknowledge
- * the message if the connection breaks before the last part.
+ * If a split message has a sequence number, sets `more` on all parts but the last. The receiver then does not
+ * acknowledge the message if the connection breaks before the last part.
  */
 function* withMore(parts: Parts, { number }: RawMessage): Parts {
   if (number === undefined) return yield* parts;
@@ -162,7 +162,8 @@ function* cutGraph(
   const rows: RawRow[] = [];
   const sources: RawMessage[] = []; // the group of each row
   let edges = 0;
-  // A single loop: V8 deoptimizes at each exit of a nested loop, and there can be one group per row.
+  // Iterate over all groups and their rows in a single loop. V8 would deoptimize at each exit of a nested
+  // loop, and there can be as many groups as rows.
   for (let group = 0, at = 0; group < groups.length;) {
     const source = groups[group] as RawMessage;
     const tasks = source["tasks"] as readonly unknown[];

@@ -14,7 +14,7 @@ import { type Access, SUBMIT } from "./operation_table.ts";
  */
 const TASKS: Access = { client: "submit", roles: ["worker"] };
 
-/** A row whose request has these fields. */
+/** An operation-table entry for a request that has `Fields`. */
 interface RowOf<Op extends string, Fields extends object, Reply, Answer> {
   readonly access: Access;
   readonly answer: Answer;
@@ -22,7 +22,7 @@ interface RowOf<Op extends string, Fields extends object, Reply, Answer> {
   reply(value: unknown): Reply;
 }
 
-/** Returns the row of a request with these fields, for clients that may submit tasks. */
+/** Returns the operation-table entry for a request that clients with submit access may send. */
 export function row<const Op extends string, Fields extends object, Reply>(
   op: Op,
   fields: (message: RawMessage) => Fields,
@@ -31,7 +31,7 @@ export function row<const Op extends string, Fields extends object, Reply>(
   return { access: SUBMIT, answer: "small", request: (message) => ({ op, ...fields(message) }), reply };
 }
 
-/** Returns the row of a request that only reads, and whose response may be large. */
+/** Returns the operation-table entry for a read-only request that may have a large response. */
 export function question<const Op extends string, Fields extends object, Reply>(
   op: Op,
   fields: (message: RawMessage) => Fields,
@@ -40,7 +40,7 @@ export function question<const Op extends string, Fields extends object, Reply>(
   return { ...row(op, fields, reply), answer: "question" };
 }
 
-/** Returns the row of a request whose response may take long. */
+/** Returns the operation-table entry for a request that may take a long time to answer. */
 export function waiting<const Op extends string, Fields extends object, Reply>(
   op: Op,
   fields: (message: RawMessage) => Fields,
@@ -49,7 +49,7 @@ export function waiting<const Op extends string, Fields extends object, Reply>(
   return { ...row(op, fields, reply), mayWait: true };
 }
 
-/** Returns the row of a blocking request that the scheduler ends after the request's `timeout`. */
+/** Returns the operation-table entry for a blocking request that the scheduler ends after its `timeout`. */
 export function timed<const Op extends string, Fields extends { readonly timeout: number | null }, Reply>(
   op: Op,
   fields: (message: RawMessage) => Fields,

@@ -259,7 +259,9 @@ export function unchecked<Message>(message: RawMessage): Message {
   return message as unknown as Message;
 }
 
-/** Returns a parser of replies that accepts those that pass `isReply`. `wanted` describes them in errors. */
+/**
+ * Returns a reply parser that throws unless `isReply` is true. `wanted` describes a valid reply in the error.
+ */
 export function expecting<Reply>(
   wanted: string,
   isReply: (value: unknown) => value is Reply,

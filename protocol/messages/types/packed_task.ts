@@ -18,9 +18,9 @@ import type { Reference, TaskArguments } from "./run_spec.ts";
 export const RUNTIME_ANNOTATION: Readonly<{ runtime: "deno" }> = { runtime: "deno" };
 
 /**
- * The annotation that replaces `allow_other_workers` for TypeScript tasks on Dask's scheduler. Only the
- * scheduler plugin that Deno workers install reads it. With `allow_other_workers` itself, a scheduler without
- * that plugin could give the task to a Python worker.
+ * The annotation that replaces `allow_other_workers` for TypeScript tasks on Dask's scheduler. It is read
+ * only by a scheduler plugin that Deno workers install. With `allow_other_workers` itself, a scheduler
+ * without the plugin could give the task to a Python worker.
  */
 export const LOOSE_ANNOTATION = "allow_other_deno_workers";
 

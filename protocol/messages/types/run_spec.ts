@@ -22,8 +22,8 @@ import { keyFromWire } from "./keys.ts";
 
 /**
  * The arguments of a task, serialized by the client as an array with a placeholder for each Future. A
- * placeholder is the Future's index among the distinct Futures of the call. If it is `null`, all references
- * to the same key get the same value.
+ * placeholder is the Future's index among the distinct Futures of the call. If the placeholder is `null`, all
+ * references to the same key get the same value.
  *
  * Plain data and other small values are inline in the message (`Uint8Array`, the usual case). Anything else
  * is a `Serialized`.

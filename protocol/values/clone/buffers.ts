@@ -52,7 +52,7 @@ export interface SentBuffers {
 }
 
 /**
- * The buffers of one value. Of a buffer that is only reached through views, only the viewed bytes are sent.
+ * Collects the buffers of one value. If the value has only views of a buffer, only the viewed bytes are sent.
  */
 export class CloneBuffers {
   readonly #used = new Map<ArrayBufferLike, UsedBuffer>();

@@ -17,7 +17,7 @@ import { ownBytes, sharedBytes } from "../../framing/payload_shards.ts";
 import { type RecordShape, shapeCacheFor } from "../../msgpack/record_shapes.ts";
 import { isWide, wideRecords } from "../../msgpack/wide_records.ts";
 
-/** The value read for a slot of the kind `Nothing`. */
+/** Returned for the type tag `Nothing`, which marks a hole in an array or the end of a `Map` or `Set`. */
 const NOTHING = Symbol("nothing");
 /** Maximum length of a sparse array. */
 const LENGTH_MAX = 2 ** 32 - 1;
@@ -149,7 +149,7 @@ class CloneReader {
   }
 
   /**
-   * Reads a slot, and returns its value.
+   * Reads a slot (one encoded value, with its type tag if it has one), and returns the value.
    *
    * @param isKey Whether the slot is a key of a `Map` or `Set`. A key must not be a reference to a long
    * string, because a small input could then cause hours of string comparisons.
@@ -173,7 +173,7 @@ class CloneReader {
     return value;
   }
 
-  /** Reads a slot that holds a primitive value, and not a reference. */
+  /** Reads a primitive value. A reference to an earlier string or object is rejected. */
   #primitive(): unknown {
     const value = this.#input.next();
     if (value === null) return this.#primitiveOf(indexOf(this.#input.next()));
@@ -205,7 +205,7 @@ class CloneReader {
     return object;
   }
 
-  /** Reads the details of a slot, and creates its object, still without contents. */
+  /** Creates an object of the given kind from the data after its type tag. Its contents are read later. */
   #newObject(kind: number): object { // hot: per object
     switch (kind) {
       case CloneKind.Object:
@@ -317,11 +317,11 @@ class CloneReader {
     }
   }
 
-  /** Reads `count` slots into a scratch array that the next call overwrites. */
+  /** Reads `count` values into a scratch array that the next call overwrites. */
   #values(count: number): readonly unknown[] { // hot: per object
     const values = this.#scratch;
     for (let i = 0; i < count; i++) {
-      // a float needs no kind tag, so read consecutive floats directly
+      // Read consecutive floats directly, which is possible because a float has no type tag.
       i = this.#input.floats(values, i, count);
       if (i < count) values[i] = this.#value();
     }
@@ -370,7 +370,7 @@ class CloneReader {
   }
 }
 
-/** Returns the buffers of a table. */
+/** Resolves the entries of the buffer table, which are inline bytes or frame indexes, to buffers. */
 function buffersOf(
   entries: readonly unknown[],
   frames: readonly Uint8Array[],
@@ -417,7 +417,7 @@ function bigintOf(text: string): bigint {
   return digits === text ? value : -value;
 }
 
-/** @param family The namespace of a platform class, `"DOMException"` or `"Deno.errors"`; else undefined. */
+/** Creates an empty error. `family` is `"DOMException"` or `"Deno.errors"` if its class is one of those. */
 function makeError(name: string, family: unknown): Error {
   if (family === "DOMException") return new DOMException("", name);
   const classes = family === "Deno.errors" ? DENO_ERRORS : ERRORS;

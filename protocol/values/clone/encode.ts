@@ -67,8 +67,8 @@ export interface ClonedValue {
 }
 
 /**
- * One step of the path from an object to a part of it: a property name, or the position of a slot. It is
- * formatted only for an error, because formatting takes longer than encoding the part.
+ * One step of the path from an object to a part of it: a property name, or a position in an array, `Map` or
+ * `Set`. It is formatted only for an error, because formatting takes longer than encoding the part.
  */
 type Step = PropertyKey | undefined;
 
@@ -79,9 +79,9 @@ interface Shape {
   recordShape: RecordShape | undefined;
 }
 
-/** The layout of an array, determined when its slot was written. */
+/** How an array's contents will be written. It is determined when the array is first encountered. */
 interface ArrayParts {
-  /** Number of elements that are written as slots. */
+  /** Number of elements that are written in index order, without their names. */
   readonly length: number;
   readonly hasHoles: boolean;
   /** Names of the entries that are written as properties. */
@@ -145,7 +145,9 @@ class CloneWriter {
     return { body: out.end(), buffers: frames };
   }
 
-  /** Starts a slot that is not a plain MessagePack value. Returns `kind`. */
+  /**
+   * Writes the type tag `kind` and its `detail`, for a value that MessagePack can't express. Returns `kind`.
+   */
   #begin(kind: CloneKind, detail?: unknown): CloneKind { // hot: per object
     this.#out.value(null);
     this.#out.value(kind);
@@ -171,7 +173,7 @@ class CloneWriter {
     }
   }
 
-  /** Writes a slot without replacing a repeated long string by its signature. */
+  /** Like `#slot`, but always writes a long string in full, never as a reference to an earlier occurrence. */
   #literalSlot(value: unknown, parent: number, step: Step): void {
     if (typeof value === "string") this.#text(value);
     else this.#slot(value, parent, step);
@@ -196,7 +198,9 @@ class CloneWriter {
     this.#layouts.push(this.#newObject(object, id));
   }
 
-  /** Validates an object, and writes the slot that creates it. */
+  /**
+   * Validates an object, and writes its type tag and the data needed to create it. Its contents follow later.
+   */
   #newObject(object: object, id: number): CloneKind | ArrayParts { // hot: per object
     const prototype = Object.getPrototypeOf(object) as object | null;
     if (Array.isArray(object)) {
@@ -227,7 +231,8 @@ class CloneWriter {
     const { length } = array;
     if (isBareArray(array)) { // fast path: listing the keys of a long array is slow
       if (isNumberList(array)) return this.#begin(CloneKind.Numbers, array);
-      // In an array with holes, a named property could make up for a hole in the count of keys.
+      // Check for holes too. `isBareArray` only counts keys, so it misses a named property if a hole evens
+      // out the count.
       if (!hasHole(array)) {
         this.#begin(CloneKind.Array, length);
         return { length, hasHoles: false, names: NO_NAMES };
@@ -244,7 +249,9 @@ class CloneWriter {
     return { length, hasHoles: indices < length, names: keys.slice(indices) };
   }
 
-  /** Writes the slot of an instance of a builtin class. Its own properties are not written. */
+  /**
+   * Writes the type tag and data of a builtin object, such as a `Date`. Its own properties are not written.
+   */
   #newBuiltin(object: object, tag: string, id: number): CloneKind {
     switch (tag) {
       case "Date":
@@ -326,7 +333,8 @@ class CloneWriter {
     const kind = this.#layouts[id];
     if (typeof kind === "object") {
       this.#elements(object as readonly unknown[], kind, id);
-      // This call is not inside `#elements`, where V8 would deoptimize it after the long loop.
+      // Write the named properties here, and not in `#elements`, where V8 would deoptimize the call after the
+      // long loop.
       this.#properties(object, kind.names, id);
     } else if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object, id);
     else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
@@ -361,7 +369,10 @@ class CloneWriter {
     }
   }
 
-  /** Writes the number of a known shape, the names of a new one, or nil for none. */
+  /**
+   * Writes an object's shape (its list of field names): as a number if it was written before, otherwise in
+   * full. Writes nil if the object can't have a shape.
+   */
   #writeShape(names: readonly string[]): Shape | undefined { // hot: per object
     const similar = this.#shapes.get(names[0]) ?? [];
     for (const shape of similar) {

@@ -20,52 +20,69 @@
 
 import { SerializationError } from "../../msgpack/serialized.ts";
 
-/** The type tag of a slot. The kinds from `Array` on create an object; objects are numbered from 0. */
+/**
+ * The type tag of an encoded value. In the comments below, *details* are the data that directly follow the
+ * tag, and *contents* are written later. The kinds from `Array` on create an object; objects are numbered
+ * from 0.
+ */
 export const CloneKind = {
   Null: 0,
   Undefined: 1,
   /** A hole in an array, or the end of a `Map` or `Set`. */
   Nothing: 2,
-  /** Details: the digits as a string; in hexadecimal, such as `-0xff`, if there are many. */
+  /**
+   * A bigint. The tag is followed by its digits as a string; in hexadecimal, such as `-0xff`, if there are
+   * many.
+   */
   BigInt: 3,
   /** A string with lone surrogates. Details: its bytes in UTF-16. */
   Utf16: 4,
   /**
-   * A repeated long string. Details: its signature (`protocol/msgpack/long_strings.ts`), which refers to the
-   * first long string in the value with that signature. Property names, keys of a `Map` or `Set`, and slots
-   * within details are never written with this kind, and are never referred to by it.
+   * A repeated long string. The tag is followed by its signature (a sampled hash, see
+   * `protocol/msgpack/long_strings.ts`), and stands for the first long string in the value with that
+   * signature. Property names, keys of a `Map` or `Set`, and strings in the data after a tag never take part
+   * in this deduplication.
    */
   SameString: 5,
   /** A repeated object. Details: the object's number. */
   SameObject: 6,
-  /** Details: length. Contents: one slot per element, then properties. */
+  /**
+   * An array. The tag is followed by its length. Its contents are the elements, then any named properties.
+   */
   Array: 7,
-  /** An array with many holes. Details: length. Contents: properties, including the elements. */
+  /** An array with many holes. The tag is followed by its length. Its elements are written as properties. */
   Sparse: 8,
-  /** An array of numbers. Details: that array. */
+  /** An array of only numbers. The tag is followed by a MessagePack array of them. */
   Numbers: 9,
   /**
-   * Contents: nil and properties; or the object's *shape* and a slot for each name. A shape is written as an
-   * array of names the first time, and afterwards as its number, counted from 0.
+   * A plain object. Its contents are either nil and then its properties, or its *shape* (list of field names)
+   * and then one value per name. A shape is written as an array of names the first time, and afterwards as
+   * its number, counted from 0.
    */
   Object: 10,
   /** Like `Object`, with a null prototype. */
   Bare: 11,
-  /** Contents: alternating slots of keys and values, then `Nothing`. */
+  /** A `Map`. Its contents are alternating keys and values, ended by `Nothing`. */
   Map: 12,
-  /** Contents: slots of keys, then `Nothing`. */
+  /** A `Set`. Its contents are the members, ended by `Nothing`. */
   Set: 13,
-  /** Details: milliseconds since the epoch. */
+  /** A `Date`. The tag is followed by its milliseconds since the epoch. */
   Date: 14,
-  /** Details: slot of the source, flags, `lastIndex`. */
+  /** A regular expression. The tag is followed by its source, its flags and its `lastIndex`. */
   RegExp: 15,
-  /** Details: slots of the error's name and of its family, which may be undefined. Contents: properties. */
+  /**
+   * An error. The tag is followed by its name, then by `"DOMException"` or `"Deno.errors"` if its class is
+   * one of those, else by undefined. Its contents are its properties.
+   */
   Error: 16,
-  /** Details: slot of the primitive. */
+  /** A boxed primitive, such as `new Number(1)`. The tag is followed by the primitive. */
   Boxed: 17,
   /** An `ArrayBuffer`. Details: its index in the buffer table. */
   Buffer: 18,
-  /** A typed array or `DataView`. Details: class name, buffer index, length. The table has its offset. */
+  /**
+   * A typed array or `DataView`. The tag is followed by its class name, buffer index and length. Its byte
+   * offset is in the buffer table.
+   */
   View: 19,
   /** An actor handle, only in arguments. Details: the actor's key, and the address of its worker. */
   Actor: 20,

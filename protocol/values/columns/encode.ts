@@ -51,7 +51,9 @@ export function encodeColumns(value: unknown): Uint8Array | undefined {
   }
 }
 
-/** The field names of each record shape in a column, indexed by item kind minus `ItemKind.Record`. */
+/**
+ * The distinct lists of field names among a column's records, indexed by item kind minus `ItemKind.Record`.
+ */
 type Shapes = (readonly string[])[];
 
 class ColumnWriter {

@@ -19,7 +19,10 @@
 import { damaged } from "../clone/format.ts";
 import { isIndex, isShape } from "../../msgpack/plain_data.ts";
 
-/** The first byte of a columnar body. A clone's body never starts with one of these. */
+/**
+ * The first byte of a value in the columnar format. The structured-clone format never starts with one of
+ * these.
+ */
 export const ColumnsMark = {
   /** The value contains no dates and no undefined. */
   Plain: 1,
@@ -44,13 +47,13 @@ export const ItemKind = {
   /** Arrays of only numbers. Each is written whole, so that V8 decodes it to a specialized array. */
   NumberList: 7,
   /**
-   * Arrays that hold anything but numbers. The part is an array of their lengths, followed by their elements
-   * in columns of {@linkcode BLOCK_ITEMS} items.
+   * All other arrays. They are written as an array of their lengths, followed by their elements in columns of
+   * {@linkcode BLOCK_ITEMS} items.
    */
   List: 8,
   /**
-   * Records of one shape; each further shape gets the next higher kind. The part is an array of the field
-   * names, followed by one column per field.
+   * Records with the same field names; each further list of field names gets the next higher kind. The
+   * records are written as an array of the field names, followed by one column per field.
    */
   Record: 9,
 } as const;
@@ -75,7 +78,9 @@ export function lengthOf(value: unknown): number { // hot: per text
   throw damaged("the length of a string or array is not a 32-bit unsigned integer");
 }
 
-/** Whether a body of the family `javascript` has this format. */
+/**
+ * Whether data from the serializer `javascript` is in the columnar format, rather than a structured clone.
+ */
 export function isColumns(body: Uint8Array): boolean {
   return body[0] === ColumnsMark.Plain || body[0] === ColumnsMark.Other;
 }

@@ -18,7 +18,7 @@ import { LONG_STRING_LENGTH, type LongStrings } from "../../msgpack/long_strings
 import type { SeriesReader } from "../../msgpack/decode.ts";
 import { type Encoder, REPEATED_MAX } from "../../msgpack/encode.ts";
 
-/** Maximum characters of a run, unless it is a single string. */
+/** Maximum characters of a run (several strings concatenated into one). A single string may be longer. */
 const RUN_LENGTH = 8192;
 /** Maximum length of a dictionary-encoded string. Longer ones seldom repeat, and are slow to hash. */
 const HASHED_LENGTH_MAX = 64;
@@ -117,7 +117,8 @@ export function readStrings(input: SeriesReader, count: number): string[] {
   if (!Array.isArray(codes) || codes.length !== count || !isNumberList(codes)) {
     throw damaged("a column of strings has the wrong length or invalid dictionary indexes");
   }
-  // Repeated long strings would expand enormously if the value were serialized again.
+  // Reject long strings in the dictionary, because their repeats would expand enormously if the value were
+  // serialized again.
   if (distinct.some(({ length }) => length > HASHED_LENGTH_MAX)) {
     throw damaged("a string in the dictionary of a column is too long");
   }

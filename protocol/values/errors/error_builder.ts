@@ -63,8 +63,8 @@ export class ErrorBuilder {
 
   /** Returns the class of an error, or its nearest known superclass. */
   classOf({ name, classNames = [], fields }: RemoteErrorInfo): ErrorClass | undefined {
-    // A task that rethrows an error of a class that it does not know throws a `TaskError`, with the original
-    // class name in `name`. So look for that class first.
+    // For a `TaskError`, look for the class in `name` first. When a task rethrows an error whose class it
+    // lacks, it throws a `TaskError` with the original class name in `name`.
     const [own = name, ...above] = classNames[0] === "TaskError" ? [name, ...classNames] : classNames;
     for (const wanted of classNames.includes(name) ? classNames : [own, name, ...above]) {
       const known = this.#registered.get(wanted) ?? ownErrorClass(wanted, fields?.["code"]) ??

@@ -177,7 +177,8 @@ class Describer {
       const own = isError(error) ? Object.getOwnPropertyNames(error) : Object.keys(error);
       const names = new Set(own.filter((name) => !NO_FIELDS.has(name)).slice(0, FIELDS_MAX));
       if (read(error, "code")) names.add("code");
-      // the `errors` of a `RunError` is a record by worker, not an array
+      // Treat the `errors` of a `RunError` as an ordinary field, because it is a record by worker and not an
+      // array.
       if (read(error, "name") === "RunError") names.add("errors");
       if (read(error, "name") === "QuotaExceededError") names.add("quota").add("requested");
       for (const name of names) {

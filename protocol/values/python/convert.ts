@@ -164,8 +164,8 @@ class Converter {
  */
 const HOLES_MAX = 2 ** 20;
 /**
- * Maximum number of tuple items that Python has to hash again because the same tuple occurs in several keys.
- * Python hashes this many in under a second.
+ * Maximum number of tuple items that Python must hash repeatedly, because the same tuple occurs in several
+ * dict keys or set members. Python hashes this many in under a second.
  */
 const REPEATED_ITEMS_MAX = 2 ** 25;
 
@@ -190,7 +190,8 @@ class ForPython {
   /** Results by converted object; null while its conversion is in progress. */
   readonly #done = new Map<object, unknown>();
   /**
-   * Results by array that was converted to a tuple, with its total number of items; null while in progress.
+   * For each array that was converted to a tuple: the tuple and its total number of items, including nested
+   * ones; null while the conversion is in progress.
    */
   #tuples: Map<object, { readonly tuple: PyTuple; readonly items: number } | null> | undefined = undefined;
   /** Number of tuple items that Python will hash: in total, and only in tuples that occurred before. */

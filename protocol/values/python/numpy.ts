@@ -76,7 +76,7 @@ const CLASSES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Decodes a typed array of the serializer family `dask`.
+ * Decodes a numpy array or other buffer that Dask's serializer `dask` wrote, as a typed array.
  *
  * @param own Returns the memory for the array. Default: `bytes` if they fill their buffer, else a copy.
  * @throws {SerializationError} If JavaScript has no equivalent of Python's type.

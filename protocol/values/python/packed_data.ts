@@ -31,7 +31,10 @@ export function packColumns(body: Uint8Array): PyObject {
   return new PyObject(UNPACK_COLUMNS, [body]);
 }
 
-/** If a decoded pickle is one of these calls, returns a function that performs it locally; else undefined. */
+/**
+ * If a decoded pickle is a call from `packMsgpack` or `packColumns`, returns a function that decodes its
+ * bytes in JavaScript; else undefined.
+ */
 export function unpackerOf(value: unknown): (() => unknown) | undefined {
   if (!(value instanceof PyObject && value.callable instanceof PyObject)) return undefined;
   const [[bytes], [unpack]] = [value.args, value.callable.args];
