@@ -11,7 +11,7 @@
  */
 
 import { runClient } from "./cli/client.ts";
-import { runProgram } from "./cli/run_process.ts";
+import { runProgram } from "./cli/run_as_process.ts";
 
 export { Client } from "./client/client.ts";
 export type { ClientOptions } from "./client/session/client_options.ts";
@@ -29,11 +29,11 @@ export {
   ThreadEndedError,
 } from "./client/futures/cluster_errors.ts";
 export { CancelledError, type RemoteTask, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
-export { RunError } from "./client/run.ts";
+export { RunError } from "./client/run_on_workers.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/core/errors.ts";
 export { ConfigError } from "./runtime/config/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
-export { MessageError } from "./protocol/messages/types/fields.ts";
+export { MessageError } from "./protocol/messages/types/field_validators.ts";
 export { MessageTooLarge } from "./protocol/framing/message_limits.ts";
 export { SerializationError } from "./protocol/msgpack/serialized.ts";
 export { RpcError } from "./comm/rpc/errors.ts";

@@ -44,7 +44,7 @@ export {
   type WorkerLogsOptions,
   type WorkersOptions,
 } from "./client/cluster_queries.ts";
-export { ClusterControl, ClusterView, Coordinator } from "./client/client_subsets.ts";
+export { ClusterControl, ClusterView, Coordinator } from "./client/client_interfaces.ts";
 export type {
   DurationRange,
   Durations,
@@ -59,7 +59,7 @@ export {
   MemorySampler,
   type MemoryTableOptions,
 } from "./client/diagnostics/memory_sampler.ts";
-export { performanceReport } from "./client/diagnostics/report.ts";
+export { performanceReport } from "./client/diagnostics/performance_report.ts";
 export { getTaskStream, type TaskStream } from "./client/diagnostics/task_stream.ts";
 export type { WatchOptions } from "./client/diagnostics/client_option.ts";
 export {
@@ -69,7 +69,7 @@ export {
   type ResultOf,
   wait,
   type WaitForManyOptions,
-} from "./client/futures/completion.ts";
+} from "./client/futures/wait_and_as_completed.ts";
 export { progress, progressOf, type ProgressOptions } from "./client/futures/progress.ts";
 export type { ProgressReport, TaskCounts } from "./client/futures/progress_report.ts";
 export {
@@ -85,8 +85,8 @@ export { CancelledError, type RemoteTask, SchedulerClosed, TaskError } from "./c
 export { FunctionSourceError } from "./client/functions/function_source.ts";
 export { type WaitOptions } from "./internal/options/wait_options.ts";
 export { type CancelOptions, fireAndForget, Future } from "./client/futures/future.ts";
-export { type ErrorClass, registerErrorClass } from "./client/futures/error_classes.ts";
-export { readOnly } from "./client/functions/read_only.ts";
+export { type ErrorClass, registerErrorClass } from "./client/futures/error_class_registry.ts";
+export { readOnly } from "./client/functions/read_only_inputs.ts";
 export {
   type RemoteModule,
   remoteModule,
@@ -103,7 +103,7 @@ export { Semaphore } from "./client/shared/semaphore.ts";
 export { type Subscription, type TaskLine, Topic, type TopicEntry } from "./client/shared/topic.ts";
 export type { PlainValue } from "./client/shared/plain_data.ts";
 export { Queue, Variable } from "./client/shared/variable_and_queue.ts";
-export { RunError } from "./client/run.ts";
+export { RunError } from "./client/run_on_workers.ts";
 export { workerClient, type WorkerClientOptions } from "./client/worker_client.ts";
 export type { FutureStatus } from "./client/state/key_state.ts";
 export {
@@ -137,9 +137,9 @@ export type {
 export type { PythonFunction, Submitter } from "./client/submitter.ts";
 export type { LinkLimits } from "./comm/core/limits/limits.ts";
 export type { PeerCertificate, TlsInfo } from "./security/tls_session_info.ts";
-export type { ClientAccess, Grant } from "./protocol/messages/types/grant.ts";
+export type { ClientAccess, Grant } from "./protocol/messages/types/access_grant.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/core/errors.ts";
-export { MessageError } from "./protocol/messages/types/fields.ts";
+export { MessageError } from "./protocol/messages/types/field_validators.ts";
 export { MessageTooLarge } from "./protocol/framing/message_limits.ts";
 export { RpcError } from "./comm/rpc/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
@@ -149,7 +149,7 @@ export type { LogLevel } from "./runtime/config/logging.ts";
 export type { ConfigValue } from "./runtime/config/python_literal.ts";
 export { loadConfig, type LoadOptions } from "./runtime/config/load.ts";
 export type { ConfigEnvironment } from "./runtime/config/sources.ts";
-export type { ConfigSection } from "./runtime/config/tree.ts";
+export type { ConfigSection } from "./runtime/config/settings_tree.ts";
 export { Cluster } from "./deploy/cluster.ts";
 export { LocalCluster } from "./deploy/local_cluster.ts";
 export { SpecCluster, type SpecClusterOptions } from "./deploy/spec_cluster.ts";
@@ -171,7 +171,13 @@ export type {
   DeprecatedFields,
   WithDeprecatedFields,
 } from "./protocol/messages/types/camel_case.ts";
-export type { Address, Brand, ClientId, Key, WorkerStatus } from "./protocol/messages/types/fields.ts";
+export type {
+  Address,
+  Brand,
+  ClientId,
+  Key,
+  WorkerStatus,
+} from "./protocol/messages/types/field_validators.ts";
 export type {
   CertificateFacts,
   LinkFacts,
@@ -209,7 +215,7 @@ export { SecurityError } from "./security/material/errors.ts";
 export type { Authorization, CertificateRule } from "./security/authorization.ts";
 export { type ExtraConnArgs, Security, type SecurityMakers } from "./security/security.ts";
 export type { TlsRole } from "./security/roles.ts";
-export type { TemporaryOptions } from "./security/material/temporary.ts";
+export type { TemporaryOptions } from "./security/material/temporary_certificates.ts";
 export { type CurrentTask, currentTask, Reschedule } from "./task.ts";
 export type { ExecutorChoice } from "./worker/driver/executor_selection.ts";
 export type { HttpOptions } from "./comm/http/options.ts";

@@ -10,7 +10,7 @@
  * @module
  */
 
-import { runRole } from "./cli/run_process.ts";
+import { runRole } from "./cli/run_as_process.ts";
 import { startNannies } from "./cli/worker.ts";
 import type {} from "./client/worker_client.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 

@@ -11,6 +11,6 @@
  */
 
 import { createCertificates } from "./cli/create_certificates.ts";
-import { runProgram } from "./cli/run_process.ts";
+import { runProgram } from "./cli/run_as_process.ts";
 
 if (import.meta.main) await runProgram("create", createCertificates);

@@ -13,7 +13,7 @@ import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import { loadTlsContext, type TlsContext } from "../security/live/tls_context.ts";
 import { flat } from "../tests/support/fuzz/corpus.ts";
 import { PYTHON_HANDSHAKE, RawPeer } from "../tests/support/links.ts";
-import type { RawMessage } from "../protocol/messages/types/fields.ts";
+import type { RawMessage } from "../protocol/messages/types/field_validators.ts";
 import { fromTagged, loadVectors } from "../tests/support/vectors.ts";
 
 /** What to attack, and how. */

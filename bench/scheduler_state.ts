@@ -16,10 +16,16 @@ import {
   type TaskRow,
   type UpdateGraph,
 } from "../protocol/messages/streams/client_to_scheduler.ts";
-import type { Address, ClientId, FunctionHash, Key, RawMessage } from "../protocol/messages/types/fields.ts";
+import type {
+  Address,
+  ClientId,
+  FunctionHash,
+  Key,
+  RawMessage,
+} from "../protocol/messages/types/field_validators.ts";
 import type { TaskFinished } from "../protocol/messages/streams/worker_to_scheduler.ts";
 import { schedulerSettings } from "../scheduler/driver/options.ts";
-import { standardState } from "../scheduler/driver/standard_state.ts";
+import { standardState } from "../scheduler/driver/create_state_machine.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WorkerMessages } from "../scheduler/state/model/stimulus.ts";
 import { toolFlags } from "../tools/flags.ts";

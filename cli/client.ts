@@ -5,9 +5,9 @@
  */
 
 import { UsageError } from "./flags.ts";
-import { printText, type RunningRole, VERSION } from "./run_process.ts";
+import { printText, type RunningRole, VERSION } from "./run_as_process.ts";
 import { type Subcommand, SUBCOMMAND_USAGE } from "./subcommand.ts";
-import { CHECK } from "./check.ts";
+import { CHECK } from "./check_connection.ts";
 import { DUMP } from "./dump.ts";
 import { EXPLAIN } from "./explain.ts";
 import { LOGS } from "./logs.ts";

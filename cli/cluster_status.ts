@@ -7,14 +7,14 @@
 import type { Comm } from "../comm/core/comm.ts";
 import { isPython } from "../comm/core/handshake.ts";
 import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
-import { type Address, isRecord, MessageError } from "../protocol/messages/types/fields.ts";
+import { type Address, isRecord, MessageError } from "../protocol/messages/types/field_validators.ts";
 import type { LinkFacts, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
 import { type Operation, untyped } from "../protocol/messages/types/operation_table.ts";
 import {
   isSchedulerIdentity,
   SCHEDULER_OPERATIONS,
 } from "../protocol/messages/requests/scheduler_operations.ts";
-import { call } from "../comm/rpc/call.ts";
+import { call } from "../comm/rpc/send_recv.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
 import type { TlsInfo } from "../security/tls_session_info.ts";
 

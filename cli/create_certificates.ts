@@ -7,12 +7,12 @@
 import { isIP } from "node:net";
 import { toHex } from "../internal/bytes.ts";
 import { messageOf } from "../internal/errors.ts";
-import { needsDeno } from "../internal/runtime.ts";
-import { Authority, CA_LIFETIMES, type Pair } from "../security/material/authority.ts";
+import { needsDeno } from "../internal/js_runtime_compat.ts";
+import { Authority, CA_LIFETIMES, type Pair } from "../security/material/certificate_authority.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
 import type { CertificateContent } from "../security/x509/issue_certificate.ts";
 import { type Flags, helpText, type ParsedFlags, parseFlags, UsageError, wholeNumber } from "./flags.ts";
-import { printText, VERSION } from "./run_process.ts";
+import { printText, VERSION } from "./run_as_process.ts";
 
 const ROLES = ["scheduler", "worker", "client"] as const;
 type Role = typeof ROLES[number];

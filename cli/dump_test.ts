@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { commOptions } from "../comm/core/options_from_config.ts";
-import type { Address, Key } from "../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { LogWatch } from "../tests/support/logs.ts";
 import { fetchDump, placeIn, readDump, storyIn } from "./dump.ts";

@@ -6,16 +6,16 @@
 
 import { isPython } from "../comm/core/handshake.ts";
 import { DistributedError } from "../internal/errors.ts";
-import { printable } from "../internal/printable.ts";
-import type { Key } from "../protocol/messages/types/fields.ts";
+import { printable } from "../internal/escape_for_display.ts";
+import type { Key } from "../protocol/messages/types/field_validators.ts";
 import type { TaskExplanation, TaskReason } from "../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
-import { call } from "../comm/rpc/call.ts";
+import { call } from "../comm/rpc/send_recv.ts";
 import { type ClusterDump, keyIn, placeIn } from "./dump.ts";
-import { parseClusterOrDump } from "./cluster_or_dump.ts";
-import { resolveKeyPrefix } from "./key_prefix.ts";
-import { printText } from "./run_process.ts";
+import { parseClusterOrDump } from "./cluster_or_dump_args.ts";
+import { resolveKeyPrefix } from "./resolve_key_prefix.ts";
+import { printText } from "./run_as_process.ts";
 import { type CommandTarget, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { namesOf, requestWorkerNames, type WorkerNames } from "./worker_names.ts";

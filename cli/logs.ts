@@ -4,11 +4,11 @@
  * @module
  */
 
-import { printableLines } from "../internal/printable.ts";
+import { printableLines } from "../internal/escape_for_display.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { call } from "../comm/rpc/call.ts";
+import { call } from "../comm/rpc/send_recv.ts";
 import { wholeNumber } from "./flags.ts";
-import { printText } from "./run_process.ts";
+import { printText } from "./run_as_process.ts";
 import { type CommandTarget, parseCommand, searchOf, type Subcommand } from "./subcommand.ts";
 import { requestWorkerNames } from "./worker_names.ts";
 

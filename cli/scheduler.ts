@@ -6,7 +6,7 @@
 
 import { checkOptions } from "../internal/options/options.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/driver/options.ts";
-import { SchedulerShell } from "../scheduler/shell.ts";
+import { SchedulerShell } from "../scheduler/scheduler_server.ts";
 import { hasAuthority, seedTls } from "../security/live/tls_warm_up.ts";
 import {
   durationMs,
@@ -22,7 +22,7 @@ import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host_flags.ts"
 import { httpFlags, httpFromFlags } from "./http_flags.ts";
 import { PID_FILE_FLAG, withPidFile } from "./pid_file.ts";
 import { PRELOAD_FLAGS, preloadFromFlags } from "./preload_flags.ts";
-import { printText, type RunningRole, VERSION } from "./run_process.ts";
+import { printText, type RunningRole, VERSION } from "./run_as_process.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
 
 /** The scheduler's flags, including Dask's unsupported ones. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { SchedulerLocationOptions } from "../comm/core/scheduler_search.ts";
+import type { SchedulerLocationOptions } from "../comm/core/scheduler_discovery.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 import { readableAddress } from "./host_flags.ts";

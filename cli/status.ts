@@ -4,18 +4,18 @@
  * @module
  */
 
-import { printable } from "../internal/printable.ts";
+import { printable } from "../internal/escape_for_display.ts";
 import { bytesText, durationText } from "../internal/units.ts";
 import type { LinkFacts } from "../protocol/messages/types/cluster_info.ts";
 import type { TlsInfo } from "../security/tls_session_info.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags, UsageError } from "./flags.ts";
 import { asciiJson } from "./json.ts";
-import { parseClusterOrDump } from "./cluster_or_dump.ts";
-import { printText } from "./run_process.ts";
+import { parseClusterOrDump } from "./cluster_or_dump_args.ts";
+import { printText } from "./run_as_process.ts";
 import { type CommandTarget, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
-import { watch, WATCH_FLAGS } from "./watch.ts";
+import { watch, WATCH_FLAGS } from "./periodic_redraw.ts";
 
 /** Maximum number of rows in each table, so that the output fits on a screen. */
 const LISTED = 30;

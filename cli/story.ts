@@ -5,16 +5,16 @@
  */
 
 import type { Comm } from "../comm/core/comm.ts";
-import { printable } from "../internal/printable.ts";
-import type { Key } from "../protocol/messages/types/fields.ts";
+import { printable } from "../internal/escape_for_display.ts";
+import type { Key } from "../protocol/messages/types/field_validators.ts";
 import type { StoryRow } from "../protocol/messages/requests/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
-import { call } from "../comm/rpc/call.ts";
+import { call } from "../comm/rpc/send_recv.ts";
 import { type ClusterDump, keyIn, placeIn, storyIn } from "./dump.ts";
-import { parseClusterOrDump } from "./cluster_or_dump.ts";
-import { resolveKeyPrefix } from "./key_prefix.ts";
-import { printText } from "./run_process.ts";
+import { parseClusterOrDump } from "./cluster_or_dump_args.ts";
+import { resolveKeyPrefix } from "./resolve_key_prefix.ts";
+import { printText } from "./run_as_process.ts";
 import { type CommandTarget, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { namesOf, requestWorkerNames } from "./worker_names.ts";

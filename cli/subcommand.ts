@@ -7,15 +7,19 @@
 import { DEFAULT_PORT, formatAddress, parseAddress } from "../comm/core/address.ts";
 import type { CommOptions } from "../comm/core/connection_options.ts";
 import { defaultScheme } from "../comm/core/plaintext_policy.ts";
-import { systemPlatform } from "../comm/core/platform.ts";
-import { type SchedulerLocation, schedulerLocation, SchedulerSearch } from "../comm/core/scheduler_search.ts";
+import { systemPlatform } from "../comm/core/injected_dependencies.ts";
+import {
+  type SchedulerLocation,
+  schedulerLocation,
+  SchedulerSearch,
+} from "../comm/core/scheduler_discovery.ts";
 import { commOptions } from "../comm/core/options_from_config.ts";
 import { announceConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { durationMs, type Flags, helpText, type ParsedFlags, parseFlags, UsageError } from "./flags.ts";
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
-import { printText, type RunningRole } from "./run_process.ts";
+import { printText, type RunningRole } from "./run_as_process.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
 

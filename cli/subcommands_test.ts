@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { commOptions } from "../comm/core/options_from_config.ts";
-import type { Key } from "../protocol/messages/types/fields.ts";
+import type { Key } from "../protocol/messages/types/field_validators.ts";
 import { startCluster, type TestCluster } from "../tests/support/clusters/cluster.ts";
 import { fetchExplanation } from "./explain.ts";
 import { UsageError } from "./flags.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { printable } from "../internal/printable.ts";
+import { printable } from "../internal/escape_for_display.ts";
 
 /** Formats a table, with numbers aligned right and strings aligned left. */
 export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {

@@ -9,14 +9,14 @@ import type { Comm } from "../comm/core/comm.ts";
 import { isPython } from "../comm/core/handshake.ts";
 import { sum } from "../internal/sum.ts";
 import { bytesText, durationText } from "../internal/units.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { call } from "../comm/rpc/call.ts";
+import { call } from "../comm/rpc/send_recv.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs } from "./flags.ts";
 import { parseCommand, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
-import { watch, WATCH_FLAGS } from "./watch.ts";
+import { watch, WATCH_FLAGS } from "./periodic_redraw.ts";
 
 /** Maximum number of rows in each table. */
 const [PREFIXES, WORKERS, TASKS] = [10, 20, 10];

@@ -1,5 +1,5 @@
 import { assertMatch } from "@std/assert";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { type Sample, topText } from "./top.ts";
 
 const WORKER = "tls://10.0.0.2:1" as Address;

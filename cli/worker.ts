@@ -13,7 +13,7 @@ import type { HttpOptions } from "../comm/http/options.ts";
 import { mayHaveNanny } from "../worker/nanny/permission_check.ts";
 import { Nanny } from "../worker/nanny/nanny.ts";
 import type { NannyOptions } from "../worker/nanny/options.ts";
-import { announceOwnProcess } from "../worker/registration/lost_threads.ts";
+import { announceOwnProcess } from "../worker/registration/exit_on_stuck_threads.ts";
 import { Worker, type WorkerOptions } from "../worker/worker.ts";
 import {
   durationMs,
@@ -31,7 +31,7 @@ import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host_flags.ts"
 import { httpFlags, httpFromFlags } from "./http_flags.ts";
 import { PID_FILE_FLAG, withPidFile } from "./pid_file.ts";
 import { PRELOAD_FLAGS, preloadFromFlags } from "./preload_flags.ts";
-import { printText, type RunningRole, VERSION } from "./run_process.ts";
+import { printText, type RunningRole, VERSION } from "./run_as_process.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
 

@@ -5,10 +5,10 @@
  */
 
 import type { Comm } from "../comm/core/comm.ts";
-import { printable } from "../internal/printable.ts";
+import { printable } from "../internal/escape_for_display.ts";
 import { workerLabel } from "../internal/worker_label.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { call } from "../comm/rpc/call.ts";
+import { call } from "../comm/rpc/send_recv.ts";
 
 /** Returns the name and address of a worker by its address. */
 export type WorkerNames = (address: string) => string;

@@ -24,22 +24,22 @@ import {
   type RelayedCalls,
   WORKER_UNREACHABLE,
 } from "../protocol/messages/requests/actors.ts";
-import type { Address, Key } from "../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { FieldsOf } from "../protocol/messages/types/operation_table.ts";
 import type { TaskArguments } from "../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
 import type { ActorAddress } from "../protocol/values/clone/format.ts";
 import { decodeError } from "../protocol/values/errors/remote_error.ts";
-import { serializeArguments } from "../protocol/values/values.ts";
+import { serializeArguments } from "../protocol/values/serialize.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
-import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
+import { isFailedDial, SHORT_DIAL } from "./fetch/worker_reachability.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, markAwaited, stateOf } from "./futures/future.ts";
 import type { Session } from "./session/session.ts";
 import { extractFutures } from "./submit/arguments.ts";
-import { argumentsToSend } from "./submit/argument_copies.ts";
+import { argumentsToSend } from "./submit/inproc_payload_copies.ts";
 
 /**
  * Milliseconds for which replies to calls are still accepted after the scheduler reports an actor as lost.

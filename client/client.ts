@@ -17,9 +17,9 @@ import { FUNCTION, listOf, type Validator, whole } from "../internal/options/val
 import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
-import { needsDeno, refuseOldDeno, refuseOtherRealm } from "../internal/runtime.ts";
+import { needsDeno, refuseOldDeno, refuseOtherRealm } from "../internal/js_runtime_compat.ts";
 import type { WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
-import type { Address, ClientId, Key } from "../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../protocol/messages/types/field_validators.ts";
 import type {
   LinkFacts,
   SchedulerIdentity,
@@ -31,7 +31,7 @@ import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { type AnyPlugin, PluginSet } from "../runtime/plugins/plugin_set.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { adviseAgainstSending } from "../protocol/values/clone/serialization_advice.ts";
+import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
 import type { Security } from "../security/security.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import {
@@ -43,7 +43,7 @@ import {
   ownerOf,
   statesOf,
 } from "./futures/future.ts";
-import type { ClusterRoles } from "../launcher/cluster_roles.ts";
+import type { ClusterRoles } from "../launcher/cluster_lifecycle.ts";
 import type { GatherOptions } from "./fetch/gather.ts";
 import { Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
 import { type Actor, type ActorMaker, existingActor } from "./actors.ts";
@@ -75,7 +75,7 @@ import { Semaphore } from "./shared/semaphore.ts";
 import { type Subscription, type TaskLine, Topic } from "./shared/topic.ts";
 import type { PlainValue } from "./shared/plain_data.ts";
 import { Queue, Variable } from "./shared/variable_and_queue.ts";
-import { registerOpenClient } from "./session/client_activity.ts";
+import { registerOpenClient } from "./session/unclosed_client_warning.ts";
 import "./error_registration.ts";
 import { Session } from "./session/session.ts";
 import type { KeyState } from "./state/key_state.ts";

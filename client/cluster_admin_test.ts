@@ -1,6 +1,6 @@
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { TimeoutError } from "../internal/errors.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
 import { ManualClock } from "../tests/support/manual_clock.ts";
 import { ClusterAdmin } from "./cluster_admin.ts";

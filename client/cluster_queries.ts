@@ -18,7 +18,7 @@ import {
   camelCased,
   type WithDeprecatedFields,
 } from "../protocol/messages/types/camel_case.ts";
-import type { Address, Key } from "../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { TaskRecord } from "../protocol/messages/requests/diagnostics.ts";
 import type {
   LinkFacts,

@@ -11,7 +11,7 @@ import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "../co
 import { ConfigError } from "../runtime/config/errors.ts";
 import { DistributedError, keepErrorClasses, TimeoutError } from "../internal/errors.ts";
 import { ActorLostError } from "../protocol/messages/requests/actor_handles.ts";
-import { MessageError } from "../protocol/messages/types/fields.ts";
+import { MessageError } from "../protocol/messages/types/field_validators.ts";
 import { MessageTooLarge } from "../protocol/framing/message_limits.ts";
 import { SerializationError } from "../protocol/msgpack/serialized.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
@@ -20,7 +20,7 @@ import { TlsRefusedError } from "../security/tls_errors.ts";
 import { FunctionSourceError } from "./functions/function_source.ts";
 import * as cluster from "./futures/cluster_errors.ts";
 import { CancelledError, SchedulerClosed, TaskError } from "./futures/errors.ts";
-import { RunError } from "./run.ts";
+import { RunError } from "./run_on_workers.ts";
 
 keepErrorClasses(
   [ActorLostError, "ACTOR_LOST"],

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Address, Key } from "../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 
 /** Returns a key in the form that user code sees. */

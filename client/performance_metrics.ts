@@ -5,7 +5,7 @@
  */
 
 import { sum } from "../internal/sum.ts";
-import type { DurationCounts, PerformanceInfo } from "../protocol/messages/types/performance.ts";
+import type { DurationCounts, PerformanceInfo } from "../protocol/messages/types/performance_metrics.ts";
 
 /** The total time, bytes or count that all workers together spent on one activity. */
 export interface SpentSum {

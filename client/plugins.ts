@@ -12,14 +12,14 @@ import { checkArgument, checkOptions, type Validators } from "../internal/option
 import { timeoutMs } from "../internal/async/deadline.ts";
 import { checkVariable } from "../internal/environment_variables.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
-import { isRecord } from "../protocol/messages/types/fields.ts";
+import { isRecord } from "../protocol/messages/types/field_validators.ts";
 import { NAME } from "../protocol/messages/types/name_validators.ts";
 import { untyped } from "../protocol/messages/types/operation_table.ts";
 import type { NannyPlugin, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import { decodeError } from "../protocol/values/errors/remote_error.ts";
 import { SerializationError } from "../protocol/msgpack/serialized.ts";
-import { serializeArguments } from "../protocol/values/values.ts";
+import { serializeArguments } from "../protocol/values/serialize.ts";
 import { functionBody } from "./functions/function_source.ts";
 import type { Session } from "./session/session.ts";
 

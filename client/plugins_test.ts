@@ -2,7 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import { TIMER_MAX_MS } from "../internal/async/clock.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { decodeMsgpack } from "../protocol/msgpack/msgpack.ts";
-import { deserializeArguments } from "../protocol/values/values.ts";
+import { deserializeArguments } from "../protocol/values/serialize.ts";
 import { loadFunction } from "../worker/executor/guest/functions/load_function.ts";
 import { environ, killWorker } from "./plugins.ts";
 

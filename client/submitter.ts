@@ -7,14 +7,14 @@
 import { wrongArgument } from "../internal/errors.ts";
 import { FUNCTION, RECORD, text, type Validator } from "../internal/options/validators.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { type Actor, type ActorMaker, actorOf } from "./actors.ts";
 import { gather, GATHER_OPTIONS, type GatherOptions } from "./fetch/gather.ts";
 import { SCATTER_OPTIONS, type Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
 import { makerOf, refuseAsTask } from "./functions/function_source.ts";
 import { pythonFunction } from "./functions/python_function.ts";
 import type { Future } from "./futures/future.ts";
-import { runOnWorkers } from "./run.ts";
+import { runOnWorkers } from "./run_on_workers.ts";
 import type { Session } from "./session/session.ts";
 import {
   type Computed,
@@ -30,7 +30,7 @@ import { pathText, replaceFutures, replaceHandles, WITHOUT_PATHS } from "./submi
 import { TaskSubmitter } from "./submit/submit.ts";
 import { timesOf } from "./submit/retry_policy.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions, withSignal } from "./submit/task_options.ts";
-import { KEY_PREFIX } from "./submit/token.ts";
+import { KEY_PREFIX } from "./submit/tokenize.ts";
 import type {
   ArgsOf,
   Fitting,

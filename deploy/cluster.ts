@@ -11,10 +11,10 @@ import { showAs } from "../internal/inspect.ts";
 import { type Validator, whole } from "../internal/options/validators.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import type { Security } from "../security/security.ts";
 import { ADAPT_OPTIONS, type Adaptive, type AdaptOptions } from "../launcher/adaptive.ts";
-import type { ClusterRoles } from "../launcher/cluster_roles.ts";
+import type { ClusterRoles } from "../launcher/cluster_lifecycle.ts";
 
 /**
  * Validators for the options of `connectClient`. `security` is left out, because the scheduler accepts only

@@ -6,7 +6,7 @@
  */
 
 import { checkOptions } from "../internal/options/options.ts";
-import { needsDeno } from "../internal/runtime.ts";
+import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { Cluster } from "./cluster.ts";
 import { startLocal } from "../launcher/local.ts";
 import { LOCAL_CLUSTER_OPTIONS, type LocalClusterOptions } from "../launcher/options.ts";

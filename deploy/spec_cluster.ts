@@ -13,7 +13,7 @@ import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
-import { ClusterRoles } from "../launcher/cluster_roles.ts";
+import { ClusterRoles } from "../launcher/cluster_lifecycle.ts";
 import type { StartScheduler, StartWorker } from "../launcher/spec.ts";
 
 /** Options of {@linkcode SpecCluster.start}. */

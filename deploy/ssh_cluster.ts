@@ -11,13 +11,13 @@ import { wrongArgument } from "../internal/errors.ts";
 import { listOf, RECORD, text, type Validator } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { needsPackageFiles, PACKAGE } from "../internal/modules/package_files.ts";
-import { needsDeno } from "../internal/runtime.ts";
+import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
-import { ClusterRoles } from "../launcher/cluster_roles.ts";
+import { ClusterRoles } from "../launcher/cluster_lifecycle.ts";
 import { SILENCE } from "../launcher/options.ts";
-import { RemoteRole } from "../launcher/remote_role.ts";
+import { RemoteRole } from "../launcher/remote_process.ts";
 import {
   REMOTE_SCHEDULER_OPTIONS,
   REMOTE_WORKER_OPTIONS,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { printableLines } from "./printable.ts";
+import { printableLines } from "./escape_for_display.ts";
 
 /** Brands the errors of this package that do not extend {@linkcode DistributedError}. */
 export const DISTRIBUTED: unique symbol = Symbol("distributed error");

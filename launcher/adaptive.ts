@@ -14,7 +14,7 @@ import { either, TIMEOUT, type Validator, whole } from "../internal/options/vali
 import type { Validators } from "../internal/options/options.ts";
 import { type AdaptiveLimits, AdaptiveState } from "./state/adaptive_state.ts";
 import type { Member } from "./managed_worker.ts";
-import type { SchedulerControl } from "./scheduler_control.ts";
+import type { SchedulerControl } from "./scheduler_requests.ts";
 
 const logger = getLogger("distributed.deploy.adaptive");
 

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../internal/async/clock.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { AdaptiveLoop } from "./adaptive.ts";
 import { Member } from "./managed_worker.ts";
 import type { StartWorker } from "./spec.ts";

@@ -14,7 +14,7 @@ import { Security } from "../security/security.ts";
 import type { RemoteWorkerOptions } from "./remote_messages.ts";
 import { processLimitsOf } from "../worker/driver/executor_selection.ts";
 import { Worker } from "../worker/worker.ts";
-import { ClusterRoles } from "./cluster_roles.ts";
+import { ClusterRoles } from "./cluster_lifecycle.ts";
 import { type LocalClusterOptions, type LocalPlan, planOf } from "./options.ts";
 import { isLogged, quietConfig } from "./silence_logs.ts";
 import type { StartWorker } from "./spec.ts";
@@ -45,7 +45,7 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
   const waiting = processes ? await startAhead(wished, quiet, nWorkers, unused) : undefined;
   const [security] = await Promise.all([
     wished.security ?? (protocol === "tls" ? Security.temporary() : undefined),
-    import("../scheduler/shell.ts"), // load while another thread generates the first key (40 ms)
+    import("../scheduler/scheduler_server.ts"), // load while another thread generates the first key (40 ms)
   ]);
   const plan = { ...wished, security };
   return await ClusterRoles.start({

@@ -13,7 +13,7 @@ import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";
 import type { Member } from "./managed_worker.ts";
-import type { SchedulerControl } from "./scheduler_control.ts";
+import type { SchedulerControl } from "./scheduler_requests.ts";
 
 const logger = getLogger("distributed.deploy");
 

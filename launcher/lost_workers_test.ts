@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Config } from "../runtime/config/config.ts";
 import { systemClock } from "../internal/async/clock.ts";
-import type { Address, WorkerStatus } from "../protocol/messages/types/fields.ts";
+import type { Address, WorkerStatus } from "../protocol/messages/types/field_validators.ts";
 import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
 
 Deno.test("endLostWorkers ends workers that the scheduler has not known for a while", async () => {

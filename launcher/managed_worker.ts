@@ -7,7 +7,7 @@
 import { getLogger } from "../runtime/config/logging.ts";
 import { DistributedError, messageOf, wrongArgument } from "../internal/errors.ts";
 import { described } from "../internal/options/options.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import type { ClusterRole, StartWorker } from "./spec.ts";
 
 const logger = getLogger("distributed.deploy");

@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { Platform } from "../comm/core/platform.ts";
+import type { Platform } from "../comm/core/injected_dependencies.ts";
 import type { Config } from "../runtime/config/config.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import type { Security } from "../security/security.ts";
 
 /**

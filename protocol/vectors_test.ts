@@ -17,7 +17,7 @@ import { decodePickle } from "./pickle/decode.ts";
 import { plainFromPython } from "./values/python/convert.ts";
 import { decodeError } from "./values/errors/remote_error.ts";
 import { Pickled, SerializationError, Serialized } from "./msgpack/serialized.ts";
-import { bytesPayload, deserializeValue } from "./values/values.ts";
+import { bytesPayload, deserializeValue } from "./values/serialize.ts";
 
 /** Messages of one file, in any of its fields. */
 interface MessageVector {

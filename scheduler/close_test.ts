@@ -2,7 +2,7 @@ import { assertRejects } from "@std/assert";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { connect } from "../comm/core/connect.ts";
 import { CommClosed } from "../comm/core/errors.ts";
-import { call } from "../comm/rpc/call.ts";
+import { call } from "../comm/rpc/send_recv.ts";
 import { Scheduler } from "./scheduler.ts";
 
 Deno.test("Scheduler.close ends a scatter that waits for workers", async () => {

@@ -1,5 +1,5 @@
 /**
- * The public `Scheduler`; the implementation is its shell (`shell.ts`).
+ * The public `Scheduler`; the implementation is its shell (`scheduler_server.ts`).
  *
  * @module
  */
@@ -8,8 +8,8 @@ import { currentConfig } from "../runtime/config/load.ts";
 import { showAs } from "../internal/inspect.ts";
 import { BOOLEAN, FINITE } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
-import { needsDeno } from "../internal/runtime.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import { needsDeno } from "../internal/js_runtime_compat.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
 import type {
   LinkFacts,
@@ -21,7 +21,7 @@ import { whileSeeding } from "../security/live/tls_warm_up.ts";
 import type { Security } from "../security/security.ts";
 import { identities } from "./handlers/identity.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "./driver/options.ts";
-import type { SchedulerShell } from "./shell.ts";
+import type { SchedulerShell } from "./scheduler_server.ts";
 import type { RetireOptions } from "./state/model/retirement.ts";
 
 export type { SchedulerOptions } from "./driver/options.ts";
@@ -68,7 +68,7 @@ export class Scheduler implements AsyncDisposable {
     needsDeno("Scheduler.start");
     const all = { ...options, config: options.config ?? currentConfig() };
     // Loaded lazily, because most programs that import this package start no scheduler.
-    const { SchedulerShell } = await whileSeeding(import("./shell.ts"), all.security, all.config);
+    const { SchedulerShell } = await whileSeeding(import("./scheduler_server.ts"), all.security, all.config);
     return new Scheduler(await SchedulerShell.start(all));
   }
 

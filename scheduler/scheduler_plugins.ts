@@ -6,7 +6,7 @@
 
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { PluginSet } from "../runtime/plugins/plugin_set.ts";
 import type { PluginScheduler, SchedulerPlugin } from "../runtime/plugins/plugins.ts";
 import { passTransitions, type TransitionSource } from "../runtime/plugins/transitions.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ClientAccess, Grant } from "../protocol/messages/types/grant.ts";
+import type { ClientAccess, Grant } from "../protocol/messages/types/access_grant.ts";
 import { SecurityError } from "./material/errors.ts";
 import { nearest } from "../internal/options/nearest_name.ts";
 import type { TlsRole } from "./roles.ts";

@@ -16,9 +16,9 @@ import { BOOLEAN, oneOf, text } from "../internal/options/validators.ts";
 import { checkArgument, checkOptions, described, type Validators } from "../internal/options/options.ts";
 import { isPemText } from "./material/pem.ts";
 import { checkRevoked } from "./revocation.ts";
-import { type TemporaryOptions, temporaryPems } from "./material/temporary.ts";
+import { type TemporaryOptions, temporaryPems } from "./material/temporary_certificates.ts";
 
-export type { TemporaryOptions } from "./material/temporary.ts";
+export type { TemporaryOptions } from "./material/temporary_certificates.ts";
 
 /**
  * Socket options for `tcp://` and `tls://` connections. Any other option is rejected, so that none can weaken

@@ -142,7 +142,7 @@ const OWN_VERDICTS: readonly Rule[] = [
   }],
   // These codes do not identify the problem: Deno reports UNABLE_TO_VERIFY for almost everything,
   // INVALID_PURPOSE for an issuer that is not a CA, and UNHANDLED_CRITICAL_EXTENSION for name constraints. If
-  // the peer's certificates are known, `diagnosis.ts` gives the exact reason instead.
+  // the peer's certificates are known, `explain_rejection.ts` gives the exact reason instead.
   [/UNABLE_TO_VERIFY|INVALID_PURPOSE|UNHANDLED_CRITICAL_EXTENSION|PATH_LENGTH_EXCEEDED/i, {
     ...HERE,
     reason: ({ way, shown }) => {

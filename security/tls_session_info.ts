@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Grant } from "../protocol/messages/types/grant.ts";
+import type { Grant } from "../protocol/messages/types/access_grant.ts";
 
 /** Details of the certificate of a `tls://` connection's peer. */
 export interface PeerCertificate {

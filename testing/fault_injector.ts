@@ -5,7 +5,7 @@
  */
 
 import type { Way } from "./network_conditions.ts";
-import type { Engine } from "./engine.ts";
+import type { Engine } from "./test_cluster_internals.ts";
 import { type Fault, FAULT_WORDS } from "./faults.ts";
 
 /** Factor by which a `"slow"` fault raises latency and lowers bandwidth. */

@@ -4,12 +4,12 @@
  * @module
  */
 
-import { isRecord } from "../protocol/messages/types/fields.ts";
+import { isRecord } from "../protocol/messages/types/field_validators.ts";
 import { briefly, isBatch } from "./world/trace_format.ts";
-import type { Role } from "./world/role.ts";
+import type { Role } from "./world/simulated_process.ts";
 import type { VirtualComm } from "./world/virtual_comm.ts";
 import type { Faults } from "./world/virtual_network.ts";
-import type { World } from "./world/world.ts";
+import type { World } from "./world/simulation_loop.ts";
 
 /** Latency and bandwidth of the route between two machines. */
 export interface Way {

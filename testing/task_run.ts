@@ -10,14 +10,14 @@ import { closeAfterTask, STOPPED } from "../client/worker_client.ts";
 import { Config } from "../runtime/config/config.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Random } from "../internal/random.ts";
-import { findTaskServices, registerTaskServices } from "../internal/task_services.ts";
-import type { Address, Key } from "../protocol/messages/types/fields.ts";
+import { findTaskServices, registerTaskServices } from "../internal/task_client_interface.ts";
+import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";
 import type { ActorHost } from "../worker/executor/guest/actors/actor_host.ts";
 import type { ExternalIo, Waiting } from "./external_io.ts";
 import { type Surroundings, surroundings, Timers } from "./virtual_timers.ts";
-import type { Role } from "./world/role.ts";
+import type { Role } from "./world/simulated_process.ts";
 
 /** Cluster-wide settings for task runs. */
 export interface RunSetting {

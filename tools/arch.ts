@@ -67,7 +67,7 @@ const rules: Rules = {
     "cli/pid_file.ts",
     "cli/worker.ts",
     "comm/core/listen.ts",
-    "internal/runtime.ts",
+    "internal/js_runtime_compat.ts",
     "security/x509/webpki.ts",
     "comm/transport/tcp.ts",
   ],

@@ -8,7 +8,7 @@
 
 import { constants, setPriority } from "node:os";
 import { wholeNumber } from "../cli/flags.ts";
-import { SimulationFailure } from "../testing/world/world.ts";
+import { SimulationFailure } from "../testing/world/simulation_loop.ts";
 import { SERIES, type Series, USUAL } from "../tests/support/simulation/seeds.ts";
 import { repeatCommand, runSimulation } from "../tests/support/simulation/simulation.ts";
 import { toolFlags } from "./flags.ts";

@@ -7,7 +7,7 @@
 import { wholeNumber } from "../cli/flags.ts";
 import { parseProfile } from "../tests/support/simulation/profile.ts";
 import { runSimulation, Simulation } from "../tests/support/simulation/simulation.ts";
-import { SimulationFailure } from "../testing/world/world.ts";
+import { SimulationFailure } from "../testing/world/simulation_loop.ts";
 import { toolFlags } from "./flags.ts";
 import { printLine } from "./run.ts";
 

@@ -8,15 +8,19 @@ import { recentLines } from "../runtime/config/logging.ts";
 import { assert } from "../internal/assert.ts";
 import { systemClock } from "../internal/async/clock.ts";
 import { sum } from "../internal/sum.ts";
-import { sameHost } from "../comm/core/host.ts";
+import { sameHost } from "../comm/core/host_resolution.ts";
 import type { Comm } from "../comm/core/comm.ts";
 import { isPython } from "../comm/core/handshake.ts";
 import { ownVersions } from "../internal/versions.ts";
-import { type Address, type Key, MessageError } from "../protocol/messages/types/fields.ts";
+import { type Address, type Key, MessageError } from "../protocol/messages/types/field_validators.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
 import type { LinkFacts, SecurityFacts, WorkerOwnIdentity } from "../protocol/messages/types/cluster_info.ts";
 import { CONFIRMATION } from "../protocol/messages/types/operation_table.ts";
-import type { GetData, GetDataReply, UpdateWorkerDataReply } from "../protocol/messages/requests/results.ts";
+import type {
+  GetData,
+  GetDataReply,
+  UpdateWorkerDataReply,
+} from "../protocol/messages/requests/data_transfer.ts";
 import type { Run, RunReply, WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
 import { tooLarge } from "../protocol/framing/message_limits.ts";
 import { errorReply } from "../protocol/values/errors/remote_error.ts";

@@ -1,13 +1,13 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { call } from "../comm/rpc/call.ts";
+import { call } from "../comm/rpc/send_recv.ts";
 import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
 import { serve } from "../comm/rpc/handlers.ts";
 import { Server } from "../comm/rpc/server.ts";
 import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
-import type { Address, Key } from "../protocol/messages/types/fields.ts";
-import { MessageError } from "../protocol/messages/types/fields.ts";
-import { deserializeValue, serializeValue } from "../protocol/values/values.ts";
-import type { GetDataReply } from "../protocol/messages/requests/results.ts";
+import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
+import { MessageError } from "../protocol/messages/types/field_validators.ts";
+import { deserializeValue, serializeValue } from "../protocol/values/serialize.ts";
+import type { GetDataReply } from "../protocol/messages/requests/data_transfer.ts";
 import type { Comm } from "../comm/core/comm.ts";
 import { connect } from "../comm/core/connect.ts";
 import { type ServedWorker, workerOperations } from "./operations.ts";

@@ -14,7 +14,7 @@ import { DistributedError, messageOf } from "../internal/errors.ts";
 import { asksForHttp, checkHttpOptions } from "../comm/http/options.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
 import type { Security } from "../security/security.ts";
-import { meter } from "../runtime/telemetry/api.ts";
+import { meter } from "../runtime/telemetry/opentelemetry_api.ts";
 import { MetricsExporter } from "../runtime/telemetry/metrics_exporter.ts";
 import { WorkerCredentials } from "./driver/credentials.ts";
 import type { WorkerHttp } from "./http.ts";
@@ -23,7 +23,7 @@ import { Lifetime, lifetimeOf, type LifetimeOptions } from "./registration/lifet
 import { processUsage } from "./monitoring/heartbeat_metrics.ts";
 import { workerMetrics } from "./monitoring/prometheus.ts";
 import type { LeaveOptions } from "./registration/retirement.ts";
-import { Restarted, type WorkerParts, WorkerShell } from "./shell.ts";
+import { Restarted, type WorkerParts, WorkerShell } from "./worker_server.ts";
 import { startWorkerShell } from "./startup.ts";
 import { monitorSettings, SystemMonitor } from "./driver/system_monitor.ts";
 

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { systemPlatform } from "../comm/core/platform.ts";
-import { SchedulerSearch } from "../comm/core/scheduler_search.ts";
+import { systemPlatform } from "../comm/core/injected_dependencies.ts";
+import { SchedulerSearch } from "../comm/core/scheduler_discovery.ts";
 import { commSettings } from "../comm/core/options_from_config.ts";
 import { accessGuard } from "../comm/rpc/access_guard.ts";
 import { serve } from "../comm/rpc/handlers.ts";
@@ -14,7 +14,7 @@ import { Server } from "../comm/rpc/server.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
 import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
-import type { Key } from "../protocol/messages/types/fields.ts";
+import type { Key } from "../protocol/messages/types/field_validators.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { PluginWorker } from "../runtime/plugins/plugins.ts";
@@ -28,7 +28,7 @@ import type { StartExecutor } from "./executor/executor.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
 import { workerOperations } from "./operations.ts";
 import { checkAddresses, contactOf, listenForPeers } from "./registration/addresses.ts";
-import { type WorkerParts, WorkerShell } from "./shell.ts";
+import { type WorkerParts, WorkerShell } from "./worker_server.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -1,5 +1,5 @@
 /**
- * The public `Worker` class. The implementation is in `worker/reconnect.ts` and `worker/shell.ts`.
+ * The public `Worker` class. The implementation is in `worker/reconnect.ts` and `worker/worker_server.ts`.
  *
  * @module
  */
@@ -18,8 +18,8 @@ import {
   listFrom,
   type Validators,
 } from "../internal/options/options.ts";
-import { needsDeno } from "../internal/runtime.ts";
-import type { Address } from "../protocol/messages/types/fields.ts";
+import { needsDeno } from "../internal/js_runtime_compat.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
 import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
 import { whileSeeding } from "../security/live/tls_warm_up.ts";

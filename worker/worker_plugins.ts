@@ -6,13 +6,13 @@
 
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";
-import { isName } from "../protocol/messages/types/fields.ts";
+import { isName } from "../protocol/messages/types/field_validators.ts";
 import { NAME } from "../protocol/messages/types/name_validators.ts";
 import type { PluginReply } from "../protocol/messages/requests/plugins.ts";
 import { PluginSet } from "../runtime/plugins/plugin_set.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { passTransitions, type TransitionSource } from "../runtime/plugins/transitions.ts";
-import { addClientPlugin, isPickle, replyOf } from "./client_plugins.ts";
+import { addClientPlugin, isPickle, replyOf } from "./plugin_instantiation.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Markup, printableMarkup as markup } from "../../internal/markup.ts";
+import { type Markup, printableMarkup as markup } from "../../internal/html_template_tags.ts";
 import { bytesText } from "../../internal/units.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";

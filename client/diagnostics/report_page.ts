@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Markup, printableMarkup as markup } from "../../internal/markup.ts";
+import { Markup, printableMarkup as markup } from "../../internal/html_template_tags.ts";
 import { sum } from "../../internal/sum.ts";
 import { bytesText } from "../../internal/units.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { SchedulerInfo, TaskRun } from "../cluster_queries.ts";
 import { type ReportData, reportPage, totalsOf } from "./report_page.ts";
 

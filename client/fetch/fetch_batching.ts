@@ -8,7 +8,7 @@
 import { CommTimeoutError } from "../../comm/core/errors.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { isolated } from "../../protocol/framing/payload_copies.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { KeyState } from "../state/key_state.ts";

@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { deserializeValue, serializeValue } from "../../protocol/values/values.ts";
+import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { FetchBatcher, type Fetched } from "./fetch_batching.ts";
 

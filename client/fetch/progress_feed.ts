@@ -7,9 +7,9 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import type { Platform } from "../../comm/core/platform.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
-import { type Address, isRecord, type Key } from "../../protocol/messages/types/fields.ts";
+import { type Address, isRecord, type Key } from "../../protocol/messages/types/field_validators.ts";
 import { keyFromWire } from "../../protocol/messages/types/keys.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import type { Clock } from "../../internal/async/clock.ts";

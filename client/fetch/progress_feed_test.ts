@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { systemPlatform } from "../../comm/core/platform.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { follow, type FollowHost } from "./progress_feed.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Platform } from "../../comm/core/platform.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { CommClosed, CommTimeoutError, isConnectionFailure } from "../../comm/core/errors.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
@@ -16,17 +16,17 @@ import { inParts } from "../../comm/rpc/split_requests.ts";
 import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
 import { looksRefused } from "../../comm/core/retry.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import type { GetDataReply } from "../../protocol/messages/requests/results.ts";
+import type { GetDataReply } from "../../protocol/messages/requests/data_transfer.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { deserializeInline, deserializeValue } from "../../protocol/values/values.ts";
-import { sharesMemory } from "../submit/argument_copies.ts";
+import { deserializeInline, deserializeValue } from "../../protocol/values/serialize.ts";
+import { sharesMemory } from "../submit/inproc_payload_copies.ts";
 import type { FetchWindow } from "../futures/prefetch_window.ts";
 import { FetchBatcher, type Fetched } from "./fetch_batching.ts";
 import { whileWorkerAlive } from "./worker_liveness.ts";
-import { SHORT_DIAL, WorkerRoutes } from "./worker_routes.ts";
+import { SHORT_DIAL, WorkerRoutes } from "./worker_reachability.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 const logger = getLogger("distributed.client");

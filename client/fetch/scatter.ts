@@ -8,14 +8,14 @@
 import { CommClosed, isConnectionFailure } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import type { Platform } from "../../comm/core/platform.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
 import { BOOLEAN, either, whole } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import { PLACES } from "../../protocol/messages/types/name_validators.ts";
-import type { Scatter, UpdateWorkerDataReply } from "../../protocol/messages/requests/results.ts";
+import type { Scatter, UpdateWorkerDataReply } from "../../protocol/messages/requests/data_transfer.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { isBorrowed } from "../../protocol/framing/payload_copies.ts";
@@ -34,16 +34,16 @@ import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { Announce } from "../state/stimulus.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values/values.ts";
+import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values/serialize.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
-import { keyOf, valueToken, valueTokenYielding } from "../submit/token.ts";
+import { keyOf, valueToken, valueTokenYielding } from "../submit/tokenize.ts";
 import { ScatterBatcher } from "./scatter_batching.ts";
-import { SharedUploads } from "./shared_uploads.ts";
+import { SharedUploads } from "./scatter_deduplication.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
 import { ReusableBuffer } from "./buffer_reuse.ts";
 import { Uploads } from "./upload_limit.ts";
-import type { WorkerRoutes } from "./worker_routes.ts";
+import type { WorkerRoutes } from "./worker_reachability.ts";
 
 const logger = getLogger("distributed.client");
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Values } from "../../comm/rpc/scatter_to_workers.ts";

@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CommClosed } from "../../comm/core/errors.ts";
-import { systemPlatform } from "../../comm/core/platform.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { type FutureOwner, makeFuture } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";

@@ -8,10 +8,10 @@
 
 import type { Ids } from "../../internal/ids.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Future } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { keyOf } from "../submit/token.ts";
+import { keyOf } from "../submit/tokenize.ts";
 
 /**
  * Maximum number of values whose last key is remembered. Once an entry has been evicted, every value that is

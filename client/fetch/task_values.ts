@@ -6,7 +6,7 @@
  */
 
 import { CommClosed } from "../../comm/core/errors.ts";
-import type { Platform } from "../../comm/core/platform.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
 import type { FetchWindow } from "../futures/prefetch_window.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";

@@ -8,7 +8,7 @@
 import { CommAuthError } from "../../comm/core/errors.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 
 /** Maximum number of concurrent uploads to one worker. */
 export const UPLOADS_MAX = 16;

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { CommAuthError, CommTimeoutError } from "../../comm/core/errors.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { Uploads, UPLOADS_MAX } from "./upload_limit.ts";
 
 const worker = "tcp://127.0.0.1:1" as Address;

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import type { FunctionHash } from "../../protocol/messages/types/fields.ts";
+import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";
 
 /** Returns the SHA-256 of a serialized function, in hexadecimal. */
 export function bodyHash(body: Uint8Array): FunctionHash {

@@ -14,7 +14,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { tryResolveHere } from "../../internal/modules/import_module.ts";
 import { IS_BUNDLED, PACKAGE } from "../../internal/modules/package_files.ts";
 import { type RawFrame, type Stack, withRawStacks } from "../../internal/v8/raw_stacks.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { localTexts } from "./module_graph.ts";
 
 /** Maximum number of remembered functions. */

@@ -6,16 +6,16 @@
 
 import { DISTRIBUTED } from "../../internal/errors.ts";
 import { shortName } from "../../internal/short_names.ts";
-import type { SyntaxNode } from "../../internal/syntax/node.ts";
+import type { SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
 import {
   findOwnProperties,
   findStaticProperties,
   type PropertyTest,
-} from "../../internal/syntax/own_properties.ts";
-import { findSharing } from "../../internal/syntax/plain_reads.ts";
-import type { Sharing } from "../../protocol/messages/types/input_use.ts";
-import { findSelfAssignment } from "../../internal/syntax/writes.ts";
+} from "../../internal/syntax/function_properties.ts";
+import { findSharing } from "../../internal/syntax/read_only_analysis.ts";
+import type { Sharing } from "../../protocol/messages/types/input_access_mode.ts";
+import { findSelfAssignment } from "../../internal/syntax/assignment_targets.ts";
 import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
@@ -30,10 +30,10 @@ import { findDependencies, type NameUse } from "../../internal/syntax/free_varia
 import { findImpurity } from "./impurity.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { NAME_KEEPER, withoutKeptNames } from "./esbuild_keep_names.ts";
-import type { StopPoints } from "../../protocol/messages/types/stop_points.ts";
+import type { StopPoints } from "../../protocol/messages/types/cancellation_points.ts";
 import { findTestedVariable } from "./typeof_checks.ts";
-import { findStopPoints } from "./stop_points.ts";
-import { TASK_NAMES, THREAD_GLOBALS } from "./thread_globals.ts";
+import { findStopPoints } from "./cancellation_points.ts";
+import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
 
 /** A position in a function's source. */
 interface SourcePlace {

@@ -8,8 +8,8 @@
 
 import { tryResolveHere } from "../../internal/modules/import_module.ts";
 import { foldersAbove, programUrl, readText } from "../../internal/modules/local_files.ts";
-import { runtime } from "../../internal/runtime.ts";
-import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { exactPackage } from "./package_versions.ts";
 
 /** Resolves `name` for the module at `importer`; undefined if the top-level import map applies. */

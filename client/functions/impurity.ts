@@ -5,7 +5,7 @@
  * @module
  */
 
-import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
+import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 
 /** Functions whose results depend on time or randomness. Any reference to one counts as a call. */
 const IMPURE: ReadonlySet<string> = new Set([

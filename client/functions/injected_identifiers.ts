@@ -7,8 +7,8 @@
 
 import { IS_BUNDLED } from "../../internal/modules/package_files.ts";
 import type { NameUse } from "../../internal/syntax/free_variables.ts";
-import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
-import { TASK_NAMES } from "./thread_globals.ts";
+import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { TASK_NAMES } from "./executor_global_names.ts";
 
 /**
  * The variable names that Vitest, esbuild, TypeScript and Babel give this package when they rewrite its

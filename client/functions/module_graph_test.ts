@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertNotEquals, assertStringIncludes, assertThrows } from "@std/assert";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { readModuleGraph } from "./module_graph.ts";
 

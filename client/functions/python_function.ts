@@ -7,7 +7,7 @@
 import { shortName } from "../../internal/short_names.ts";
 import { PyGlobal, PyObject } from "../../protocol/pickle/decode.ts";
 import { encodePickle } from "../../protocol/pickle/encode.ts";
-import { definedBy, EVAL } from "../../protocol/pickle/source_functions.ts";
+import { definedBy, EVAL } from "../../protocol/pickle/function_from_source.ts";
 import { valueForPython } from "../../protocol/values/python/convert.ts";
 import { bodyHash } from "./body_hash.ts";
 import { MAKE_FUNCTION_PY } from "./embedded.generated.ts";

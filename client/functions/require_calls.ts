@@ -5,7 +5,7 @@
  * @module
  */
 
-import { asNode, type SyntaxNode } from "../../internal/syntax/node.ts";
+import { asNode, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 
 /** Matches likely `require` calls with a path, in source that can't be parsed. */
 const REQUIRED = /require\b[^"'`\n]{0,100}\(\s*["'`](\.{0,2}\/[^"'`$\n]+)["'`]/gi;

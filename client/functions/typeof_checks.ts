@@ -8,7 +8,7 @@
 
 import { parse } from "acorn";
 import { globalsTestedIn, type NameUse } from "../../internal/syntax/free_variables.ts";
-import { asNode, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
+import { asNode, nodesIn, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 import { callingFile, type Occurrence, occurrencesOf } from "./call_sites.ts";
 
 /** Maximum number of cached results. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { TaskError } from "./errors.ts";
 
 /** Extracts the last dead worker from the error message of either scheduler, ours or Dask's. */

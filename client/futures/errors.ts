@@ -6,7 +6,7 @@
 
 import { CommClosed } from "../../comm/core/errors.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 
 /** Marks the errors that come from tasks. */

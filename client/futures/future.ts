@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Platform } from "../../comm/core/platform.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
@@ -19,7 +19,7 @@ import {
 } from "../../internal/options/options.ts";
 import { StringSet } from "../../internal/collections/string_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { REASON } from "../../protocol/messages/types/name_validators.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { FetchWindow } from "./prefetch_window.ts";

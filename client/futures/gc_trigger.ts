@@ -7,7 +7,7 @@
 
 import { sum } from "../../internal/sum.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { CLIENT_COLLECTOR, type Collector } from "./garbage_collector.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { runToEnd } from "../../tests/support/processes.ts";
 import { GcTrigger } from "./gc_trigger.ts";
 

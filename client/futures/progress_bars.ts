@@ -5,8 +5,8 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import { printable } from "../../internal/printable.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { printable } from "../../internal/escape_for_display.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { ProgressReport, TaskCounts } from "./progress_report.ts";
 
 /** Width of a bar in characters. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 
 /** Task counts for a progress report. */

@@ -5,12 +5,12 @@
  */
 
 import { DISTRIBUTED, DistributedError } from "../../internal/errors.ts";
-import { isRecord, type Key } from "../../protocol/messages/types/fields.ts";
+import { isRecord, type Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Blame } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { RemoteErrorInfo } from "../../protocol/values/errors/remote_error.ts";
 import { clusterErrorClass } from "./cluster_errors.ts";
-import { CLIENT_ERRORS, type ErrorClass } from "./error_classes.ts";
+import { CLIENT_ERRORS, type ErrorClass } from "./error_class_registry.ts";
 import { OF_TASK, type RemoteTask, TaskError } from "./errors.ts";
 
 /** Rebuilds the error of the task `key`. `blame` names the dependency that raised it, if known. */

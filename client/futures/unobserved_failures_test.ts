@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { errorReply } from "../../protocol/values/errors/remote_error.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { UnobservedFailureLog } from "./unobserved_failures.ts";

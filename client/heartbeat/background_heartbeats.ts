@@ -8,7 +8,7 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { mayLoadPackage } from "../../internal/modules/package_files.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { TlsContext } from "../../security/live/tls_context.ts";

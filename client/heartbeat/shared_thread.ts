@@ -5,7 +5,7 @@
  */
 
 import { PACKAGE } from "../../internal/modules/package_files.ts";
-import { runtime, type Thread } from "../../internal/runtime.ts";
+import { runtime, type Thread } from "../../internal/js_runtime_compat.ts";
 import type { HeartbeatCommand, HeartbeatFailure, HeartbeatSettings } from "./thread.ts";
 
 /** One client's handle on the heartbeat thread. */

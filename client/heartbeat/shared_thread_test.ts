@@ -1,8 +1,8 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { EventEmitter, once } from "node:events";
 import type { Comm } from "../../comm/core/comm.ts";
-import { runtime } from "../../internal/runtime.ts";
-import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import type { Security } from "../../security/security.ts";
 import { served } from "../../tests/support/served.ts";

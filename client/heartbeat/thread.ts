@@ -12,10 +12,10 @@ import { Config } from "../../runtime/config/config.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/runtime.ts";
-import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { Security } from "../../security/security.ts";
 

@@ -7,13 +7,13 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
 import { ClosedBeforeHandshake } from "../../comm/core/handshake.ts";
-import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_search.ts";
-import type { Platform } from "../../comm/core/platform.ts";
+import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_discovery.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Ids } from "../../internal/ids.ts";
-import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";

@@ -6,8 +6,8 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { isPython } from "../../comm/core/handshake.ts";
-import { sameHost } from "../../comm/core/host.ts";
-import type { SchedulerSearch } from "../../comm/core/scheduler_search.ts";
+import { sameHost } from "../../comm/core/host_resolution.ts";
+import type { SchedulerSearch } from "../../comm/core/scheduler_discovery.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { DistributedError } from "../../internal/errors.ts";
@@ -17,13 +17,13 @@ import {
   type Key,
   MessageError,
   type RawMessage,
-} from "../../protocol/messages/types/fields.ts";
+} from "../../protocol/messages/types/field_validators.ts";
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { Latency } from "../../comm/rpc/latency.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import { sharesMemory } from "../submit/argument_copies.ts";
+import { sharesMemory } from "../submit/inproc_payload_copies.ts";
 
 const logger = getLogger("distributed.client");
 

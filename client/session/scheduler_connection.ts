@@ -15,7 +15,7 @@ import {
   type ClientStreamMessage,
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { clientReportParts } from "../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Address, ClientId, RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { splitMap } from "../../protocol/messages/streams/split_message.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { BatchedSend } from "../../comm/rpc/batched.ts";
@@ -24,7 +24,7 @@ import { SCHEDULER_TIMEOUT_FACTOR } from "../../comm/rpc/liveness.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { lingerPolicyFor } from "../../comm/rpc/batch_delay_policy.ts";
 import { splitting } from "../../comm/rpc/split_messages.ts";
-import { handleStream, type OnMessages } from "../../comm/rpc/stream.ts";
+import { handleStream, type OnMessages } from "../../comm/rpc/handle_stream.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
 import { BackgroundHeartbeats } from "../heartbeat/background_heartbeats.ts";
 import type { DaskMessages } from "../submit/dask_graph.ts";

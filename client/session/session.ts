@@ -7,12 +7,12 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
+import { type Platform, systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { inParts } from "../../comm/rpc/split_requests.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { clientPool } from "./high_latency_pool.ts";
+import { clientPool } from "./multiplexed_connection_pool.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
@@ -22,7 +22,7 @@ import {
   type GraphAnnotations,
   type TaskRow,
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import { NoWorkerWarning, runningWorkers } from "./wait_for_workers.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
@@ -42,20 +42,20 @@ import {
   noteRun,
 } from "../futures/future.ts";
 import type { ProgressReport } from "../futures/progress_report.ts";
-import type { Watchers } from "../futures/watchers.ts";
+import type { Watchers } from "../futures/task_callbacks.ts";
 import type { FetchWindow } from "../futures/prefetch_window.ts";
 import { follow } from "../fetch/progress_feed.ts";
 import { ResultFetcher } from "../fetch/result_fetcher.ts";
 import { TaskValues } from "../fetch/task_values.ts";
-import { WorkerRoutes } from "../fetch/worker_routes.ts";
+import { WorkerRoutes } from "../fetch/worker_reachability.ts";
 import { awaitFireAndForget, Reconnector } from "./reconnect.ts";
-import { ClientActivity, Wait } from "./client_activity.ts";
+import { ClientActivity, Wait } from "./unclosed_client_warning.ts";
 import { Driver } from "./driver.ts";
 import { connectAndRegister, type SessionOptions, type SessionSettings } from "./connect.ts";
 import type { FirstConnection } from "./register.ts";
 import type { SchedulerConnection } from "./scheduler_connection.ts";
 import type { TopicListener } from "../shared/requests.ts";
-import { sharesMemory } from "../submit/argument_copies.ts";
+import { sharesMemory } from "../submit/inproc_payload_copies.ts";
 import { KnownTasks } from "../submit/resubmit_warning.ts";
 import { LargeArguments } from "../submit/large_arguments.ts";
 import { SubmitSpans } from "../submit/tracing.ts";

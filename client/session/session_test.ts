@@ -3,9 +3,14 @@ import { assertEquals } from "@std/assert";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connectInproc, listenInproc } from "../../comm/core/inproc.ts";
 import { Config } from "../../runtime/config/config.ts";
-import type { Address, FunctionHash, Key, RawMessage } from "../../protocol/messages/types/fields.ts";
+import type {
+  Address,
+  FunctionHash,
+  Key,
+  RawMessage,
+} from "../../protocol/messages/types/field_validators.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { Client } from "../client.ts";
 import { Session } from "./session.ts";

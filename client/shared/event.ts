@@ -5,7 +5,7 @@
  */
 
 import { checkOptions } from "../../internal/options/options.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { askWithTimeout, gaveUp, type SharedHost, SHORT_REPLY_GRACE_MS } from "./requests.ts";

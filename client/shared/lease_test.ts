@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
-import { systemPlatform } from "../../comm/core/platform.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import type { SharedHost } from "./requests.ts";
 import { holdLease } from "./lease.ts";

@@ -6,7 +6,7 @@
 
 import { checkOptions } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { SharedHost } from "./requests.ts";

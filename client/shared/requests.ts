@@ -5,11 +5,11 @@
  */
 
 import { isConnectionFailure } from "../../comm/core/errors.ts";
-import type { Platform } from "../../comm/core/platform.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/async/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { CoordinationMessage, TopicEvent } from "../../protocol/messages/requests/coordination.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";

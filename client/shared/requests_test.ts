@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { CommClosed } from "../../comm/core/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { giveBack } from "./requests.ts";
 

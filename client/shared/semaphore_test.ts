@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { systemPlatform } from "../../comm/core/platform.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { Config } from "../../runtime/config/config.ts";
 import type { SharedHost } from "./requests.ts";
 import { Semaphore } from "./semaphore.ts";

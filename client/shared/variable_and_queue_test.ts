@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { systemPlatform } from "../../comm/core/platform.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import type { SharedHost } from "./requests.ts";

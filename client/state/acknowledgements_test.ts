@@ -1,7 +1,7 @@
 /** A wait for the scheduler ends when the last sequence number is acknowledged, even if its message fails. */
 
 import { assertEquals } from "@std/assert";
-import type { ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import { ClientState } from "./client_state.ts";
 
 function withTwoMessages() {

@@ -8,7 +8,7 @@
 import { assert } from "../../internal/assert.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { KeyRef } from "./key_state.ts";
 
 const NONE: readonly never[] = [];

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { KeyRef } from "./key_state.ts";
 

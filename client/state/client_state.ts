@@ -8,7 +8,7 @@
  */
 
 import { assert, assertTask, unreachable } from "../../internal/assert.ts";
-import { KeyTable } from "../../internal/collections/key_table.ts";
+import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import {
   awaitedKeys,
   type ClientStreamMessage,
@@ -18,7 +18,7 @@ import type {
   KeyInMemory,
   StillWanted,
 } from "../../protocol/messages/streams/scheduler_to_client.ts";
-import type { ClientId, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { ClientId, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { ClientEffects } from "./effects.ts";
 import { FunctionUses } from "./function_refcounts.ts";

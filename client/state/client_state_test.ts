@@ -1,7 +1,7 @@
 import { assertEquals, assertNotStrictEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import type { ClientStreamMessage, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { AssertionError } from "../../internal/assert.ts";
 import { ClientState } from "./client_state.ts";
 import type { ClientEffects } from "./effects.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 
 /** Whether two annotations, or parts of them, are equal. They hold only JSON values. */
 export function isSameData(a: unknown, b: unknown): boolean { // hot: per task

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { FunctionHash } from "../../protocol/messages/types/fields.ts";
+import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";
 
 /** Counts key references by function. */
 export class FunctionUses {

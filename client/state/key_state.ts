@@ -7,7 +7,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import type { Blame } from "../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 
 /** Status of a task as its client knows it, with Dask's names. */
 export type FutureStatus = "pending" | "finished" | "error" | "cancelled" | "lost";

@@ -9,7 +9,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { KeyTable } from "../../internal/collections/key_table.ts";
+import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import {
   type CancelKeys,
   type ClientDesiresKeys,
@@ -22,7 +22,7 @@ import {
   VARIANTS_MAX,
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";
 import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
 import type { FunctionBody } from "./stimulus.ts";

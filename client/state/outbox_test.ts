@@ -4,7 +4,7 @@ import type {
   TaskRow,
   UpdateGraph,
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RetryPolicy } from "../../protocol/messages/types/retry_policy.ts";
 import { Outbox } from "./outbox.ts";
 

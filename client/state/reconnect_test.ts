@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { ClientState } from "./client_state.ts";
 import type { ClientEffects } from "./effects.ts";
 import type { KeyState } from "./key_state.ts";

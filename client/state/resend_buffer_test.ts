@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SentLog } from "./resend_buffer.ts";
 
 const HEARTBEAT: ClientStreamMessage = { op: "heartbeat-client" };

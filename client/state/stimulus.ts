@@ -12,7 +12,7 @@ import type {
   TaskRow,
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
 import type { KeyRefId } from "./key_state.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { FunctionUses } from "./function_refcounts.ts";
 import type { KeyRecord } from "./key_state.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { keyText, MARK } from "../../protocol/msgpack/canonical_keys.ts";
 import { type Future, keyOfFuture } from "../futures/future.ts";

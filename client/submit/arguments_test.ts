@@ -1,6 +1,6 @@
 import { assertEquals, assertNotStrictEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import { systemPlatform } from "../../comm/core/platform.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { extractFutures } from "./arguments.ts";
 import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts";
 import { KeyRecord, KeyRef } from "../state/key_state.ts";

@@ -17,16 +17,20 @@ import {
   type Key,
   MessageError,
   type RawMessage,
-} from "../../protocol/messages/types/fields.ts";
-import { LOOSE_ANNOTATION, packTask, RUNTIME_ANNOTATION } from "../../protocol/messages/types/packed_task.ts";
+} from "../../protocol/messages/types/field_validators.ts";
+import {
+  LOOSE_ANNOTATION,
+  packTask,
+  RUNTIME_ANNOTATION,
+} from "../../protocol/messages/types/opaque_deno_task.ts";
 import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/decode.ts";
 import { encodePickle } from "../../protocol/pickle/encode.ts";
-import { EVAL } from "../../protocol/pickle/source_functions.ts";
+import { EVAL } from "../../protocol/pickle/function_from_source.ts";
 import { pythonKey } from "../../protocol/values/python/convert.ts";
 import { Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
 import { aliasOf, pickleOf, TASK } from "./python_task.ts";
-import { SentTasks } from "./sent_tasks.ts";
+import { SentTasks } from "./python_scheduler_mirror.ts";
 
 const LOADS = new PyGlobal("pickle", "loads");
 const EXPRESSION = new PyGlobal("dask._expr", "LLGExpr");

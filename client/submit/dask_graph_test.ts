@@ -6,8 +6,8 @@ import {
   type Key,
   MessageError,
   type RawMessage,
-} from "../../protocol/messages/types/fields.ts";
-import { unpackTask } from "../../protocol/messages/types/packed_task.ts";
+} from "../../protocol/messages/types/field_validators.ts";
+import { unpackTask } from "../../protocol/messages/types/opaque_deno_task.ts";
 import { decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { decodePickle, type PyObject } from "../../protocol/pickle/decode.ts";
 import { pythonNameOf } from "../../protocol/values/python/convert.ts";

@@ -9,7 +9,7 @@ import { showAs } from "../../internal/inspect.ts";
 import { BOOLEAN, FUNCTION } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import { adviseAgainstSending } from "../../protocol/values/clone/serialization_advice.ts";
+import { adviseAgainstSending } from "../../protocol/values/clone/error_hints.ts";
 import { functionBody, refuseAsTask } from "../functions/function_source.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 import { currentClient } from "./current_client.ts";

@@ -12,10 +12,10 @@ import {
   inputUseOf,
   sharesValues,
   useOfChain,
-} from "../../protocol/messages/types/input_use.ts";
+} from "../../protocol/messages/types/input_access_mode.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
-import { fusedPlaceholder } from "../functions/fused_body.ts";
+import { fusedPlaceholder } from "../functions/fused_function.ts";
 import type { Delayed, DelayedCall } from "./delayed.ts";
 import { ARGUMENT_BYTES_MAX, type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
 import { warnOfImpurity } from "./submit.ts";

@@ -1,14 +1,14 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { systemPlatform } from "../../comm/core/platform.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { decodeSteps } from "../../protocol/messages/types/fused_steps.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { isColumns } from "../../protocol/values/columns/format.ts";
 import { SerializationError, type Serialized } from "../../protocol/msgpack/serialized.ts";
-import { serializeArguments } from "../../protocol/values/values.ts";
+import { serializeArguments } from "../../protocol/values/serialize.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { functionBody } from "../functions/function_source.ts";
-import { readOnly } from "../functions/read_only.ts";
+import { readOnly } from "../functions/read_only_inputs.ts";
 import { type Delayed, delayed } from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
 import type { TaskOptions } from "./task_options.ts";

@@ -13,7 +13,7 @@ import type { KeyState } from "../state/key_state.ts";
 import { isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
-import { type HandlesAt, handlesIn, type PlacedHandle } from "./handles.ts";
+import { type HandlesAt, handlesIn, type PlacedHandle } from "./find_dependencies.ts";
 import { replaceHandles, WITHOUT_PATHS } from "./nested_futures.ts";
 import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
 import { type TaskOptions, withSignal } from "./task_options.ts";

@@ -5,19 +5,19 @@
  */
 
 import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { toInline } from "../../protocol/values/payload_kinds.ts";
-import { serializeArguments } from "../../protocol/values/values.ts";
+import { serializeArguments } from "../../protocol/values/serialize.ts";
 import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import { isFuture } from "../futures/future.ts";
 import { referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
-import { type Handle, type HandlesAt, handlesIn } from "./handles.ts";
+import { type Handle, type HandlesAt, handlesIn } from "./find_dependencies.ts";
 import type { PathStep } from "./nested_futures.ts";
 import { refusalBy, type SubmitHost } from "./submit.ts";
 import type { TaskOptions } from "./task_options.ts";
-import { taskToken } from "./token.ts";
+import { taskToken } from "./tokenize.ts";
 
 /** Maximum total bytes of the arguments of a chain's steps, not counting the first step. */
 export const ARGUMENT_BYTES_MAX = 256 * 1024;

@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/decode.ts";
 import { encodePickle } from "../../protocol/pickle/encode.ts";
-import { EVAL } from "../../protocol/pickle/source_functions.ts";
+import { EVAL } from "../../protocol/pickle/function_from_source.ts";
 import { pythonKey, valueForPython } from "../../protocol/values/python/convert.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";

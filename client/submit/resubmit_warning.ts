@@ -7,7 +7,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { GraphAnnotations } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { FunctionHash } from "../../protocol/messages/types/fields.ts";
+import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { isSameData } from "../state/deep_equal.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import { type MessageLimits, MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 

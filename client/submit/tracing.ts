@@ -7,7 +7,7 @@
 
 import type { GraphAnnotations } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { type OpenSpan, Tracing } from "../../runtime/telemetry/tracing.ts";
-import { SpanKind } from "../../runtime/telemetry/api.ts";
+import { SpanKind } from "../../runtime/telemetry/opentelemetry_api.ts";
 
 type Notes = GraphAnnotations["own"];
 

@@ -1,6 +1,6 @@
 /**
  * Parses and formats addresses (`scheme://location`) as `distributed/comm/addressing.py` does. Does no I/O;
- * host names are resolved in `host.ts`.
+ * host names are resolved in `host_resolution.ts`.
  *
  * The canonical form identifies peers everywhere (`who_has`, the scheduler's workers): compare addresses as
  * strings, after {@linkcode normalizeAddress}.
@@ -9,7 +9,7 @@
  */
 
 import { isIPv6 } from "node:net";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { AddressError } from "./errors.ts";
 
 /** Address schemes that this package supports. */

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import {
   addressHost,
   addressHostPort,
@@ -13,7 +13,7 @@ import {
   splitAddress,
 } from "./address.ts";
 import { AddressError } from "./errors.ts";
-import { resolveAddress, sameHost } from "./host.ts";
+import { resolveAddress, sameHost } from "./host_resolution.ts";
 import { contactHost } from "./network_interfaces.ts";
 
 interface Vector {

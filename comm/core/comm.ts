@@ -9,7 +9,7 @@
  */
 
 import type { TlsInfo } from "../../security/tls_session_info.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { CommClosed } from "./errors.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import type { CommMessageLimits } from "./message_limits.ts";

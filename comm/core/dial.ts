@@ -5,7 +5,7 @@
  */
 
 import { DistributedError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { dialTcp } from "../transport/tcp.ts";
 import { tlsTransport } from "../transport/tls/transport.ts";

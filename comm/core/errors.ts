@@ -5,7 +5,7 @@
  */
 
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 
 /**
  * An address can't be parsed, or has a scheme that this package does not support.

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./errors.ts";
 import { RpcError } from "../rpc/errors.ts";
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";

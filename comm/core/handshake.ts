@@ -8,11 +8,11 @@
 
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { described } from "../../internal/options/options.ts";
-import { isRecord, type RawMessage } from "../../protocol/messages/types/fields.ts";
+import { isRecord, type RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import type { CompactForms } from "../../protocol/msgpack/compact_forms.ts";
 import type { HandshakeInfo, JavascriptHandshake } from "./comm.ts";
-import { sameHost } from "./host.ts";
+import { sameHost } from "./host_resolution.ts";
 import { parseMessageLimits } from "./message_limits.ts";
 
 /** Highest pickle protocol that our roles read. */

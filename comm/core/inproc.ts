@@ -12,7 +12,7 @@
 import process from "node:process";
 import { classNameOf } from "../../internal/short_names.ts";
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { DEPTH_MAX } from "../../protocol/msgpack/encode.ts";
 import { MsgpackError } from "../../protocol/msgpack/error.ts";

@@ -6,9 +6,9 @@
 
 import { isIP } from "node:net";
 import { getLogger } from "../../runtime/config/logging.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { addressHost, formatAddress, parseAddress, type ParsedAddress, type Scheme } from "./address.ts";
 import { Admission } from "./limits/rate_limit.ts";
@@ -18,7 +18,7 @@ import type { Listener } from "./comm.ts";
 import { AddressError } from "./errors.ts";
 import { marked, messageOf } from "../../internal/errors.ts";
 import { acceptComm, type AcceptOptions, handOver, onLeft } from "./accept.ts";
-import { isLoopback } from "./host.ts";
+import { isLoopback } from "./host_resolution.ts";
 import { contactHost } from "./network_interfaces.ts";
 import { listenInproc } from "./inproc.ts";
 import { checkEncryption } from "./connection_options.ts";

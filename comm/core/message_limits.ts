@@ -5,8 +5,8 @@
  * @module
  */
 
-import { isRecord } from "../../protocol/messages/types/fields.ts";
-import type { Grant } from "../../protocol/messages/types/grant.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
+import type { Grant } from "../../protocol/messages/types/access_grant.ts";
 import {
   type MessageLimits,
   OBSERVER,

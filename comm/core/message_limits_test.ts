@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import type { Grant } from "../../protocol/messages/types/grant.ts";
+import type { Grant } from "../../protocol/messages/types/access_grant.ts";
 import { MessageTooLarge, UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { LinkPair } from "../../tests/support/links.ts";

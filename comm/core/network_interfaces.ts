@@ -5,10 +5,10 @@
  * @module
  */
 
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { isWildcard } from "./address.ts";
 import { AddressError } from "./errors.ts";
-import { isLoopback } from "./host.ts";
+import { isLoopback } from "./host_resolution.ts";
 
 /**
  * Returns the host to advertise for a listener that is bound to `host`.

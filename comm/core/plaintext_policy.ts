@@ -9,7 +9,7 @@
 import type { Config } from "../../runtime/config/config.ts";
 import { unreadPlaces } from "../../runtime/config/load.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import {
   formatAddress,
   listenAddress,
@@ -20,7 +20,7 @@ import {
   withBrackets,
 } from "./address.ts";
 import { AddressError } from "./errors.ts";
-import { isLoopback } from "./host.ts";
+import { isLoopback } from "./host_resolution.ts";
 
 /** The scheme to use for addresses without one. */
 export interface DefaultScheme {

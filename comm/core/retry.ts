@@ -5,12 +5,12 @@
  * @module
  */
 
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { CommAuthError, CommClosed, CommTimeoutError } from "./errors.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { ClosedBeforeHandshake, HandshakeError, SpeaksTlsError } from "./handshake.ts";
 
 /** Initial back-off in milliseconds; it doubles with each attempt, as in Dask. */

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import type { Clock } from "../../internal/async/clock.ts";

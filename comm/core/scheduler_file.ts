@@ -5,8 +5,8 @@
  */
 
 import { messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/runtime.ts";
-import { type Address, isRecord } from "../../protocol/messages/types/fields.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import { type Address, isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { splitAddress } from "./address.ts";
 import { AddressError } from "./errors.ts";
 

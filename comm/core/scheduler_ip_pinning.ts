@@ -8,8 +8,8 @@
 
 import { isIP } from "node:net";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
-import { runtime } from "../../internal/runtime.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { dialAny, type DialOne } from "../transport/tls/happy_eyeballs.ts";
 import { isLinkLocal } from "../transport/tls/link_local.ts";
 import { addressHostPort, formatHostPort } from "./address.ts";

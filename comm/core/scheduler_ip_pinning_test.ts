@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { probePort } from "./tcp_probe.ts";
 import { dialKnownFirst, SchedulerRoute } from "./scheduler_ip_pinning.ts";

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { Logger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { CommAuthError, CommClosed } from "./errors.ts";
 import { HandshakeError } from "./handshake.ts";
 import { startWithRetries } from "./startup_retry.ts";

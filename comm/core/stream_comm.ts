@@ -10,8 +10,8 @@
 
 import { FairQueue } from "../../internal/async/fair_queue.ts";
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
-import type { Grant } from "../../protocol/messages/types/grant.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import type { Grant } from "../../protocol/messages/types/access_grant.ts";
 import { encodeFrames, type FrameMemory, FrameReader } from "../../protocol/framing/frames.ts";
 import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
 import {

@@ -8,8 +8,8 @@
 import { systemClock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { codeOf, TimeoutError } from "../../internal/errors.ts";
-import { runtime } from "../../internal/runtime.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { dialTcp } from "../transport/tcp.ts";
 import { hostPort } from "../transport/tls/socket_to_stream.ts";
 import { DEFAULT_PORT, parseAddress } from "./address.ts";

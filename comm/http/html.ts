@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Content, Markup, markup } from "../../internal/markup.ts";
+import { type Content, Markup, markup } from "../../internal/html_template_tags.ts";
 import type { Routes } from "./listener.ts";
 
 /** Returns a link to `folder + name + end`, with `name` URL-encoded. */

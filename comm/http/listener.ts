@@ -8,7 +8,7 @@
 import { isIP } from "node:net";
 import { formatAddress, formatHostPort, isWildcard, parseAddress } from "../core/address.ts";
 import type { Listener } from "../core/comm.ts";
-import { isLoopback } from "../core/host.ts";
+import { isLoopback } from "../core/host_resolution.ts";
 import type { CommOptions } from "../core/connection_options.ts";
 import { checkEncryption } from "../core/connection_options.ts";
 import { listenForStreams, listenUnauthenticated, refuseAddress } from "../core/listen.ts";
@@ -16,7 +16,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { type ClientAccess, includes } from "../../protocol/messages/types/grant.ts";
+import { type ClientAccess, includes } from "../../protocol/messages/types/access_grant.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { type HttpRequest, serveHttp } from "./http1.ts";

@@ -8,7 +8,7 @@
 import { timingSafeEqual } from "node:crypto";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 
 const logger = getLogger("distributed.http");
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { LinkPair } from "../../tests/support/links.ts";
-import { Backlogs } from "./fairness/backlog.ts";
+import { Backlogs } from "./fairness/send_queue_limits.ts";
 import { BatchedSend } from "./batched.ts";
 import type { Comm } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";

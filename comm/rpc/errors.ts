@@ -5,7 +5,7 @@
  */
 
 import { DistributedError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { RemoteErrorInfo } from "../../protocol/values/errors/remote_error.ts";
 
 /**

@@ -7,8 +7,8 @@
 
 import { CommAuthError, CommTimeoutError } from "../core/errors.ts";
 import { messageOf } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
-import type { GatherFailureInfo } from "../../protocol/messages/requests/results.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import type { GatherFailureInfo } from "../../protocol/messages/requests/data_transfer.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 

@@ -6,10 +6,10 @@
  */
 
 import { CommTimeoutError } from "../core/errors.ts";
-import type { Platform } from "../core/platform.ts";
+import type { Platform } from "../core/injected_dependencies.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
-import type { GetDataReply } from "../../protocol/messages/requests/results.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { GetDataReply } from "../../protocol/messages/requests/data_transfer.ts";
 import { inParts, isTooLarge } from "./split_requests.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { fromInline } from "../../protocol/values/payload_kinds.ts";

@@ -3,10 +3,10 @@ import { CommTimeoutError } from "../core/errors.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { systemIds } from "../../internal/ids.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import {
   gatherFromWorkers,
   type GatherSource,

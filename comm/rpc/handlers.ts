@@ -15,7 +15,7 @@ import {
   type ServedBy,
   type UnimplementedOperation,
 } from "../../protocol/messages/types/operation_table.ts";
-import type { Entries } from "../../protocol/framing/sliced_responses.ts";
+import type { Entries } from "../../protocol/framing/incremental_encoding.ts";
 
 /** Returned by a handler that has written the reply itself. */
 export const DONT_REPLY: unique symbol = Symbol("dont_reply");

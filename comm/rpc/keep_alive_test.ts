@@ -4,7 +4,7 @@ import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { RawPeer } from "../../tests/support/links.ts";
 import { pollUntil } from "../../tests/support/poll.ts";
 import { served } from "../../tests/support/served.ts";
-import { call } from "./call.ts";
+import { call } from "./send_recv.ts";
 import { Server } from "./server.ts";
 
 /** A server that answers `hold` on demand, and sends keep-alives every 10 ms meanwhile. */

@@ -12,11 +12,11 @@ import type { Comm } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
 import { mayBeBusy, sharesEventLoop } from "../core/handshake.ts";
 import { NotAskedError } from "../core/tcp_probe.ts";
-import type { Platform } from "../core/platform.ts";
+import type { Platform } from "../core/injected_dependencies.ts";
 import type { SchedulerRoute } from "../core/scheduler_ip_pinning.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 
 /**
  * Number of timer steps per silence timeout. Silence is counted in steps rather than clock time, so a period

@@ -3,10 +3,10 @@ import type { Comm, HandshakeInfo } from "../core/comm.ts";
 import type { CommClosed } from "../core/errors.ts";
 import { WIRE_VERSION } from "../core/handshake.ts";
 import { NotAskedError } from "../core/tcp_probe.ts";
-import { systemPlatform } from "../core/platform.ts";
+import { systemPlatform } from "../core/injected_dependencies.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { LivenessMonitor, type WatchedConnection } from "./liveness.ts";
 
 const PEER = "tcp://10.0.0.1:8786" as Address;

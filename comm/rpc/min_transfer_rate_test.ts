@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Comm } from "../core/comm.ts";
 import { systemClock } from "../../internal/async/clock.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { MIN_TRANSFER_RATE, MinRateMonitor, UnansweredError } from "./min_transfer_rate.ts";
 
 Deno.test("MinRateMonitor distinguishes a silent connection from a live peer that does not reply", () => {

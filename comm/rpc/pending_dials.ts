@@ -5,7 +5,7 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 
 /**
  * If no dial to a peer has succeeded for this many milliseconds, the dials to that peer count as hung. Hung

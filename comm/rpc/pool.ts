@@ -1,9 +1,9 @@
 /**
  * A pool of connections for RPC requests. Source: `ConnectionPool` in `distributed/core.py`.
  *
- * A comm carries one request at a time; concurrent requests to one peer use several comms (`throttle.ts`
- * decides how many). An idle comm keeps a read pending, so that a disconnect is noticed immediately rather
- * than at the next request.
+ * A comm carries one request at a time; concurrent requests to one peer use several comms
+ * (`adaptive_concurrency.ts` decides how many). An idle comm keeps a read pending, so that a disconnect is
+ * noticed immediately rather than at the next request.
  *
  * @module
  */
@@ -11,17 +11,17 @@
 import { onAbort } from "../../internal/async/abort.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import type { Comm } from "../core/comm.ts";
 import type { ConnectOptions } from "../core/connect.ts";
-import { type Platform, systemPlatform } from "../core/platform.ts";
+import { type Platform, systemPlatform } from "../core/injected_dependencies.ts";
 import { CommClosed } from "../core/errors.ts";
-import { type Throttle, Throttles } from "./throttle.ts";
+import { type Throttle, Throttles } from "./adaptive_concurrency.ts";
 import { LivenessMonitor } from "./liveness.ts";
 import { MinRateMonitor, UnansweredError } from "./min_transfer_rate.ts";
 import { RpcError } from "./errors.ts";
-import { callWith, type OnPart } from "./call.ts";
+import { callWith, type OnPart } from "./send_recv.ts";
 import { Dials } from "./pending_dials.ts";
 import type { Latency } from "./latency.ts";
 import { withRequestRetries } from "./retries.ts";

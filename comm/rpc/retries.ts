@@ -6,7 +6,7 @@
  */
 
 import { CommAuthError, isConnectionFailure } from "../core/errors.ts";
-import type { Platform } from "../core/platform.ts";
+import type { Platform } from "../core/injected_dependencies.ts";
 import type { RequestRetries } from "../core/connection_options.ts";
 
 /** Maximum random fraction added to a delay, so that many peers do not retry at the same time. */

@@ -2,10 +2,10 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { CommAuthError, CommClosed } from "../core/errors.ts";
 import { commOptions } from "../core/options_from_config.ts";
 import { Config } from "../../runtime/config/config.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { systemClock } from "../../internal/async/clock.ts";
-import { systemPlatform } from "../core/platform.ts";
+import { systemPlatform } from "../core/injected_dependencies.ts";
 import { ConnectionPool } from "./pool.ts";
 import { withRequestRetries } from "./retries.ts";
 

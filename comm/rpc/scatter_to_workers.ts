@@ -9,7 +9,7 @@ import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { ConnectionPool, DialLimits } from "./pool.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { Comm } from "../core/comm.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { copiesOf, scatterDeadline, scatterToWorkers, type Values } from "./scatter_to_workers.ts";

@@ -11,11 +11,11 @@
 import { getLogger, type Logger } from "../../runtime/config/logging.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { CHANNEL_OPERATIONS, type ChannelsStart } from "../../protocol/messages/requests/open_channels.ts";
-import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/fields.ts";
+import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
 import { errorReply } from "../../protocol/values/errors/remote_error.ts";
-import { Entries, isLong, writeInSlices } from "../../protocol/framing/sliced_responses.ts";
+import { Entries, isLong, writeInSlices } from "../../protocol/framing/incremental_encoding.ts";
 import {
   ADMINISTER,
   type Operation,
@@ -35,7 +35,7 @@ import { Quotas } from "./fairness/quotas.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { beatMs } from "./liveness.ts";
 import type { ListenOptions } from "../core/listen.ts";
-import { type Platform, systemPlatform } from "../core/platform.ts";
+import { type Platform, systemPlatform } from "../core/injected_dependencies.ts";
 import { PeerLog } from "../core/rate_limited_log.ts";
 import { StallWatch } from "./fairness/stalled_readers.ts";
 

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { LinkPair, RawPeer } from "../../tests/support/links.ts";
@@ -8,7 +8,7 @@ import type { Comm } from "../core/comm.ts";
 import { connect } from "../core/connect.ts";
 import { CommClosed } from "../core/errors.ts";
 import { RpcError } from "./errors.ts";
-import { call } from "./call.ts";
+import { call } from "./send_recv.ts";
 import { ADMINISTER, untyped } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
@@ -16,7 +16,7 @@ import { LogWatch } from "../../tests/support/logs.ts";
 import { served as made } from "../../tests/support/served.ts";
 import { DONT_REPLY } from "./handlers.ts";
 import { Server, type ServerOptions } from "./server.ts";
-import { handleStream, type StreamEnd } from "./stream.ts";
+import { handleStream, type StreamEnd } from "./handle_stream.ts";
 
 interface Exchange {
   readonly sent?: unknown;

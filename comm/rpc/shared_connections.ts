@@ -7,12 +7,12 @@
 import type { Channels, Comm } from "../core/comm.ts";
 import type { ConnectOptions } from "../core/connect.ts";
 import { isPython } from "../core/handshake.ts";
-import type { Network } from "../core/platform.ts";
+import type { Network } from "../core/injected_dependencies.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { CHANNEL_OPERATIONS } from "../../protocol/messages/requests/open_channels.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
-import { call } from "./call.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import { call } from "./send_recv.ts";
 import { RpcError } from "./errors.ts";
 
 /**

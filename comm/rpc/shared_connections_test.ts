@@ -4,14 +4,14 @@ import { connect, type ConnectOptions } from "../core/connect.ts";
 import { CommClosed } from "../core/errors.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { CHANNEL_OPERATIONS } from "../../protocol/messages/requests/open_channels.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEMES, sidesOf } from "../../tests/support/links.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { served } from "../../tests/support/served.ts";
 import { SilentProxy } from "../../tests/support/silent_proxy.ts";
-import { call } from "./call.ts";
+import { call } from "./send_recv.ts";
 import { Server, type ServerOptions } from "./server.ts";
 import { SharedConnections } from "./shared_connections.ts";
 

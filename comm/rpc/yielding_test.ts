@@ -1,17 +1,17 @@
 /** Tests that large messages are handled in slices, with event-loop yields in between. */
 
 import { assert, assertEquals } from "@std/assert";
-import type { RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { clientStreamParts } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import { PART_SIZE } from "../../protocol/messages/types/message_parts.ts";
+import { PART_SIZE } from "../../protocol/messages/types/message_splitting.ts";
 import { connect } from "../core/connect.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
-import { Entries } from "../../protocol/framing/sliced_responses.ts";
+import { Entries } from "../../protocol/framing/incremental_encoding.ts";
 import { LinkPair } from "../../tests/support/links.ts";
 import { served } from "../../tests/support/served.ts";
-import { call } from "./call.ts";
+import { call } from "./send_recv.ts";
 import { Server } from "./server.ts";
-import { handleStream } from "./stream.ts";
+import { handleStream } from "./handle_stream.ts";
 
 /** Keeps the process busy for some milliseconds, as a state machine does. */
 function work(ms: number): void {

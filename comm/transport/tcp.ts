@@ -6,8 +6,8 @@
 
 import type { ByteStream, SocketAddress } from "./byte_stream.ts";
 import { systemClock } from "../../internal/async/clock.ts";
-import type { TcpConn } from "../../internal/node_conn.ts";
-import { runtime } from "../../internal/runtime.ts";
+import type { TcpConn } from "../../internal/node_socket_adapter.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 
 /**
  * The read buffer starts small, so that a thousand idle connections cost little, and grows with the traffic.

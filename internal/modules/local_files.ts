@@ -8,7 +8,7 @@ import { dirname } from "node:path";
 import process from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf } from "../errors.ts";
-import { runtime } from "../runtime.ts";
+import { runtime } from "../js_runtime_compat.ts";
 
 const decoder = new TextDecoder();
 

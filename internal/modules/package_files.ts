@@ -9,7 +9,7 @@
  */
 
 import { DistributedError } from "../errors.ts";
-import { runtime } from "../runtime.ts";
+import { runtime } from "../js_runtime_compat.ts";
 
 /**
  * URL of this module, or a placeholder in a CommonJS bundle, which has no `import.meta.url`. The client's

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { asNode, childrenOf, nodesOf, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, nodesOf, type SyntaxNode } from "./ast_helpers.ts";
 
 /** An occurrence of an identifier. */
 export interface NameUse {

@@ -5,7 +5,7 @@
  */
 
 import { parseExpressionAt } from "acorn";
-import { asNode, type SyntaxNode } from "./node.ts";
+import { asNode, type SyntaxNode } from "./ast_helpers.ts";
 
 /** A parsed function or class. */
 export interface ParsedFunction {

@@ -5,7 +5,7 @@
  */
 
 import { namesInPattern, outerNamesOf } from "./free_variables.ts";
-import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.ts";
 
 const ASSIGNING: ReadonlySet<string> = new Set([
   "AssignmentExpression",

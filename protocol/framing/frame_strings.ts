@@ -6,7 +6,7 @@
  */
 
 import { codeAt } from "../../internal/char_code_at.ts";
-import { isOneValue } from "../msgpack/single_value.ts";
+import { isOneValue } from "../msgpack/find_value_end.ts";
 
 /** A frame stored as a string with one character per byte. */
 export type FrameString = string;

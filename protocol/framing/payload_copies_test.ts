@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { isBorrowed } from "./payload_copies.ts";
-import { serializeValue } from "../values/values.ts";
+import { serializeValue } from "../values/serialize.ts";
 
 Deno.test("isBorrowed detects payloads that alias the buffers of their value", () => {
   const shapes: ((array: Float64Array<ArrayBuffer>) => unknown)[] = [

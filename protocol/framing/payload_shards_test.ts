@@ -13,7 +13,7 @@ import {
   splitPayload,
 } from "./payload_shards.ts";
 import { SerializationError, Serialized } from "../msgpack/serialized.ts";
-import { deserializeValue, serializeValue } from "../values/values.ts";
+import { deserializeValue, serializeValue } from "../values/serialize.ts";
 
 /** Returns a message as a peer receives it: in chunks of 1 MiB. */
 function received(message: unknown): unknown {

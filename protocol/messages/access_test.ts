@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { CLIENT_STREAM } from "./streams/client_to_scheduler.ts";
 import { CLIENT_REPORTS } from "./streams/scheduler_to_client.ts";
-import type { Grant } from "./types/grant.ts";
+import type { Grant } from "./types/access_grant.ts";
 import { COORDINATION } from "./requests/coordination.ts";
 import {
   ADMINISTER,

@@ -25,7 +25,7 @@ import {
 } from "../../tests/support/fields.ts";
 import { type CLIENT_STREAM, parseClientStreamMessage } from "./streams/client_to_scheduler.ts";
 import { type CLIENT_REPORTS, parseClientReport } from "./streams/scheduler_to_client.ts";
-import { checkNumber, MessageError, type RawMessage } from "./types/fields.ts";
+import { checkNumber, MessageError, type RawMessage } from "./types/field_validators.ts";
 import type { ServedBy } from "./types/operation_table.ts";
 import { parseWorkerCommand, type WORKER_COMMANDS } from "./streams/scheduler_to_worker.ts";
 import { parseWorkerStreamMessage, type WORKER_STREAM } from "./streams/worker_to_scheduler.ts";

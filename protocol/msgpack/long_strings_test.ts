@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { LONG_STRING_LENGTH, signatureOf } from "./long_strings.ts";
 import { payloadForPython } from "../values/python_payloads.ts";
-import { deserializeValue, serializeValue } from "../values/values.ts";
+import { deserializeValue, serializeValue } from "../values/serialize.ts";
 
 const TEXT = "some words ".repeat(1000);
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { hasOnlyIndices } from "../../internal/v8/named_properties.ts";
+import { hasOnlyIndices } from "../../internal/v8/non_index_properties.ts";
 
 /**
  * Thrown by the plain-data encoder at the first value that is not plain. It is a constant, because it is

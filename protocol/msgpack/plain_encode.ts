@@ -8,7 +8,7 @@
 import { Slab } from "../../internal/v8/slab.ts";
 import { Encoder } from "./encode.ts";
 import { NOT_PLAIN } from "./plain_data.ts";
-import { HAS_TABLE, hasTableAtTop } from "./table_detection.ts";
+import { HAS_TABLE, hasTableAtTop } from "./columnar_heuristics.ts";
 
 /**
  * If the encoder meets a non-plain value, such as a date, after at most this many values, it checks whether

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { decodeMsgpack } from "./msgpack.ts";
 import { encodePlain } from "./plain_encode.ts";
-import { deserializeValue, serializeValue } from "../values/values.ts";
+import { deserializeValue, serializeValue } from "../values/serialize.ts";
 
 const floats = (length: number): unknown[] => Array.from({ length }, (_, i) => i + 0.5);
 

@@ -8,7 +8,7 @@ import { encodePlain } from "./plain_encode.ts";
 import { MISSES_FIRST, RecordShapeCache, shapeCacheFor } from "./record_shapes.ts";
 import { encodeClone } from "../values/clone/encode.ts";
 import { decodeClone } from "../values/clone/decode.ts";
-import { deserializeValue, SerializationError, serializeValue } from "../values/values.ts";
+import { deserializeValue, SerializationError, serializeValue } from "../values/serialize.ts";
 
 const SEED = 20270101;
 
@@ -112,7 +112,7 @@ Deno.test("RecordShapeCache keeps few shapes, and learns more slowly if they evi
 });
 
 Deno.test("Rows are serialized even if code generation from strings is disabled", async () => {
-  const program = `import * as values from ${JSON.stringify(import.meta.resolve("../values/values.ts"))};
+  const program = `import * as values from ${JSON.stringify(import.meta.resolve("../values/serialize.ts"))};
     const rows = Array.from({ length: 3000 }, (_, a) => ({ a, b: 1, c: 2 }));
     console.log(JSON.stringify(values.deserializeValue(values.serializeValue(rows)).at(-1)));`;
   const args = ["eval", "--v8-flags=--disallow-code-generation-from-strings", program];
@@ -122,7 +122,7 @@ Deno.test("Rows are serialized even if code generation from strings is disabled"
 
 Deno.test("RecordShapeCache leaves the floats of narrow rows in the form that V8 updates in place", async () => {
   const program = `
-    import { deserializeValue, serializeValue } from "${import.meta.resolve("../values/values.ts")}";
+    import { deserializeValue, serializeValue } from "${import.meta.resolve("../values/serialize.ts")}";
     const made = Array.from({ length: 20_000 }, (_, i) => ({ x: i + 0.5, y: 0.5, z: 0.5, m: 0.5 }));
     const rows = deserializeValue(serializeValue(made));
     const move = (rows) => rows.forEach((row) => void (row.x += row.y));

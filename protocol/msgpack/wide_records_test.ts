@@ -15,7 +15,7 @@ function isCopied(records: WideRecords, prefix: string): boolean {
 Deno.test("deserializeValue makes no dictionary of any wide row, in any family", async () => {
   const program = `
     import { pickleValue } from "${import.meta.resolve("../values/python_payloads.ts")}";
-    import * as values from "${import.meta.resolve("../values/values.ts")}";
+    import * as values from "${import.meta.resolve("../values/serialize.ts")}";
     const isFast = new Function("row", "return %HasFastProperties(row)");
     const families = {
       plain: (rows) => values.serializeValue([rows]),

@@ -5,7 +5,7 @@ import { Buffer } from "node:buffer";
 import vm from "node:vm";
 import { decodeMessage, encodeMessage } from "../framing/message.ts";
 import { SerializationError, type Serialized } from "../msgpack/serialized.ts";
-import { deserializeValue, serializeValue } from "./values.ts";
+import { deserializeValue, serializeValue } from "./serialize.ts";
 
 /** Sends a value through a message. */
 function sent<T>(value: T): T {

@@ -13,7 +13,7 @@ import { SerializationError, Serialized } from "../msgpack/serialized.ts";
 import { encodeClone } from "./clone/encode.ts";
 import { decodeClone } from "./clone/decode.ts";
 import { payloadForPython, pickleValue } from "./python_payloads.ts";
-import { deserializeValue, serializeValue } from "./values.ts";
+import { deserializeValue, serializeValue } from "./serialize.ts";
 
 const MIB = 2 ** 20;
 

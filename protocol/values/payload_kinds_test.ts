@@ -5,7 +5,7 @@ import { MsgpackError } from "../framing/message.ts";
 import { splitPayload } from "../framing/payload_shards.ts";
 import { fromInline, kindOf, payloadOfKind, toInline } from "./payload_kinds.ts";
 import { SerializationError, Serialized } from "../msgpack/serialized.ts";
-import { deserializeInline, serializeValue } from "./values.ts";
+import { deserializeInline, serializeValue } from "./serialize.ts";
 
 /** In the order of their kinds in `docs/wire.md`, from 2 on. */
 const CLASSES = [

@@ -1,6 +1,6 @@
 /**
  * Creates payloads that Python can read, from values or from payloads in this package's formats
- * (`values.ts`).
+ * (`serialize.ts`).
  *
  * @module
  */
@@ -8,13 +8,13 @@
 import { messageOf } from "../../internal/errors.ts";
 import { decodeColumns } from "./columns/decode.ts";
 import { ColumnsMark } from "./columns/format.ts";
-import { packColumns, packMsgpack } from "./python/packed_data.ts";
+import { packColumns, packMsgpack } from "./python/msgpack_in_pickle.ts";
 import { joinBytes, joinFrames } from "../framing/payload_shards.ts";
 import { encodePickle } from "../pickle/encode.ts";
 import { encodePlain } from "../msgpack/plain_encode.ts";
 import { valueForPython } from "./python/convert.ts";
 import { Serialized } from "../msgpack/serialized.ts";
-import { deserializeValue } from "./values.ts";
+import { deserializeValue } from "./serialize.ts";
 
 /** Up to this size, converting a columnar body here is faster than compiling its decoder in Python. */
 const CONVERTED_BYTES_MAX = 16 * 1024;

@@ -10,7 +10,7 @@ import { bytesText, parseBytes, parseTimedelta } from "../../internal/units.ts";
 import { DEFAULTS } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
 import type { ConfigValue } from "./python_literal.ts";
-import { canonicalName, type ConfigSection, emptySection, isSection, leaves, Tree } from "./tree.ts";
+import { canonicalName, type ConfigSection, emptySection, isSection, leaves, Tree } from "./settings_tree.ts";
 
 /** Settings from one source, such as a file or an environment variable. */
 export interface ConfigLayer {

@@ -1,11 +1,11 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { ineffectiveSettings } from "./unknown_settings.ts";
 import { Config, type ConfigLayer } from "./config.ts";
 import { DEFAULTS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
 import { configBy, freshConfig, loadConfig, recipeOf, reloadConfig } from "./load.ts";
-import { leaves } from "./tree.ts";
+import { leaves } from "./settings_tree.ts";
 
 /** A folder of files, gone at the end. */
 class Files implements Disposable {

@@ -6,7 +6,7 @@
  */
 
 import type { ConfigValue } from "./python_literal.ts";
-import type { ConfigSection } from "./tree.ts";
+import type { ConfigSection } from "./settings_tree.ts";
 
 /** Settings that have an effect, with their default values. */
 export const DEFAULTS: ConfigSection = {

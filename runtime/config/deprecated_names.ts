@@ -8,7 +8,7 @@
 import { getLogger } from "./logging.ts";
 import type { ConfigLayer } from "./config.ts";
 import type { ConfigValue } from "./python_literal.ts";
-import { canonicalName, type ConfigSection, emptySection, isSection } from "./tree.ts";
+import { canonicalName, type ConfigSection, emptySection, isSection } from "./settings_tree.ts";
 
 const logger = getLogger("distributed.config");
 

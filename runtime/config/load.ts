@@ -10,7 +10,7 @@ import { Config } from "./config.ts";
 import { ConfigError } from "./errors.ts";
 import { PATH, RECORD, type Validator } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { getLogger } from "./logging.ts";
 import { withNewNames } from "./deprecated_names.ts";
 import { applyLogFormat, applyLogLength, applyLogLevels } from "./logging_settings.ts";

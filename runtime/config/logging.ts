@@ -5,8 +5,8 @@
  * @module
  */
 
-import { printableLines } from "../../internal/printable.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { printableLines } from "../../internal/escape_for_display.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { exportLine } from "../telemetry/log_lines.ts";
 
 /** Levels of Python's `logging`, from most to least verbose. */

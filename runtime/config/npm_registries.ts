@@ -9,7 +9,7 @@
 import { homedir } from "node:os";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { foldersAbove, projectFileOf, readText } from "../../internal/modules/local_files.ts";
-import { HOME, runtime } from "../../internal/runtime.ts";
+import { HOME, runtime } from "../../internal/js_runtime_compat.ts";
 import { getLogger } from "./logging.ts";
 
 const logger = getLogger("distributed.security");

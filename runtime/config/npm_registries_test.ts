@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { pathToFileURL } from "node:url";
-import { HOME } from "../../internal/runtime.ts";
+import { HOME } from "../../internal/js_runtime_compat.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { programCommand, runToEnd } from "../../tests/support/processes.ts";
 import { warnOfUnknownRegistries } from "./npm_registries.ts";

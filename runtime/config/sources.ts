@@ -6,12 +6,12 @@
  */
 
 import { parse as parseYaml } from "@std/yaml/parse";
-import { HOME, runtime } from "../../internal/runtime.ts";
+import { HOME, runtime } from "../../internal/js_runtime_compat.ts";
 import { type ConfigLayer, shown, type UnreadPlace } from "./config.ts";
 import { DEFAULTS } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
 import { type ConfigValue, interpretValue } from "./python_literal.ts";
-import { canonicalName, type ConfigSection, emptySection, isSection, leaves } from "./tree.ts";
+import { canonicalName, type ConfigSection, emptySection, isSection, leaves } from "./settings_tree.ts";
 
 /** Environment variables by name. */
 export type ConfigEnvironment = Readonly<Record<string, string>>;

@@ -9,7 +9,7 @@ import { nearest } from "../../internal/options/nearest_name.ts";
 import type { ConfigLayer } from "./config.ts";
 import { DEFAULTS, FREE_SECTIONS, OUTER_SECTIONS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
-import { type ConfigSection, isSection, leaves, plainPath } from "./tree.ts";
+import { type ConfigSection, isSection, leaves, plainPath } from "./settings_tree.ts";
 
 const KNOWN: readonly string[] = leaves(DEFAULTS).map(([path]) => plainPath(path));
 /** The setting `authorization` is either a list of rules, or a section that has the list at this path. */

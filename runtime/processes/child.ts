@@ -7,7 +7,7 @@
 
 import { TextLineStream } from "@std/streams/text-line-stream";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { type FirstLine, fromLine, toLine } from "./messages.ts";
 
 /** A line that a process wrote. */

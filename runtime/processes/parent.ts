@@ -6,7 +6,7 @@
 
 import { TextLineStream } from "@std/streams/text-line-stream";
 import { DistributedError } from "../../internal/errors.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { type FirstLine, fromLine, toLine } from "./messages.ts";
 import { endWithParent } from "./orphan_watch.ts";
 

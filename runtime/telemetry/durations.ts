@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Histogram, meter } from "./api.ts";
+import { type Histogram, meter } from "./opentelemetry_api.ts";
 
 /** Bucket boundaries in seconds; tasks take from under a millisecond to hours. */
 const BOUNDS = [0.001, 0.01, 0.1, 1, 10, 60, 600, 3600];

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isRegistered } from "./api.ts";
+import { isRegistered } from "./opentelemetry_api.ts";
 
 /** Log levels. */
 type Level = "debug" | "info" | "warning" | "error" | "critical";

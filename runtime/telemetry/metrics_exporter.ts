@@ -5,7 +5,13 @@
  * @module
  */
 
-import { type Attributes, type BatchResult, type Meter, meter, type Observable } from "./api.ts";
+import {
+  type Attributes,
+  type BatchResult,
+  type Meter,
+  meter,
+  type Observable,
+} from "./opentelemetry_api.ts";
 
 /** The current value of a metric, or one value per set of labels. */
 export interface Reading {

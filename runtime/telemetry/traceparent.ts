@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { SpanContext } from "./api.ts";
+import type { SpanContext } from "./opentelemetry_api.ts";
 
 /** Annotations of a task. */
 type Annotations = Readonly<Record<PropertyKey, unknown>>;

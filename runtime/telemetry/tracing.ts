@@ -13,7 +13,7 @@ import {
   type SpanOptions,
   type Tracer,
   tracingApi,
-} from "./api.ts";
+} from "./opentelemetry_api.ts";
 import { parseTraceparent, traceparentOf } from "./traceparent.ts";
 
 /** Where `npm:@opentelemetry/api` keeps the span in a context. */

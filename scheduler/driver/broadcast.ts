@@ -7,7 +7,7 @@
 
 import type { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
-import type { Address, RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { Address, RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import type { ByWorker, OnError } from "../../protocol/messages/requests/fan_out.ts";
 import {
   isUnimplemented,

@@ -6,7 +6,7 @@
 
 import { createHash } from "node:crypto";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import { MessageError } from "../../protocol/messages/types/fields.ts";
+import { MessageError } from "../../protocol/messages/types/field_validators.ts";
 
 /**
  * Checks that the hash of each function body is correct. All clients share the stored bodies, so a body

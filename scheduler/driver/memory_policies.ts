@@ -7,7 +7,7 @@
 
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
-import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import type { MemoryPolicies } from "../extensions/memory_manager/memory_manager.ts";
 
 const KEY = "distributed.scheduler.active-memory-manager.policies";

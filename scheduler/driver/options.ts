@@ -36,7 +36,7 @@ import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
 import { asksForTls, type Security } from "../../security/security.ts";
 import { VERIFY_CONTACT_ADDRESS } from "./reachability_check.ts";
 import { memoryPolicies } from "./memory_policies.ts";
-import type { StandardOptions } from "./standard_state.ts";
+import type { StandardOptions } from "./create_state_machine.ts";
 
 /** Validators for {@linkcode SchedulerOptions}. */
 export const SCHEDULER_OPTIONS: Validators<SchedulerOptions> = {

@@ -1,6 +1,6 @@
 import { assertMatch } from "@std/assert";
-import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import { type Platform, systemPlatform } from "../../comm/core/injected_dependencies.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { RegisterWorker } from "../../protocol/messages/requests/membership.ts";
 import { contactFailure } from "./reachability_check.ts";
 

@@ -7,7 +7,7 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import type { TaskRecord } from "../../protocol/messages/requests/diagnostics.ts";
-import { includes } from "../../protocol/messages/types/grant.ts";
+import { includes } from "../../protocol/messages/types/access_grant.ts";
 import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { Fifo } from "../../internal/collections/fifo.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { COPIES_SENT } from "../../comm/rpc/scatter_to_workers.ts";
 
 /** A worker that holds the values; null for the scheduler. */

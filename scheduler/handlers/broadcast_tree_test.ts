@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { BroadcastTree } from "./broadcast_tree.ts";
 
 const WORKERS = Array.from({ length: 28 }, (_, i) => `tcp://127.0.0.1:${i + 1}` as Address);

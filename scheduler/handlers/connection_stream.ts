@@ -9,12 +9,12 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { parseClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Address, ClientId, RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
-import { handleStream } from "../../comm/rpc/stream.ts";
+import { handleStream } from "../../comm/rpc/handle_stream.ts";
 import { checkFunctions } from "../driver/function_hashes.ts";
 import type { OperationHost } from "./operations.ts";
-import { unsupportedOpLogger } from "../streams/stream_log.ts";
+import { unsupportedOpLogger } from "../streams/unknown_message_log.ts";
 
 const peers = PeerLog.warnings(getLogger("distributed.scheduler"));
 

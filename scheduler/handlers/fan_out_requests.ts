@@ -6,7 +6,7 @@
 
 import { recentLines } from "../../runtime/config/logging.ts";
 import { ownVersions } from "../../internal/versions.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";
 import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
@@ -14,7 +14,7 @@ import { Broadcast, type BroadcastHost } from "../driver/broadcast.ts";
 import { writeDump } from "./cluster_dump.ts";
 import { Measurements } from "./worker_profiling.ts";
 import { runtimeOfPeer } from "../python/peer_adapter.ts";
-import { PluginRegistry } from "../streams/client_plugins.ts";
+import { PluginRegistry } from "../streams/worker_plugin_registry.ts";
 import { type RestartHost, restartWorkers } from "./restart.ts";
 
 /** What fan-out requests need from the scheduler. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
+import { type Platform, systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/rpc/gather_from_workers.ts";
 import { gatherFault } from "../../comm/rpc/gather_failure.ts";
@@ -12,9 +12,9 @@ import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { FieldsOf } from "../../protocol/messages/types/operation_table.ts";
-import type { GatherReply, GetData } from "../../protocol/messages/requests/results.ts";
+import type { GatherReply, GetData } from "../../protocol/messages/requests/data_transfer.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";

@@ -2,9 +2,9 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { systemIds } from "../../internal/ids.ts";
 import { CommAuthError, CommClosed, CommTimeoutError } from "../../comm/core/errors.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import { Gatherer, type GatherHost } from "./gather.ts";
 
 const A = "tcp://10.0.0.1:1" as Address;

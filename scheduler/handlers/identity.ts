@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type {
   SchedulerIdentity,
   SecurityFacts,

@@ -7,7 +7,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
-import { type Address, type Key, MessageError } from "../../protocol/messages/types/fields.ts";
+import { type Address, type Key, MessageError } from "../../protocol/messages/types/field_validators.ts";
 import {
   COORDINATION,
   type CoordinationRequest,
@@ -29,10 +29,10 @@ import type {
 } from "../../protocol/messages/requests/membership.ts";
 import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import type { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { Entries } from "../../protocol/framing/sliced_responses.ts";
+import { Entries } from "../../protocol/framing/incremental_encoding.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { checkMayList, checkMayLog, checkSpeaksFor } from "../streams/access.ts";
+import { checkMayList, checkMayLog, checkSpeaksFor } from "../streams/authorization.ts";
 import { relayCalls } from "./actor_relay.ts";
 import { serveConnectionStream } from "./connection_stream.ts";
 import type { FanOutRequests } from "./fan_out_requests.ts";
@@ -40,9 +40,9 @@ import { barrierOf } from "../extensions/shuffles/shuffles.ts";
 import { identities } from "./identity.ts";
 import type { Gatherer } from "./gather.ts";
 import { eventsFor, runsFor } from "../driver/read_only_redaction.ts";
-import type { Observers } from "./observers.ts";
+import type { Observers } from "./monitoring_requests.ts";
 import type { PeerLiveness } from "../streams/peer_liveness.ts";
-import type { Peers } from "../driver/peers.ts";
+import type { Peers } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import {
@@ -54,8 +54,8 @@ import {
 } from "../python/peer_adapter.ts";
 import { restart } from "./restart.ts";
 import type { ScatterRelay } from "./scatter.ts";
-import type { PluginRegistry } from "../streams/client_plugins.ts";
-import { endInputs } from "./shuffle_inputs.ts";
+import type { PluginRegistry } from "../streams/worker_plugin_registry.ts";
+import { endInputs } from "./shuffle_barrier.ts";
 import type { Streams } from "../streams/streams.ts";
 import { checkRetireOptions } from "../state/handlers/retire.ts";
 import type { RetireOptions } from "../state/model/retirement.ts";

@@ -10,13 +10,13 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";
 import type { Restart } from "../../protocol/messages/requests/membership.ts";
 import { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { PeerLiveness } from "../streams/peer_liveness.ts";
-import type { Peers } from "../driver/peers.ts";
+import type { Peers } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { A, B, SchedulerFixture } from "../../tests/support/scheduler_fixture.ts";
 import type { WorkersWanted } from "../driver/driver.ts";

@@ -9,8 +9,13 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import { type Address, type ClientId, type Key, MessageError } from "../../protocol/messages/types/fields.ts";
-import type { Scatter } from "../../protocol/messages/requests/results.ts";
+import {
+  type Address,
+  type ClientId,
+  type Key,
+  MessageError,
+} from "../../protocol/messages/types/field_validators.ts";
+import type { Scatter } from "../../protocol/messages/requests/data_transfer.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
@@ -23,7 +28,7 @@ import {
   scatterToWorkers,
   type Values,
 } from "../../comm/rpc/scatter_to_workers.ts";
-import type { Peers } from "../driver/peers.ts";
+import type { Peers } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import { BroadcastTree, type Source } from "./broadcast_tree.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";

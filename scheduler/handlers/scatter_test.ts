@@ -1,9 +1,9 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { CheckData } from "../../protocol/messages/streams/worker_to_scheduler.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import { type ScatterHost, ScatterRelay } from "./scatter.ts";
 
 const WORKER = "tcp://127.0.0.1:1" as Address;

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";
 import { keyedFromWire } from "../../protocol/messages/types/keys.ts";
 import { type Named, untyped } from "../../protocol/messages/types/operation_table.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { canonicalKey } from "../../protocol/msgpack/canonical_keys.ts";
 import { type MeasurementHost, Measurements } from "./worker_profiling.ts";
 

@@ -9,7 +9,7 @@ import { recentLines } from "../../runtime/config/logging.ts";
 import { PAGE_FILES, type PageFile } from "../../comm/http/dashboard/file_names.ts";
 import { json, type Route, type Routes } from "../../comm/http/listener.ts";
 import { ttlCached } from "../../internal/async/ttl_cache.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { LinkFacts, SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
 import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { DashboardSnapshots, type SnapshotSource } from "./dashboard_snapshots.ts";

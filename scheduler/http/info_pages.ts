@@ -9,22 +9,22 @@ import { recentLines } from "../../runtime/config/logging.ts";
 import { htmlPage, link, STYLE_ROUTE, table } from "../../comm/http/html.ts";
 import type { Route, RoutedRequest, Routes } from "../../comm/http/listener.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { type Content, markup } from "../../internal/markup.ts";
+import { type Content, markup } from "../../internal/html_template_tags.ts";
 import { bytesText } from "../../internal/units.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { StoryRow } from "../../protocol/messages/requests/coordination.ts";
 import type {
   SchedulerIdentity,
   TaskExplanation,
   WorkerIdentity,
 } from "../../protocol/messages/types/cluster_info.ts";
-import { type ClientAccess, includes } from "../../protocol/messages/types/grant.ts";
+import { type ClientAccess, includes } from "../../protocol/messages/types/access_grant.ts";
 import { keysFromUserInput, keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { TaskDescription, TaskRef } from "../state/views/task_info.ts";
-import type { TaskFailure } from "../state/model/task_details.ts";
+import type { TaskFailure } from "../state/model/task_options_and_failures.ts";
 
 /** Maximum number of rows in a table. */
 const ROWS = 1000;

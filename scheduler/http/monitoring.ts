@@ -11,7 +11,7 @@ import { json, type Routes, text } from "../../comm/http/listener.ts";
 import { healthRoutes } from "../../comm/http/services.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { ttlCached } from "../../internal/async/ttl_cache.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { type MetricsHost, metricsOf, wantedWorkers } from "./prometheus.ts";
 import type { RetireOptions } from "../state/model/retirement.ts";
 
@@ -22,7 +22,7 @@ const CACHE_MS = 1000;
 export interface MonitoredScheduler extends MetricsHost {
   /** Source of time and timers. */
   readonly clock: Clock;
-  /** Prefix of metric names; see `comm/http/settings.ts`. */
+  /** Prefix of metric names; see `comm/http/prometheus_prefix.ts`. */
   readonly metricsNamespace: string;
   /** Returns why the scheduler is not ready for work; undefined if it is ready. */
   whyNotReady(): string | undefined;

@@ -8,7 +8,7 @@
 
 import { CommClosed } from "../../comm/core/errors.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { FailedGraph, PickledGraph, PythonGraph } from "../../protocol/messages/types/python_graph.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";

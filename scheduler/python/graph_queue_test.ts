@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { systemClock } from "../../internal/async/clock.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { PickledGraph } from "../../protocol/messages/types/python_graph.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";

@@ -6,7 +6,7 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { keyFromWire, keysFromWire } from "../../protocol/messages/types/keys.ts";
 import {
   type FailedGraph,
@@ -16,7 +16,7 @@ import {
   type PythonRow,
   RUN,
 } from "../../protocol/messages/types/python_graph.ts";
-import { argumentsOf, bodyOfSource, referencesOf } from "../../protocol/messages/types/packed_task.ts";
+import { argumentsOf, bodyOfSource, referencesOf } from "../../protocol/messages/types/opaque_deno_task.ts";
 import type { NativeSpec, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/decode.ts";
 import { sum } from "../../internal/sum.ts";
@@ -24,11 +24,11 @@ import { encodeMsgpack } from "../../protocol/msgpack/encode.ts";
 import { joinFrames, ownBytes } from "../../protocol/framing/payload_shards.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { PyObject } from "../../protocol/pickle/decode.ts";
-import { EVAL } from "../../protocol/pickle/source_functions.ts";
+import { EVAL } from "../../protocol/pickle/function_from_source.ts";
 import { encodePickle, pickleBytesTuple } from "../../protocol/pickle/encode.ts";
 import { rawKey } from "../../protocol/msgpack/canonical_keys.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { ALWAYS_FITS_BYTES, APART_BYTES, READ_GRAPHS } from "./graph_reader/source.ts";
+import { ALWAYS_FITS_BYTES, APART_BYTES, READ_GRAPHS } from "./graph_reader/python_source.ts";
 
 /** The pickled function for the `run` operation. */
 const FUNCTION = encodePickle(new PyObject(EVAL, READ_GRAPHS));

@@ -7,7 +7,7 @@
  */
 
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
-import type { ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { PickledGraph, PythonGraph } from "../../protocol/messages/types/python_graph.ts";
 
 interface PendingGraph {

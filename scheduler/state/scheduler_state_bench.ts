@@ -1,4 +1,4 @@
-import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { TaskRow, UpdateGraph } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ComputeTask, SchedulerCommand } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { TaskFinished } from "../../protocol/messages/streams/worker_to_scheduler.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import {
   type GraphRowSpec,
   type SimulatedClient,

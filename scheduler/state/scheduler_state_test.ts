@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
-import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import {
   A,

@@ -5,13 +5,13 @@
  */
 
 import { addressHost } from "../../comm/core/address.ts";
-import { isLoopback } from "../../comm/core/host.ts";
+import { isLoopback } from "../../comm/core/host_resolution.ts";
 import { contactHost } from "../../comm/core/network_interfaces.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { unreachable } from "../../internal/assert.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { FIRE_AND_FORGET } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
 import type { WorkerLoss } from "../state/model/effects.ts";

@@ -9,14 +9,14 @@ import type { Comm } from "../../comm/core/comm.ts";
 import type { CommClosed } from "../../comm/core/errors.ts";
 import { isPython } from "../../comm/core/handshake.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
-import { type Address, type ClientId, MessageError } from "../../protocol/messages/types/fields.ts";
+import { type Address, type ClientId, MessageError } from "../../protocol/messages/types/field_validators.ts";
 import type {
   ClientPulse,
   HeartbeatWorkerReply,
   StreamStart,
 } from "../../protocol/messages/requests/membership.ts";
 import type { LivenessMonitor } from "../../comm/rpc/liveness.ts";
-import type { ClientPeer, Peers, WorkerPeer } from "../driver/peers.ts";
+import type { ClientPeer, Peers, WorkerPeer } from "../driver/peer_registry.ts";
 
 const logger = getLogger("distributed.scheduler");
 

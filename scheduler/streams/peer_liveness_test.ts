@@ -1,15 +1,15 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
-import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { LivenessMonitor, WatchedConnection } from "../../comm/rpc/liveness.ts";
 import { LinkPair } from "../../tests/support/links.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { PeerLiveness } from "./peer_liveness.ts";
-import { type ClientPeer, Peers, type WorkerPeer } from "../driver/peers.ts";
+import { type ClientPeer, Peers, type WorkerPeer } from "../driver/peer_registry.ts";
 import { Scheduler } from "../scheduler.ts";
 
 Deno.test("PeerLiveness accepts a client's heartbeats only with the client's secret", async () => {

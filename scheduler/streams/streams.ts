@@ -8,11 +8,11 @@ import { createHash } from "node:crypto";
 import { addressHost } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { hostGroup } from "../../comm/core/limits/rate_limit.ts";
-import { resolveAddress } from "../../comm/core/host.ts";
+import { resolveAddress } from "../../comm/core/host_resolution.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import type { Platform } from "../../comm/core/platform.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { clientStreamParts } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import { type Address, type ClientId, MessageError } from "../../protocol/messages/types/fields.ts";
+import { type Address, type ClientId, MessageError } from "../../protocol/messages/types/field_validators.ts";
 import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
 import type {
   RegisterClient,
@@ -20,24 +20,24 @@ import type {
   RegisterWorkerReply,
   StreamStart,
 } from "../../protocol/messages/requests/membership.ts";
-import { PART_SIZE } from "../../protocol/messages/types/message_parts.ts";
+import { PART_SIZE } from "../../protocol/messages/types/message_splitting.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { workerStreamParts } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
-import type { Backlogs } from "../../comm/rpc/fairness/backlog.ts";
-import { handleStream } from "../../comm/rpc/stream.ts";
-import { contactRefusal } from "./access.ts";
+import type { Backlogs } from "../../comm/rpc/fairness/send_queue_limits.ts";
+import { handleStream } from "../../comm/rpc/handle_stream.ts";
+import { contactRefusal } from "./authorization.ts";
 import { contactFailure } from "../driver/reachability_check.ts";
-import { clientInbox, type InboxHost, workerInbox } from "./inbox.ts";
+import { clientInbox, type InboxHost, workerInbox } from "./message_validation.ts";
 import { mayOnlyLook } from "../driver/read_only_redaction.ts";
 import type { PeerLiveness } from "./peer_liveness.ts";
-import { type ClientPeer, clientPeer, type WorkerPeer, workerPeer } from "../driver/peers.ts";
+import { type ClientPeer, clientPeer, type WorkerPeer, workerPeer } from "../driver/peer_registry.ts";
 import { extraFieldsFor, runtimeOfPeer } from "../python/peer_adapter.ts";
 import { mismatchedVersions, tooOld } from "../python/versions.ts";
-import type { PluginBytes } from "./client_plugins.ts";
+import type { PluginBytes } from "./worker_plugin_registry.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
-import { logInvalidMessage } from "./stream_log.ts";
+import { logInvalidMessage } from "./unknown_message_log.ts";
 
 /** What streams need from their scheduler. */
 export interface StreamsHost extends InboxHost {

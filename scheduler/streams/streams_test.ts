@@ -4,7 +4,7 @@ import { connect } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { Scheduler } from "../scheduler.ts";
 
 const GRAPH = { op: "update-graph", expr_ser: new Serialized({ serializer: "pickle" }, []), keys: ["x"] };

@@ -5,9 +5,9 @@
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
-import { covers, type Grant } from "../../protocol/messages/types/grant.ts";
+import { covers, type Grant } from "../../protocol/messages/types/access_grant.ts";
 import { policyRefusal, type TlsPeer } from "../tls_errors.ts";
-import type { Refused, Trust } from "../trust.ts";
+import type { Refused, Trust } from "../peer_trust_policy.ts";
 import type { Certificate } from "../x509/certificate.ts";
 
 const logger = getLogger("distributed.security");

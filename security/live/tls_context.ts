@@ -6,8 +6,8 @@
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
-import { runtime } from "../../internal/runtime.ts";
-import { grantText } from "../../protocol/messages/types/grant.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import { grantText } from "../../protocol/messages/types/access_grant.ts";
 import {
   forbiddenPreference,
   parseCiphers,
@@ -18,14 +18,14 @@ import { SecurityError } from "../material/errors.ts";
 import { certificatesOf, isPemText, readPems, type Source } from "../material/pem.ts";
 import { pem } from "../x509/pem.ts";
 import { Rules } from "../authorization.ts";
-import { diagnose } from "../x509/diagnosis.ts";
+import { diagnose } from "../x509/explain_rejection.ts";
 import { digest } from "../material/file_changes.ts";
 import { findPath, type Purpose } from "../x509/path_validation.ts";
 import { canAsk } from "../x509/webpki.ts";
 import { OpenConnections, Refusals } from "./open_connections.ts";
 import { checkLists, readLists, Revocation } from "../revocation.ts";
 import type { TlsContextOptions } from "../handshake_policy.ts";
-import { Trust } from "../trust.ts";
+import { Trust } from "../peer_trust_policy.ts";
 import { asksForTls, checkSecurity, requiresEncryption, type Security } from "../security.ts";
 import type { TlsRole } from "../roles.ts";
 import { type Certificate, certificateName, isSame } from "../x509/certificate.ts";

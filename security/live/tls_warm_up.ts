@@ -6,7 +6,7 @@
  */
 
 import type { Config } from "../../runtime/config/config.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { Security } from "../security.ts";
 
 /** Whether a CA is configured, which means that the role uses TLS. Validates nothing, and never throws. */

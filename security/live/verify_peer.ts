@@ -10,9 +10,9 @@
  */
 
 import type { TlsInfo } from "../tls_session_info.ts";
-import { grantText } from "../../protocol/messages/types/grant.ts";
+import { grantText } from "../../protocol/messages/types/access_grant.ts";
 import type { TlsContext } from "./tls_context.ts";
-import { diagnose } from "../x509/diagnosis.ts";
+import { diagnose } from "../x509/explain_rejection.ts";
 import type { Purpose } from "../x509/path_validation.ts";
 import { peerChain, type PresentedCertificates, withIntermediatesHint } from "../x509/peer_chain.ts";
 import { derFault } from "../x509/strict_der.ts";

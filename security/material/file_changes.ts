@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 
 /**
  * Returns a string from the files' metadata that changes when one is written or replaced. Cheap to compute.

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { type Certificate, parseCertificate } from "../x509/certificate.ts";
 import { DerReader, Tag } from "../x509/der.ts";
 import { BEGIN, type PemBlock, readPem } from "../x509/pem.ts";

@@ -7,7 +7,7 @@
 
 import { createHash } from "node:crypto";
 import { hasSameBytes, toHex } from "../../internal/bytes.ts";
-import { printable } from "../../internal/printable.ts";
+import { printable } from "../../internal/escape_for_display.ts";
 import { DerReader, oidText, Tag } from "./der.ts";
 import { type Extensions, readExtensions } from "./extensions.ts";
 import { readPem } from "./pem.ts";

@@ -17,7 +17,7 @@ import { rawDial } from "../../tests/support/raw_tls/raw_tls.ts";
 import { der, Tag } from "./der.ts";
 import { readNameConstraints } from "./general_names.ts";
 import { keyPem } from "./issue_certificate.ts";
-import { diagnose } from "./diagnosis.ts";
+import { diagnose } from "./explain_rejection.ts";
 import { findPath } from "./path_validation.ts";
 import { parseCertificate } from "./certificate.ts";
 

@@ -7,7 +7,7 @@
 import { constants, type KeyObject, verify, X509Certificate } from "node:crypto";
 import { DerReader, oidText, Tag } from "./der.ts";
 import type { Certificate } from "./certificate.ts";
-import { PassedChecks } from "./check_cache.ts";
+import { PassedChecks } from "./verification_cache.ts";
 
 /**
  * The hash function of each trusted signature algorithm, by the algorithm's OID. SHA-1 and MD5 are not

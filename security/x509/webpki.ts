@@ -13,8 +13,8 @@
  */
 
 import { generateKeyPairSync } from "node:crypto";
-import { runtime } from "../../internal/runtime.ts";
-import { PassedChecks } from "./check_cache.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import { PassedChecks } from "./verification_cache.ts";
 import { pem } from "./pem.ts";
 import type { Certificate } from "./certificate.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";
-import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { type ComputeTask, inputsOf } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 
 /** Whether a message is a batch on a stream, rather than a request or reply. */

@@ -8,13 +8,13 @@
 import type { Comm, HandshakeInfo } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { handshakeInfo, WIRE_VERSION } from "../../comm/core/handshake.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { isBatch } from "./trace_format.ts";
-import type { Role } from "./role.ts";
-import type { World } from "./world.ts";
+import type { Role } from "./simulated_process.ts";
+import type { World } from "./simulation_loop.ts";
 
 /** Bytes that a dead connection buffers before writes block. */
 const BUFFER = 65_536;

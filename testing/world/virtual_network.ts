@@ -8,11 +8,11 @@ import { formatAddress, normalizeAddress, parseAddress } from "../../comm/core/a
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { CONNECT_TIMEOUT, type ConnectOptions } from "../../comm/core/connect.ts";
 import type { ListenOptions } from "../../comm/core/listen.ts";
-import type { Network } from "../../comm/core/platform.ts";
+import type { Network } from "../../comm/core/injected_dependencies.ts";
 import { withRetries } from "../../comm/core/retry.ts";
 import { parseTimedelta } from "../../internal/units.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
-import type { Role } from "./role.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import type { Role } from "./simulated_process.ts";
 import { type Traffic, VirtualComm } from "./virtual_comm.ts";
 
 /** The first ephemeral port. */

@@ -4,7 +4,7 @@ import { printedWithNatives } from "../support/natives.ts";
 Deno.test("A list of floats keeps its compact form in V8 when it is sent as an argument", async () => {
   const program = `
     import { extractFutures } from "${import.meta.resolve("../../client/submit/arguments.ts")}";
-    import { serializeArguments } from "${import.meta.resolve("../../protocol/values/values.ts")}";
+    import { serializeArguments } from "${import.meta.resolve("../../protocol/values/serialize.ts")}";
     const isCompact = new Function("list", "return %HasDoubleElements(list)");
     const text = JSON.stringify(Array.from({ length: 1000 }, Math.random));
     let converted = 0;

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
 import { parse } from "@std/yaml/parse";
 import { Config } from "../../runtime/config/config.ts";
-import type { ConfigSection } from "../../runtime/config/tree.ts";
+import type { ConfigSection } from "../../runtime/config/settings_tree.ts";
 import { Client, CommAuthError, Scheduler, Worker } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";

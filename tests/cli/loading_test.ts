@@ -27,25 +27,30 @@ async function loadedBy(entry: string): Promise<string[]> {
 
 /** By entry: a module that it needs, and beginnings of those that it does without. */
 const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: string[]]>> = {
-  "scheduler.ts": ["scheduler/shell.ts", "node:fs", "comm/http/listener.ts", "worker/", "client/"],
+  "scheduler.ts": ["scheduler/scheduler_server.ts", "node:fs", "comm/http/listener.ts", "worker/", "client/"],
   "worker.ts": [
     "worker/nanny/launch.ts",
     "node:fs",
-    "worker/nanny/shell.ts",
-    "worker/shell.ts",
+    "worker/nanny/nanny_server.ts",
+    "worker/worker_server.ts",
     "worker/executor/",
     "comm/rpc/",
     "protocol/messages/requests/scheduler_operations.ts",
-    "protocol/values/values.ts",
+    "protocol/values/serialize.ts",
   ],
   "worker/nanny/worker_process.ts": [
-    "worker/shell.ts",
+    "worker/worker_server.ts",
     "node:fs",
     "comm/http/listener.ts",
     "worker/executor/processes/process_executor.ts",
-    "worker/nanny/shell.ts",
+    "worker/nanny/nanny_server.ts",
   ],
-  "mod.ts": ["client/session/session.ts", "scheduler/state/", "worker/state/", "worker/nanny/shell.ts"],
+  "mod.ts": [
+    "client/session/session.ts",
+    "scheduler/state/",
+    "worker/state/",
+    "worker/nanny/nanny_server.ts",
+  ],
 };
 
 for (const [entry, [needed, ...unneeded]] of Object.entries(ENTRIES)) {

@@ -6,7 +6,7 @@ import type { SharedHost } from "../../client/shared/requests.ts";
 import { MultiLock } from "../../client/shared/multi_lock.ts";
 import { Semaphore } from "../../client/shared/semaphore.ts";
 import { Queue } from "../../client/shared/variable_and_queue.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Config, Scheduler } from "../../mod.ts";
 

@@ -19,12 +19,12 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "comm/core/handshake.ts ClosedBeforeHandshake",
     "comm/core/tcp_probe.ts NotAskedError",
     "comm/core/retry.ts NoAnswer",
-    "comm/core/scheduler_search.ts Moved",
+    "comm/core/scheduler_discovery.ts Moved",
     "runtime/config/python_literal.ts NoLiteral",
     "protocol/framing/frames.ts FrameError",
     "protocol/msgpack/error.ts MsgpackError",
     "security/x509/strict_der.ts Fault",
-    "worker/shell.ts Restarted",
+    "worker/worker_server.ts Restarted",
   ],
   "becomes an exit code or a status of HTTP": ["cli/flags.ts UsageError", "comm/http/http1.ts BadRequest"],
   "is sent, and arrives as a TaskError or an RpcError": [
@@ -39,7 +39,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
   "tells of a bug in this package": [
     "internal/assert.ts AssertionError",
     "internal/machine/story.ts InvalidTransition",
-    "testing/world/world.ts SimulationFailure",
+    "testing/world/simulation_loop.ts SimulationFailure",
   ],
 };
 

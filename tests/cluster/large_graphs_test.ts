@@ -4,12 +4,12 @@ import { assertEquals } from "@std/assert";
 import { clientOf } from "../../client/client.ts";
 import { Session } from "../../client/session/session.ts";
 import { connect } from "../../comm/core/connect.ts";
-import { systemPlatform } from "../../comm/core/platform.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { commOptions } from "../../comm/core/options_from_config.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Scheduler, Security } from "../../mod.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("A graph that is sent in several parts is computed, and each task gets the right inputs", async () => {

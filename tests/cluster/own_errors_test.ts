@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import * as api from "../../mod.ts";
 import { workerClient } from "../../mod.ts";
 import { decodeError, encodeError } from "../../protocol/values/errors/remote_error.ts";
-import { deserializeValue, serializeValue } from "../../protocol/values/values.ts";
+import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
 import * as security from "../../security/mod.ts";
 import * as testing from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";

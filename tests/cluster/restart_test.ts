@@ -4,7 +4,7 @@ import { listen } from "../../comm/core/listen.ts";
 import { commOptions } from "../../comm/core/options_from_config.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { CancelledError, Client, Scheduler, SchedulerClosed, Security } from "../../mod.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { EndlessTasks, spins } from "../support/endless_tasks.ts";

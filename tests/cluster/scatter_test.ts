@@ -5,10 +5,10 @@ import { UPLOADS_MAX } from "../../client/fetch/upload_limit.ts";
 import { Session } from "../../client/session/session.ts";
 import { CancelledError, Client, CommClosed, type Future, LocalCluster, TimeoutError } from "../../mod.ts";
 import { connect } from "../../comm/core/connect.ts";
-import type { ClientId } from "../../protocol/messages/types/fields.ts";
+import type { ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 

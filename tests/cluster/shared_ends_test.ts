@@ -5,9 +5,9 @@ import { SharedEvent } from "../../client/shared/event.ts";
 import type { SharedHost } from "../../client/shared/requests.ts";
 import { MultiLock } from "../../client/shared/multi_lock.ts";
 import { Queue } from "../../client/shared/variable_and_queue.ts";
-import { systemPlatform } from "../../comm/core/platform.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
-import type { RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import {
   delayed,
   DistributedError,

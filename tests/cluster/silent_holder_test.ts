@@ -2,8 +2,8 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { Client, Config, Scheduler, Worker } from "../../mod.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import { FalseWorker } from "../support/false_worker.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { Client, Config, Scheduler, Worker } from "../../mod.ts";
-import { deserializeValue } from "../../protocol/values/values.ts";
+import { deserializeValue } from "../../protocol/values/serialize.ts";
 import { LogWatch } from "../support/logs.ts";
 import { startRole } from "../support/processes.ts";
 import { WorkerCredentials } from "../../worker/driver/credentials.ts";

@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { Session } from "../../client/session/session.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
-import { systemPlatform } from "../../comm/core/platform.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { TimeoutError } from "../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";

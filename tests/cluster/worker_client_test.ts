@@ -15,7 +15,7 @@ import {
 import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { RuledPki } from "../support/pki/rules.ts";
-import { SLOTS } from "../../worker/executor/channel/slots.ts";
+import { SLOTS } from "../../worker/executor/channel/shared_task_status.ts";
 
 /** Adds up a tree of tasks, each of which waits for its children. */
 const sumTree = async (depth: number, self: string): Promise<number> => {

@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
 import { commOptions } from "../../comm/core/options_from_config.ts";
-import type { ClientId } from "../../protocol/messages/types/fields.ts";
+import type { ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import {
   Client,
@@ -15,7 +15,7 @@ import {
   Worker,
   workerClient,
 } from "../../mod.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { SilentProxy } from "../support/silent_proxy.ts";

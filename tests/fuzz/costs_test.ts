@@ -3,7 +3,7 @@ import { decodeLimits } from "../../protocol/framing/message.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { Decoder } from "../../protocol/msgpack/decode.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
-import { deserializeValue } from "../../protocol/values/values.ts";
+import { deserializeValue } from "../../protocol/values/serialize.ts";
 import { corpus } from "../support/fuzz/corpus.ts";
 import { fuzzCosts, type Measured, SOUND } from "../support/fuzz/costs.ts";
 import { FuzzFinding } from "../support/fuzz/fuzz.ts";

@@ -4,10 +4,10 @@ import { served } from "../support/served.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import type { Security } from "../../mod.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { commOptions } from "../../comm/core/options_from_config.ts";
 import { Server } from "../../comm/rpc/server.ts";
-import { handleStream } from "../../comm/rpc/stream.ts";
+import { handleStream } from "../../comm/rpc/handle_stream.ts";
 import { TestCa } from "../support/pki/pki.ts";
 
 /** Milliseconds of work for each batch of the flood. */

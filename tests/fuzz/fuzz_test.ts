@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertThrows } from "@std/assert";
 import { CLIENT_STREAM } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { CLIENT_REPORTS } from "../../protocol/messages/streams/scheduler_to_client.ts";
-import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import {
   isUnimplemented,
   type OperationTable,

@@ -8,7 +8,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { encodeMsgpack, encodePlain } from "../../protocol/msgpack/msgpack.ts";
 import { payloadForPython } from "../../protocol/values/python_payloads.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import { runToEnd } from "../support/processes.ts";
 import { pythonProgram } from "../support/python.ts";
 

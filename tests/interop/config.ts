@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { DEFAULTS, UNUSED } from "../../runtime/config/defaults.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
 import type { ConfigValue } from "../../runtime/config/python_literal.ts";
-import { type ConfigSection, leaves } from "../../runtime/config/tree.ts";
+import { type ConfigSection, leaves } from "../../runtime/config/settings_tree.ts";
 import { runToEnd } from "../support/processes.ts";
 import { pythonProgram } from "../support/python.ts";
 

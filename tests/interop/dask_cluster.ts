@@ -25,7 +25,7 @@ import {
 } from "../../mod.ts";
 import { fetchExplanation } from "../../cli/explain.ts";
 import { commOptions } from "../../comm/core/options_from_config.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";

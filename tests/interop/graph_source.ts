@@ -5,7 +5,7 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { MATERIALISE } from "../../scheduler/python/graph_reader/source.ts";
+import { MATERIALISE } from "../../scheduler/python/graph_reader/python_source.ts";
 import { runToEnd } from "../support/processes.ts";
 import { pythonProgram } from "../support/python.ts";
 

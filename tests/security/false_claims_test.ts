@@ -4,7 +4,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, RpcError, Scheduler, Worker } from "../../mod.ts";
 import { listen } from "../../comm/core/listen.ts";
 import { commOptions } from "../../comm/core/options_from_config.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { FalseWorker } from "../support/false_worker.ts";

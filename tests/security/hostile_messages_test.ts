@@ -1,7 +1,7 @@
 /** Peers that send as much as they may, and more; real processes. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { Scheduler } from "../../mod.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";

@@ -18,7 +18,7 @@ import { fingerprint256, parseCertificate } from "../../security/x509/certificat
 import { connect as dial } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { SharedConnections } from "../../comm/rpc/shared_connections.ts";
 import { LogWatch } from "../support/logs.ts";
 import { ManualClock } from "../support/manual_clock.ts";

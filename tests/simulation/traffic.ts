@@ -2,7 +2,7 @@
 
 import { sum } from "../../internal/sum.ts";
 import { NetworkConditions } from "../../testing/network_conditions.ts";
-import type { Role } from "../../testing/world/role.ts";
+import type { Role } from "../../testing/world/simulated_process.ts";
 
 type Kind = Role["kind"];
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { fromTagged, loadVectors } from "./vectors.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 

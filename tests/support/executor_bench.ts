@@ -6,8 +6,8 @@
 
 import { functionBody } from "../../client/functions/function_source.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
-import { bytesPayload, serializeArguments } from "../../protocol/values/values.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import { bytesPayload, serializeArguments } from "../../protocol/values/serialize.ts";
 import type { ExecutionRequest, StartExecutor } from "../../worker/executor/executor.ts";
 
 // As a client sends them, with what it found out about their source.

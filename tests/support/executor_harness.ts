@@ -6,9 +6,9 @@
 
 import { assert } from "@std/assert";
 import { functionBody } from "../../client/functions/function_source.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
-import { deserializeValue, serializeArguments, serializeValue } from "../../protocol/values/values.ts";
+import { deserializeValue, serializeArguments, serializeValue } from "../../protocol/values/serialize.ts";
 import type {
   ExecutionFailure,
   ExecutionOutcome,

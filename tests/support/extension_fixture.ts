@@ -6,14 +6,14 @@
  */
 
 import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Address, ClientId, Key, RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key, RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { inputsOf } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { CoordinationRequest } from "../../protocol/messages/requests/coordination.ts";
 import { parseClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { type StandardOptions, standardState } from "../../scheduler/driver/standard_state.ts";
+import { type StandardOptions, standardState } from "../../scheduler/driver/create_state_machine.ts";
 import type { Effects } from "../../scheduler/state/model/effects.ts";
-import type { SchedulerMachine } from "../../scheduler/state/model/machine.ts";
+import type { SchedulerMachine } from "../../scheduler/state/model/state_machine_data.ts";
 import { machineOf, type SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 import type { ExtensionRequest } from "../../scheduler/state/model/extension_requests.ts";
 import type { WorkerInfo } from "../../scheduler/state/model/worker_state.ts";

@@ -9,10 +9,10 @@ import { connect } from "../../comm/core/connect.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { listen } from "../../comm/core/listen.ts";
 import { commOptions } from "../../comm/core/options_from_config.ts";
-import { type Address, isRecord, type RawMessage } from "../../protocol/messages/types/fields.ts";
+import { type Address, isRecord, type RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { CONFIRMATION } from "../../protocol/messages/types/operation_table.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import type { Security } from "../../security/security.ts";
 import { METRICS } from "./scheduler_fixture.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { MessageError, type RawMessage } from "../../protocol/messages/types/fields.ts";
+import { MessageError, type RawMessage } from "../../protocol/messages/types/field_validators.ts";
 
 /** Stands for a field that is not there. */
 export const ABSENT: unique symbol = Symbol("absent");

@@ -5,7 +5,7 @@
  */
 
 import { isIPv6 } from "node:net";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 
 /** Lets this machine seem to have these addresses, in this order, until it is disposed of. */
 export function withAddresses(...all: readonly string[]): Disposable {

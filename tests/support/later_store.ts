@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { MemoryStore } from "../../worker/memory/memory_store.ts";
 import type { Held, Store, StoredBytes } from "../../worker/memory/store.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";

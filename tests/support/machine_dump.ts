@@ -6,7 +6,7 @@
  */
 
 import { Heap } from "../../internal/collections/heap.ts";
-import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 
 /**
  * Writes a line for each object that can be reached by public fields and iteration, in the order in which

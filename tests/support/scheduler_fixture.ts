@@ -6,10 +6,10 @@
 
 import { assert } from "../../internal/assert.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Address, ClientId, Key, WorkerStatus } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key, WorkerStatus } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
 import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { StandardOptions } from "../../scheduler/driver/standard_state.ts";
+import type { StandardOptions } from "../../scheduler/driver/create_state_machine.ts";
 import { addReplica } from "../../scheduler/state/dispatch/worker_accounting.ts";
 import { SchedulerDriver } from "./scheduler_driver.ts";
 import { taskErred, taskFinished } from "./scheduler_simulation.ts";

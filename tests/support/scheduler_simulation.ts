@@ -8,7 +8,7 @@
 import { assert } from "../../internal/assert.ts";
 import type { ClientStreamMessage, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { isNative } from "../../protocol/messages/types/run_spec.ts";
 import {
   type ComputeTask,

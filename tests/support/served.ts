@@ -5,7 +5,7 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import type { RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
 import type { ServedOperation } from "../../comm/rpc/handlers.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import { formatAddress, parseAddress } from "../../comm/core/address.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { acceptAll } from "../../comm/transport/tcp.ts";
 
 /** Forwards connections to one address until it falls silent. */

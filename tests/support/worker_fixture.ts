@@ -5,7 +5,7 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { ComputeTask } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";

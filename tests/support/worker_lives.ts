@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { ComputeTask, Input } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Instruction } from "../../worker/state/instruction.ts";

@@ -15,17 +15,17 @@ import {
   updateGraph,
 } from "../../tests/support/scheduler_simulation.ts";
 import { Client, Scheduler, Worker } from "../../mod.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
 import { EnumMember, Float, Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
-import { DIGEST_EVERY, Recorder, RecordingFile } from "../../scheduler/driver/recorder.ts";
+import { DIGEST_EVERY, Recorder, RecordingFile } from "../../scheduler/driver/stimulus_recorder.ts";
 import type { SchedulerSnapshot } from "../../scheduler/state/views/snapshot.ts";
-import { standardArguments, standardState } from "../../scheduler/driver/standard_state.ts";
+import { standardArguments, standardState } from "../../scheduler/driver/create_state_machine.ts";
 import { replay, ReplayError } from "./replay.ts";
 import type { Effects } from "../../scheduler/state/model/effects.ts";
 import type { Extension } from "../../scheduler/state/model/extension.ts";
-import { decodeEntry, encodeEntry } from "../../scheduler/state/views/recording.ts";
-import type { SchedulerStateOptions } from "../../scheduler/state/model/machine.ts";
+import { decodeEntry, encodeEntry } from "../../scheduler/state/views/stimulus_log_format.ts";
+import type { SchedulerStateOptions } from "../../scheduler/state/model/state_machine_data.ts";
 import { machineOf, SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../scheduler/state/model/stimulus.ts";
 

@@ -7,17 +7,17 @@
 
 import { CommAuthError, isConnectionFailure } from "../../comm/core/errors.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import type { Platform } from "../../comm/core/platform.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { NONE_STARTED } from "../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../protocol/messages/requests/actors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { LocalCaller } from "../../security/live/local_caller.ts";
+import { LocalCaller } from "../../security/live/inproc_peer_check.ts";
 import type { Actors } from "./actors.ts";
 import type { CallActor, TaskCalls } from "../executor/executor.ts";
 import type { TaskCredentials } from "./task_credentials.ts";

@@ -10,9 +10,9 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
-import { SLOTS } from "../executor/channel/slots.ts";
+import { SLOTS } from "../executor/channel/shared_task_status.ts";
 import { extraThreadLimit } from "../memory/thread_limit.ts";
 
 const logger = getLogger("distributed.worker");

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertNotStrictEquals, assertStrictEquals } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { ACTORS_PER_THREAD, ActorThreads, defaultActorThreads } from "./actor_threads.ts";

@@ -8,17 +8,17 @@
 import { orAborted } from "../../internal/async/deadline.ts";
 import { noteDropped } from "../../internal/v8/shared_memory.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { sizeOf } from "../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../protocol/messages/requests/actors.ts";
 import type { TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { toInline } from "../../protocol/values/payload_kinds.ts";
-import { deserializeFrame, serializeArguments } from "../../protocol/values/values.ts";
+import { deserializeFrame, serializeArguments } from "../../protocol/values/serialize.ts";
 import { type ActorThread, ActorThreads, type ActorThreadsParts } from "./actor_threads.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, StopReason } from "../executor/executor.ts";
-import { failureOf } from "../executor/reports.ts";
-import { timeoutError } from "../executor/stop_errors.ts";
+import { failureOf } from "../executor/failure_and_output_reports.ts";
+import { timeoutError } from "../executor/stopped_task_errors.ts";
 
 /** ID of the built-in function that removes an actor from a shared thread. */
 const DROP = "drop-actor" as FunctionHash;

@@ -10,7 +10,12 @@ import { onAbort } from "../../internal/async/abort.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import { type FunctionHash, isRecord, type Key, MessageError } from "../../protocol/messages/types/fields.ts";
+import {
+  type FunctionHash,
+  isRecord,
+  type Key,
+  MessageError,
+} from "../../protocol/messages/types/field_validators.ts";
 import type { Run, RunReply } from "../../protocol/messages/requests/worker_operations.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { ExecutionOutcome, Executor, StartExecutor } from "../executor/executor.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { functionBody } from "../../client/functions/function_source.ts";
-import { deserializeValue, serializeArguments, serializeValue } from "../../protocol/values/values.ts";
+import { deserializeValue, serializeArguments, serializeValue } from "../../protocol/values/serialize.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import type { Executor, StartExecutor } from "../executor/executor.ts";
 import { ThreadExecutor } from "../executor/threads/thread_executor.ts";

@@ -10,7 +10,7 @@ import { dialBytes } from "../../comm/core/dial.ts";
 import { probePort } from "../../comm/core/tcp_probe.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { messageOf } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { freeChunk, type ProxyMessage, type ProxyServer, Receipts } from "../executor/connection_proxy.ts";

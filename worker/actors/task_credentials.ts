@@ -8,7 +8,7 @@ import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { commOptions, withConfigured } from "../../comm/core/options_from_config.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { freshConfig } from "../../runtime/config/load.ts";
-import { grantText } from "../../protocol/messages/types/grant.ts";
+import { grantText } from "../../protocol/messages/types/access_grant.ts";
 import { Credentials, lastRead } from "../../security/live/certificate_watcher.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";

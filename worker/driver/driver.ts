@@ -14,7 +14,7 @@ import { sum } from "../../internal/sum.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { type StoryEntry, TRANSITION } from "../../internal/machine/story.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { KeepResults } from "../../protocol/messages/streams/scheduler_to_worker.ts";
@@ -36,13 +36,13 @@ import { ScatteredValues, type ScatterSender } from "./scattered_values.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "../state/instruction.ts";
 import type { Stimulus } from "../state/stimulus.ts";
 import type { WorkerState } from "../state/worker_state.ts";
-import { detachedCopy } from "../memory/detached_copy.ts";
+import { detachedCopy } from "../memory/copy_from_message.ts";
 import type { Recycler } from "../memory/buffer_recycler.ts";
 import type { Store } from "../memory/store.ts";
 import { TaskInputs, type Values } from "./task_inputs.ts";
 import type { WorkerSettings } from "./options.ts";
 import type { TaskSpans } from "./task_spans.ts";
-import { TimeProfile } from "./time_profile.ts";
+import { TimeProfile } from "./task_duration_profile.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { ComputeTask } from "../../protocol/messages/streams/scheduler_to_worker.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import type { ExecutionRequest, Executor } from "../executor/executor.ts";

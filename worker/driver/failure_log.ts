@@ -6,13 +6,13 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { sum } from "../../internal/sum.ts";
-import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { decodeSteps, type FusedStep } from "../../protocol/messages/types/fused_steps.ts";
 import { isNative, type NativeSpec, type RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { deserializeArguments, typenameOf } from "../../protocol/values/values.ts";
+import { deserializeArguments, typenameOf } from "../../protocol/values/serialize.ts";
 import type { ExecutionFailure, Executor } from "../executor/executor.ts";
-import { fillPlaces, placeAt } from "../executor/argument_paths.ts";
+import { fillPlaces, placeAt } from "../executor/substitute_dependencies.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -1,8 +1,8 @@
 import { assertStringIncludes } from "@std/assert";
-import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { InlinedInputs } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import type { ExecutionFailure, Executor } from "../executor/executor.ts";
 import { logFailure } from "./failure_log.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { MIN_TRANSFER_RATE } from "../../comm/rpc/min_transfer_rate.ts";
 
 /** Milliseconds within which a peer has to confirm a small transfer. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { WorkerStatus } from "../../protocol/messages/types/fields.ts";
+import type { WorkerStatus } from "../../protocol/messages/types/field_validators.ts";
 
 /**
  * A worker's status: the one that the scheduler requested, except that low memory pauses a running worker.

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { WorkerStatus } from "../../protocol/messages/types/fields.ts";
+import type { WorkerStatus } from "../../protocol/messages/types/field_validators.ts";
 import { Status } from "./pause_status.ts";
 
 Deno.test("Status resumes after low memory only if the scheduler has not paused the worker", () => {

@@ -9,7 +9,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Store } from "../memory/store.ts";
 
 /**

@@ -6,7 +6,7 @@
  */
 
 import { unreachable } from "../../internal/assert.ts";
-import type { Address, RawMessage, WorkerStatus } from "../../protocol/messages/types/fields.ts";
+import type { Address, RawMessage, WorkerStatus } from "../../protocol/messages/types/field_validators.ts";
 import { type KeepResults, parseWorkerCommand } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Executor } from "../executor/executor.ts";
 import type { Stimulus } from "../state/stimulus.ts";

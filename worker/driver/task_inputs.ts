@@ -7,9 +7,9 @@
 
 import { assert } from "../../internal/assert.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import { KeyTable } from "../../internal/collections/key_table.ts";
+import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Held, Store } from "../memory/store.ts";
 import type { Execute } from "../state/instruction.ts";
 

@@ -7,11 +7,11 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { ComputeTask } from "../../protocol/messages/streams/scheduler_to_worker.ts";
-import { SpanKind } from "../../runtime/telemetry/api.ts";
+import { SpanKind } from "../../runtime/telemetry/opentelemetry_api.ts";
 import { Durations } from "../../runtime/telemetry/durations.ts";
 import { arrivalOf, withArrival } from "../../runtime/telemetry/traceparent.ts";
 import { markFailed, type OpenSpan, Tracing } from "../../runtime/telemetry/tracing.ts";

@@ -6,10 +6,10 @@
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
-import { KeyTable } from "../../internal/collections/key_table.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import { KeyTable } from "../../internal/collections/string_hash_table.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { ExecutionOutcome, ExecutionRequest, ExecutorOptions } from "./executor.ts";
-import { failureOf } from "./reports.ts";
+import { failureOf } from "./failure_and_output_reports.ts";
 
 const logger = getLogger("distributed.worker.executor");
 

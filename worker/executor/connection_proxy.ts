@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { SocketAddress } from "../../internal/node_conn.ts";
-import type { ExpectedPeer } from "../../internal/task_services.ts";
+import type { SocketAddress } from "../../internal/node_socket_adapter.ts";
+import type { ExpectedPeer } from "../../internal/task_client_interface.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 
 /** A message about one proxied connection, in either direction. */

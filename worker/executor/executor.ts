@@ -9,7 +9,7 @@
  */
 
 import type { ActorReplies, RelayedCalls } from "../../protocol/messages/requests/actors.ts";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { InlinedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";

@@ -1,13 +1,13 @@
 /** Tests of tasks that secede, and then keep their thread or process busy. */
 
 import { assert, assertEquals } from "@std/assert";
-import type { TaskServices } from "../../internal/task_services.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { TaskServices } from "../../internal/task_client_interface.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { EndlessTasks } from "../../tests/support/endless_tasks.ts";
 import { Harness, success, waitForFile } from "../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import type { Executor } from "./executor.ts";
-import { SLOTS } from "./channel/slots.ts";
+import { SLOTS } from "./channel/shared_task_status.ts";
 
 /** Secedes, writes a file, and computes until that is removed. */
 const computes = async (path: string) => {

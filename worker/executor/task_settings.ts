@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { messageMax } from "../../protocol/values/errors/size_limits.ts";
 import type { ExecutorOptions, Sampling } from "./executor.ts";
 

@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
-import { bytesPayload } from "../../protocol/values/values.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
+import { bytesPayload } from "../../protocol/values/serialize.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { TaskInputs } from "../driver/task_inputs.ts";
 import type { Execute } from "../state/instruction.ts";

@@ -6,8 +6,8 @@
 
 import { assert } from "../../internal/assert.ts";
 import { noteDropped } from "../../internal/v8/shared_memory.ts";
-import { KeyTable } from "../../internal/collections/key_table.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import { KeyTable } from "../../internal/collections/string_hash_table.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Recycler } from "./buffer_recycler.ts";
 import type { Held, Store, StoredBytes } from "./store.ts";

@@ -8,7 +8,7 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { mayPass } from "../../internal/runtime.ts";
+import { mayPass } from "../../internal/js_runtime_compat.ts";
 
 const logger = getLogger("distributed.worker.memory");
 

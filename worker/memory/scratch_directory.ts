@@ -8,7 +8,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 
 const logger = getLogger("distributed.worker.memory");
 

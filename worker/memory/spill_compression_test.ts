@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { bytesPayload } from "../../protocol/values/values.ts";
+import { bytesPayload } from "../../protocol/values/serialize.ts";
 import { compressForDisk } from "./spill_compression.ts";
 import { SpillFolder } from "./spill_folder.ts";
 

@@ -3,7 +3,7 @@ import { runInNewContext } from "node:vm";
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HastyClock, ManualClock } from "../../tests/support/manual_clock.ts";
 import { SpillFolder } from "./spill_folder.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Recycler } from "./buffer_recycler.ts";
 

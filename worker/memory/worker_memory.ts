@@ -10,7 +10,7 @@ import { messageOf } from "../../internal/errors.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { droppedBytes, freeAtEnd, makeRoom } from "../../internal/v8/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { MemoryMonitor, type MemoryMonitorParts } from "./memory_monitor.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";

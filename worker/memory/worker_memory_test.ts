@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { type MemorySettings, WorkerMemory } from "./worker_memory.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Speeds } from "../../protocol/messages/requests/worker_operations.ts";
 
 const KIB = 1024;

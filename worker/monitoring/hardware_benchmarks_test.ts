@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { benchmark } from "./hardware_benchmarks.ts";
 
 /** A clock that advances 1 ms per reading, and records the longest time between two sleeps. */

@@ -5,8 +5,8 @@
  */
 
 import type { ConfigRecipe } from "../../runtime/config/load.ts";
-import { isNumber, isRecord, isString } from "../../protocol/messages/types/fields.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import { isNumber, isRecord, isString } from "../../protocol/messages/types/field_validators.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "../driver/options.ts";
 

@@ -1,5 +1,5 @@
 /**
- * The public `Nanny` class. The implementation is in `worker/nanny/shell.ts`.
+ * The public `Nanny` class. The implementation is in `worker/nanny/nanny_server.ts`.
  *
  * @module
  */
@@ -10,16 +10,16 @@ import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import { showAs } from "../../internal/inspect.ts";
 import { checkArgument, checkOptions, described, listFrom } from "../../internal/options/options.ts";
-import { needsDeno } from "../../internal/runtime.ts";
+import { needsDeno } from "../../internal/js_runtime_compat.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER } from "../../protocol/messages/types/name_validators.ts";
 import { whileSeeding } from "../../security/live/tls_warm_up.ts";
 import type { Security } from "../../security/security.ts";
 import { lifetimeOf } from "../registration/lifetime.ts";
 import { WaitingProcess } from "./launch.ts";
 import { NANNY_OPTIONS, type NannyOptions, supervisorOptions } from "./options.ts";
-import type { NannyShell } from "./shell.ts";
+import type { NannyShell } from "./nanny_server.ts";
 
 export type { NannyOptions } from "./options.ts";
 
@@ -27,7 +27,7 @@ export type { NannyOptions } from "./options.ts";
  * The module that implements the nanny. The first `Nanny.start` loads it while the worker process is
  * starting.
  */
-let loaded: typeof import("./shell.ts") | undefined;
+let loaded: typeof import("./nanny_server.ts") | undefined;
 
 /**
  * Runs a worker in a child process, and restarts it when it dies, hangs or uses too much memory. Needs
@@ -166,6 +166,6 @@ export async function startNanny(
   supervisorOptions(options, config);
   applyErrorLength(config);
   await using first = ahead ?? await WaitingProcess.start(address, options, config);
-  loaded = await whileSeeding(import("./shell.ts"), options.security, config);
+  loaded = await whileSeeding(import("./nanny_server.ts"), options.security, config);
   return await loaded.NannyShell.start(address, options, first);
 }

@@ -7,7 +7,7 @@
 import { recentLines } from "../../runtime/config/logging.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import { type Address, MessageError } from "../../protocol/messages/types/fields.ts";
+import { type Address, MessageError } from "../../protocol/messages/types/field_validators.ts";
 import type { LinkFacts } from "../../protocol/messages/types/cluster_info.ts";
 import type { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";

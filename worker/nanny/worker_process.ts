@@ -10,7 +10,7 @@ import { announceConfig, configBy } from "../../runtime/config/load.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
-import { mayPass } from "../../internal/runtime.ts";
+import { mayPass } from "../../internal/js_runtime_compat.ts";
 import { Parent } from "../../runtime/processes/parent.ts";
 import { seedTls } from "../../security/live/tls_warm_up.ts";
 import { SecurityError } from "../../security/material/errors.ts";
@@ -19,7 +19,7 @@ import { RETIRE_TIMEOUT_MS } from "../driver/options.ts";
 import { ReconnectingWorker } from "../reconnect.ts";
 import { mayStartThreads } from "./options.ts";
 import { ExitCode } from "./state/supervisor.ts";
-import { announceOwnProcess } from "../registration/lost_threads.ts";
+import { announceOwnProcess } from "../registration/exit_on_stuck_threads.ts";
 import type { FromWorker, Preparation, ToWorker, WorkerStartMessage } from "./ipc_messages.ts";
 
 const logger = getLogger("distributed.worker");

@@ -5,10 +5,10 @@
  */
 
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
-import type { Platform } from "../../comm/core/platform.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { DASK_REQUESTS } from "../../protocol/messages/requests/dask_scheduler_requests.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";

@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { CommClosed } from "../../comm/core/errors.ts";
-import { systemPlatform } from "../../comm/core/platform.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
-import { serializeValue } from "../../protocol/values/values.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import { serializeValue } from "../../protocol/values/serialize.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { daskRequests } from "./dask_requests.ts";
 

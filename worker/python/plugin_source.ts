@@ -6,8 +6,8 @@
  */
 
 import { DENO_TASK_PY } from "../../protocol/messages/types/embedded.generated.ts";
-import { LOOSE_ANNOTATION } from "../../protocol/messages/types/packed_task.ts";
-import { pythonConstants } from "../../protocol/pickle/source_functions.ts";
+import { LOOSE_ANNOTATION } from "../../protocol/messages/types/opaque_deno_task.ts";
+import { pythonConstants } from "../../protocol/pickle/function_from_source.ts";
 import { SCHEDULER_PLUGIN_PY } from "./embedded.generated.ts";
 
 const SOURCE = pythonConstants({ LOOSE_ANNOTATION }) + DENO_TASK_PY + SCHEDULER_PLUGIN_PY;

@@ -5,8 +5,8 @@
  */
 
 import { createHash } from "node:crypto";
-import type { FunctionHash } from "../../protocol/messages/types/fields.ts";
-import { unpackTask } from "../../protocol/messages/types/packed_task.ts";
+import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";
+import { unpackTask } from "../../protocol/messages/types/opaque_deno_task.ts";
 import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import { decodePickle } from "../../protocol/pickle/decode.ts";
 import { plainFromPython } from "../../protocol/values/python/convert.ts";

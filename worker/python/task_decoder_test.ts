@@ -1,5 +1,5 @@
 import { assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import { bodyOfSource, packTask } from "../../protocol/messages/types/packed_task.ts";
+import { bodyOfSource, packTask } from "../../protocol/messages/types/opaque_deno_task.ts";
 import type { OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import { PyGlobal, PyObject } from "../../protocol/pickle/decode.ts";
 import { encodePickle } from "../../protocol/pickle/encode.ts";

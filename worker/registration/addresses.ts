@@ -8,7 +8,7 @@ import { addressHost, formatHostPort, parseAddress, splitAddress } from "../../c
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { AddressError } from "../../comm/core/errors.ts";
 import { addressInUse } from "../../comm/core/listen.ts";
-import { resolveAddress } from "../../comm/core/host.ts";
+import { resolveAddress } from "../../comm/core/host_resolution.ts";
 import { checkEncryption, type CommOptions } from "../../comm/core/connection_options.ts";
 import {
   type DefaultScheme,
@@ -18,14 +18,14 @@ import {
   plainTextNotice,
 } from "../../comm/core/plaintext_policy.ts";
 import { seconds } from "../../comm/core/retry.ts";
-import { type SchedulerLocation, schedulerLocation } from "../../comm/core/scheduler_search.ts";
+import { type SchedulerLocation, schedulerLocation } from "../../comm/core/scheduler_discovery.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import type { Server } from "../../comm/rpc/server.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerOptions } from "../driver/options.ts";
 
 const logger = getLogger("distributed.worker");

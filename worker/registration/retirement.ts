@@ -8,7 +8,7 @@ import type { Logger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline, type DeadlineOptions } from "../../internal/async/deadline.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { CLOSES_ANYWAY, type RetireWorkers } from "../../protocol/messages/requests/membership.ts";
 import type { FieldsOf } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";

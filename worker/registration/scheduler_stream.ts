@@ -10,7 +10,7 @@ import { assert } from "../../internal/assert.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import { type Address, MessageError } from "../../protocol/messages/types/fields.ts";
+import { type Address, MessageError } from "../../protocol/messages/types/field_validators.ts";
 import type { RegisterWorker, RegisterWorkerReply } from "../../protocol/messages/requests/membership.ts";
 import type { FieldsOf } from "../../protocol/messages/types/operation_table.ts";
 import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
@@ -21,14 +21,14 @@ import {
   type WorkerStreamMessage,
 } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { BatchedSend } from "../../comm/rpc/batched.ts";
-import { call } from "../../comm/rpc/call.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { lingerPolicyFor } from "../../comm/rpc/batch_delay_policy.ts";
 import { splitting } from "../../comm/rpc/split_messages.ts";
-import { handleStream, type OnMessages, type StreamEnd } from "../../comm/rpc/stream.ts";
+import { handleStream, type OnMessages, type StreamEnd } from "../../comm/rpc/handle_stream.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { Executor } from "../executor/executor.ts";
-import { DaskSchedulerAdapter } from "../python/dask_scheduler.ts";
+import { DaskSchedulerAdapter } from "../python/dask_scheduler_adapter.ts";
 
 const logger = getLogger("distributed.worker");
 

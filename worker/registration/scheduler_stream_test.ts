@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
 
 /** A clock whose timers never fire. */

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Platform } from "../../comm/core/platform.ts";
-import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import {
   type HeartbeatWorker,
   NTHREADS_MAX,

@@ -8,7 +8,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { currentGrace } from "./grace_period.ts";
-import type { WorkerMachine } from "./machine.ts";
+import type { WorkerMachine } from "./state_machine_data.ts";
 import type { TaskState } from "./task_state.ts";
 import { beginTimedRun } from "./task_timeouts.ts";
 

@@ -6,8 +6,8 @@
  */
 
 import { AssertionError, assertTask } from "../../internal/assert.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
-import type { WorkerMachine } from "./machine.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import type { WorkerMachine } from "./state_machine_data.ts";
 import type {
   ExecuteFailure,
   ExecuteReschedule,

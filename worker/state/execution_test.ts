@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import {
   assertInstructions,
   clock,

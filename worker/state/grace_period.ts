@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { WorkerMachine } from "./machine.ts";
+import type { WorkerMachine } from "./state_machine_data.ts";
 
 /**
  * Number of interrupted tasks that can close their own `Client` connections within one grace period. Closing

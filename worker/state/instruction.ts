@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type {

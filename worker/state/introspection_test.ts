@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { InvalidTransition, TRANSITION } from "../../internal/machine/story.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import {
   clock,
   compute,
@@ -16,7 +16,7 @@ import {
   TICK,
   withdrawn,
 } from "../../tests/support/worker_fixture.ts";
-import { WorkerMachine } from "./machine.ts";
+import { WorkerMachine } from "./state_machine_data.ts";
 import type { Stimulus } from "./stimulus.ts";
 import { State, TaskState } from "./task_state.ts";
 import { transition } from "./transitions.ts";

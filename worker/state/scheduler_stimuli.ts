@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { type Address, isSize, type Key } from "../../protocol/messages/types/fields.ts";
+import { type Address, isSize, type Key } from "../../protocol/messages/types/field_validators.ts";
 import {
   type AcquireReplicas,
   type CancelCompute,
@@ -18,7 +18,7 @@ import {
   type StealRequest,
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { permissionsFrom } from "../../protocol/messages/types/permissions.ts";
-import type { WorkerMachine } from "./machine.ts";
+import type { WorkerMachine } from "./state_machine_data.ts";
 import { type Run, State, stateName, type TaskState } from "./task_state.ts";
 import { timeoutOf } from "./task_timeouts.ts";
 import { sendTaskFinished } from "./transitions_execute.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
-import type { GatherFailureInfo } from "../../protocol/messages/requests/results.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { GatherFailureInfo } from "../../protocol/messages/requests/data_transfer.ts";
 import type {
   AcquireReplicas,
   CancelCompute,

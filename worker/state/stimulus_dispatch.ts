@@ -6,8 +6,8 @@
  */
 
 import { unreachable } from "../../internal/assert.ts";
-import type { Key } from "../../protocol/messages/types/fields.ts";
-import { tick } from "./deadlines.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import { tick } from "./timers.ts";
 import {
   changeThreads,
   executeFailure,
@@ -16,7 +16,7 @@ import {
   executionWithdrawn,
   secede,
 } from "./execution_stimuli.ts";
-import type { WorkerMachine } from "./machine.ts";
+import type { WorkerMachine } from "./state_machine_data.ts";
 import {
   acquireReplicas,
   cancelCompute,

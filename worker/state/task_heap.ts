@@ -7,7 +7,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../internal/collections/heap.ts";
-import type { Priority } from "../../protocol/messages/types/fields.ts";
+import type { Priority } from "../../protocol/messages/types/field_validators.ts";
 import type { TaskState } from "./task_state.ts";
 
 /** An item with a priority. */

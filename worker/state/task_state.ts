@@ -8,8 +8,8 @@
 import { assert, assertTask } from "../../internal/assert.ts";
 import type { HeapItem } from "../../internal/collections/heap.ts";
 import { IntrusiveOrderedSet } from "../../internal/collections/intrusive_ordered_set.ts";
-import { type Members, NONE } from "../../internal/collections/member_sets.ts";
-import type { Address, Key, Priority } from "../../protocol/messages/types/fields.ts";
+import { type Members, NONE } from "../../internal/collections/compact_sets.ts";
+import type { Address, Key, Priority } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { StartStop } from "../../protocol/messages/types/start_stop.ts";

@@ -10,7 +10,7 @@
 import { assert, assertTask } from "../../internal/assert.ts";
 import { InvalidTransition } from "../../internal/machine/story.ts";
 import { TransitionTable } from "../../internal/machine/transition_table.ts";
-import type { WorkerMachine } from "./machine.ts";
+import type { WorkerMachine } from "./state_machine_data.ts";
 import { type Payload, State, STATE_NAMES, stateName, type TaskState } from "./task_state.ts";
 import {
   cancelledFetch,

@@ -7,7 +7,7 @@
 
 import { assertTask } from "../../internal/assert.ts";
 import { resumeCancelledRun } from "./cancelled_runs.ts";
-import type { WorkerMachine } from "./machine.ts";
+import type { WorkerMachine } from "./state_machine_data.ts";
 import { type Payload, State, type TaskState } from "./task_state.ts";
 import { sendLongRunning, sendTaskFinished, toMemory } from "./transitions_execute.ts";
 import { sendAddKeys } from "./transitions_gather.ts";

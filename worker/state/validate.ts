@@ -6,7 +6,7 @@
  */
 
 import { assert, AssertionError } from "../../internal/assert.ts";
-import type { WorkerMachine } from "./machine.ts";
+import type { WorkerMachine } from "./state_machine_data.ts";
 import { State, stateName, type TaskState } from "./task_state.ts";
 
 /**

@@ -23,13 +23,13 @@
 import { assert } from "../../internal/assert.ts";
 import type { StoryEntry } from "../../internal/machine/story.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { heldThreads, reportThreads } from "./cancelled_runs.ts";
-import { ensureComputing } from "./compute.ts";
-import { nextDeadline } from "./deadlines.ts";
+import { ensureComputing } from "./ensure_computing.ts";
+import { nextDeadline } from "./timers.ts";
 import type { Instruction } from "./instruction.ts";
 import { ensureCommunicating } from "./gather.ts";
-import { WorkerMachine, type WorkerStateOptions } from "./machine.ts";
+import { WorkerMachine, type WorkerStateOptions } from "./state_machine_data.ts";
 import { snapshot, type WorkerStateSnapshot } from "./snapshot.ts";
 import { handleStimulus } from "./stimulus_dispatch.ts";
 import type { Stimulus } from "./stimulus.ts";

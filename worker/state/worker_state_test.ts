@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
 import { InvalidTransition } from "../../internal/machine/story.ts";
-import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import {
   assertInstructions,
   clock,

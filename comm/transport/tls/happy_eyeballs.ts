@@ -7,7 +7,7 @@
  */
 
 import { type Clock, systemClock } from "../../../internal/async/clock.ts";
-import { runtime } from "../../../internal/runtime.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
 
 /** Milliseconds without a connection after which the next address is tried as well, as in Dask. */

@@ -9,7 +9,7 @@ import { createServer, type Server as TlsServer, type TLSSocket } from "node:tls
 import { type AddressInfo, createServer as createTcpServer, isIP, type Server, type Socket } from "node:net";
 import { systemClock } from "../../../internal/async/clock.ts";
 import { codeOf } from "../../../internal/errors.ts";
-import { runtime } from "../../../internal/runtime.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { checkListenerCiphers } from "../../../security/ciphers/ciphers.ts";
 import { isRsa } from "../../../security/material/keys.ts";
 import { asRefusal, TlsRefusedError, wrongKey } from "../../../security/tls_errors.ts";
@@ -26,7 +26,7 @@ import {
 } from "./socket_to_stream.ts";
 import { HandshakeCost } from "./handshake_cost.ts";
 import { Inbox } from "./receive_buffer.ts";
-import { checkServerInternals } from "./missing_internals.ts";
+import { checkServerInternals } from "./missing_api_warning.ts";
 import {
   acceptAgain,
   aroundReceiving,

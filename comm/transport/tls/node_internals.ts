@@ -1,7 +1,7 @@
 /**
  * Wrappers around private APIs of `node:tls`, used for certificate checks, back-pressure and the handling of
  * failed connections. Payload bytes must never pass through a private API, because its behaviour can change
- * silently. Each function documents what happens if its API is missing, and `missing_internals.ts` warns
+ * silently. Each function documents what happens if its API is missing, and `missing_api_warning.ts` warns
  * about that.
  *
  * @module

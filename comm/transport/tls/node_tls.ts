@@ -10,7 +10,7 @@ import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import type { ByteStream } from "../byte_stream.ts";
 import { orAborted } from "../../../internal/async/deadline.ts";
-import { runtime } from "../../../internal/runtime.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { codeOf } from "../../../internal/errors.ts";
 import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../../security/tls_errors.ts";
 import type { TlsPeer } from "../../../security/tls_errors.ts";

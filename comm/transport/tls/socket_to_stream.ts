@@ -11,7 +11,7 @@
 
 import { Buffer } from "node:buffer";
 import type { ConnectionOptions, TlsOptions, TLSSocket } from "node:tls";
-import { runtime } from "../../../internal/runtime.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { DENO_SUITES } from "../../../security/ciphers/ciphers.ts";
 import { admit } from "../../../security/live/verify_peer.ts";
 import { TlsContext } from "../../../security/live/tls_context.ts";
@@ -19,7 +19,7 @@ import type { TlsInfo } from "../../../security/tls_session_info.ts";
 import { checkPeer } from "../../../security/handshake_policy.ts";
 import { asRefusal, policyRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
 import { type Certificate, certificateName } from "../../../security/x509/certificate.ts";
-import { diagnose } from "../../../security/x509/diagnosis.ts";
+import { diagnose } from "../../../security/x509/explain_rejection.ts";
 import {
   peerChain,
   presentedBytes,
@@ -27,7 +27,7 @@ import {
   withIntermediatesHint,
 } from "../../../security/x509/peer_chain.ts";
 import type { Inbox } from "./receive_buffer.ts";
-import { checkSocketInternals } from "./missing_internals.ts";
+import { checkSocketInternals } from "./missing_api_warning.ts";
 import { field, presentedCertificates, tcpBelow } from "./node_internals.ts";
 import { NodeStream } from "./node_stream.ts";
 import type { TlsDialOptions } from "./tls_transport.ts";
@@ -219,7 +219,7 @@ function checkedSession(
  * Pauses or resumes reading, for back-pressure. `socket.pause()` does not work: in Deno 2.9.6 the socket
  * keeps receiving without limit, and may lose the end of the stream. Instead this stops reading from the
  * underlying TCP handle, which is a private API. If that API is missing, there is no back-pressure, and
- * `missing_internals.ts` warns.
+ * `missing_api_warning.ts` warns.
  */
 function flow(socket: TLSSocket, on: boolean): void {
   if (runtime.name !== "Deno") return void (on ? socket.resume() : socket.pause());

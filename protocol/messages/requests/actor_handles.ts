@@ -11,10 +11,10 @@ import type { Fifo } from "../../../internal/collections/fifo.ts";
 import { showAs } from "../../../internal/inspect.ts";
 import type { ActorAddress } from "../../values/clone/format.ts";
 import type { Serialized } from "../../msgpack/serialized.ts";
-import { adviseAgainstSending } from "../../values/clone/serialization_advice.ts";
-import { deserializeInline, deserializeValue, serializeArguments } from "../../values/values.ts";
+import { adviseAgainstSending } from "../../values/clone/error_hints.ts";
+import { deserializeInline, deserializeValue, serializeArguments } from "../../values/serialize.ts";
 import type { ActorReplies } from "./actors.ts";
-import type { Address, Key } from "../types/fields.ts";
+import type { Address, Key } from "../types/field_validators.ts";
 import type { TaskArguments } from "../types/run_spec.ts";
 
 /** Maximum number of calls sent in one request. */

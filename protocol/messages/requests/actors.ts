@@ -14,7 +14,7 @@ import {
   type Key,
   type RawMessage,
   refuse,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { isTaskArguments, type TaskArguments } from "../types/run_spec.ts";
 
 /** Client → worker: calls methods of an actor, one after the other. */

@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { parseActorExecute } from "./actors.ts";
-import { MessageError } from "../types/fields.ts";
+import { MessageError } from "../types/field_validators.ts";
 
 Deno.test("parseActorExecute accepts an optional byte limit for the results", () => {
   const parse = (result_bytes: unknown) =>

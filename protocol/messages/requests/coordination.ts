@@ -34,14 +34,14 @@ import {
   optionalSeconds,
   type RawMessage,
   refuse,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { DIAGNOSTICS } from "./diagnostics.ts";
 import type { TaskExplanation, TaskReason } from "../types/cluster_info.ts";
 import { keyFromWire, keyList, keysFromWire, recordsByTask } from "../types/keys.ts";
 import { type Numbered, numberOf } from "../types/sequence_numbers.ts";
 import { ADMINISTER, converted, nothing, OBSERVE, SUBMIT, WORKERS } from "../types/operation_table.ts";
-import type { PerformanceInfo } from "../types/performance.ts";
-import { forTasks, question, row, timed, waiting } from "../types/operation_rows.ts";
+import type { PerformanceInfo } from "../types/performance_metrics.ts";
+import { forTasks, question, row, timed, waiting } from "../types/operation_table_builders.ts";
 
 /** Parses the field `name`, which may be a string or anything else that is valid as a task key. */
 const named = (message: RawMessage) => ({ name: checkKey(message, "name") });

@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { canonicalKey } from "../../msgpack/canonical_keys.ts";
-import { MessageError, type RawMessage } from "../types/fields.ts";
+import { MessageError, type RawMessage } from "../types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";
 
 const { variable_get: variable, queue_get: queue, publish_put: publish } = SCHEDULER_OPERATIONS;

@@ -6,7 +6,13 @@
  * @module
  */
 
-import { type Address, checkKeys, checkWhoHas, type Key, type RawMessage } from "../types/fields.ts";
+import {
+  type Address,
+  checkKeys,
+  checkWhoHas,
+  type Key,
+  type RawMessage,
+} from "../types/field_validators.ts";
 import { nothing, type Operation, THE_SCHEDULER } from "../types/operation_table.ts";
 
 /** Scheduler → worker: fetches replicas of these results, and responds once they have arrived. */

@@ -16,10 +16,10 @@ import {
   optionalSeconds,
   type RawMessage,
   refuse,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { recordsByTask } from "../types/keys.ts";
 import { converted, OBSERVE } from "../types/operation_table.ts";
-import { question, row } from "../types/operation_rows.ts";
+import { question, row } from "../types/operation_table_builders.ts";
 import type { StartStop } from "../types/start_stop.ts";
 
 /** A point in time: seconds since the epoch, or seconds before now. */

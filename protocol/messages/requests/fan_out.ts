@@ -15,7 +15,7 @@ import {
   optionalNumber,
   type RawMessage,
   refuse,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { keyedFromWire } from "../types/keys.ts";
 import { restartSeconds } from "./membership.ts";
 import { type Access, ADMINISTER, converted, nothing, OBSERVE } from "../types/operation_table.ts";

@@ -18,7 +18,7 @@ import {
   MessageError,
   optionalSeconds,
   type RawMessage,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { keysFromWire } from "../types/keys.ts";
 
 /** How a progress bar groups its tasks: by key prefix, or by the spans in which they were submitted. */

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { fromTagged, loadVectors } from "../../../tests/support/vectors.ts";
 import { canonicalKey } from "../../msgpack/canonical_keys.ts";
-import { type Key, MessageError, type RawMessage } from "../types/fields.ts";
+import { type Key, MessageError, type RawMessage } from "../types/field_validators.ts";
 import { parseFeed } from "./feed.ts";
 
 const FEEDS = new Map(

@@ -30,10 +30,10 @@ import {
   type RawMessage,
   refuse,
   type WorkerStatus,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import type { Versions, WorkerMetrics } from "../types/cluster_info.ts";
 import { metricsOf, numbersOf, stringsOf } from "../types/worker_metrics.ts";
-import { type Digests, digestsOf } from "../types/performance.ts";
+import { type Digests, digestsOf } from "../types/performance_metrics.ts";
 
 /** Maximum number of threads of a worker. */
 export const NTHREADS_MAX = 65_536;

@@ -12,7 +12,7 @@ import {
   isString,
   optionalNumber,
   type RawMessage,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { restartSeconds } from "./membership.ts";
 import {
   type Access,

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isRecord } from "../types/fields.ts";
+import { isRecord } from "../types/field_validators.ts";
 import {
   expecting,
   type Named,

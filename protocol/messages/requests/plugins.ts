@@ -5,7 +5,7 @@
  */
 
 import { Pickled, type Serialized } from "../../msgpack/serialized.ts";
-import { checkName, isRecord, type RawMessage, refuse } from "../types/fields.ts";
+import { checkName, isRecord, type RawMessage, refuse } from "../types/field_validators.ts";
 import { type Access, expecting, type Operation } from "../types/operation_table.ts";
 
 /** The outcome of adding or removing a plugin. */

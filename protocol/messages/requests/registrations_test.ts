@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { MessageError } from "../types/fields.ts";
+import { MessageError } from "../types/field_validators.ts";
 import { SCHEDULER_OPERATIONS as S } from "./scheduler_operations.ts";
 import { WORKER_OPERATIONS as W } from "./worker_operations.ts";
 

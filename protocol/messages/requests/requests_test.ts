@@ -1,7 +1,7 @@
 // Tests each request of each role: how the server parses its fields, and how the caller parses the reply.
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { Pickled } from "../../msgpack/serialized.ts";
-import { serializeValue } from "../../values/values.ts";
+import { serializeValue } from "../../values/serialize.ts";
 import {
   ABSENT,
   always,
@@ -29,7 +29,7 @@ import {
   WHOLE,
 } from "../../../tests/support/fields.ts";
 import { fromBase64 } from "../../../tests/support/vectors.ts";
-import { MessageError } from "../types/fields.ts";
+import { MessageError } from "../types/field_validators.ts";
 import { NANNY_OPERATIONS } from "./nanny_operations.ts";
 import { isUnimplemented, type OperationTable, type ServedBy } from "../types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";

@@ -20,7 +20,7 @@ import {
   mapOf,
   optionalNumber,
   type RawMessage,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { COORDINATION } from "./coordination.ts";
 import { FAN_OUT_REQUESTS, namesIn } from "./fan_out.ts";
 import type { SchedulerIdentity, WorkerIdentity } from "../types/cluster_info.ts";
@@ -66,7 +66,7 @@ import {
   parseScatter,
   parseUpdateDataRequest,
   parseWhoHas,
-} from "./results.ts";
+} from "./data_transfer.ts";
 import { keyList } from "../types/keys.ts";
 import { CLOSE, ECHO, LINKS } from "./server_operations.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRecord, isString, listOf, type RawMessage } from "../types/fields.ts";
+import { isRecord, isString, listOf, type RawMessage } from "../types/field_validators.ts";
 import type { LinkFacts } from "../types/cluster_info.ts";
 import { EVERYBODY, expecting, OBSERVE, plain } from "../types/operation_table.ts";
 

@@ -16,7 +16,7 @@ import {
   optionalSeconds,
   type RawMessage,
   refuse,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import type { Versions, WorkerOwnIdentity } from "../types/cluster_info.ts";
 import {
   ADMINISTER,
@@ -34,7 +34,7 @@ import {
   parseGetData,
   parseUpdateWorkerData,
   updateWorkerDataReply,
-} from "./results.ts";
+} from "./data_transfer.ts";
 import { keyList } from "../types/keys.ts";
 import { pluginAdd, pluginRemove } from "./plugins.ts";
 import { type Profile, profiled } from "../types/profile.ts";

@@ -24,7 +24,7 @@ import {
   type Key,
   MessageError,
   type RawMessage,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { COORDINATION_STREAM } from "../requests/coordination.ts";
 import {
   type MessageOf,
@@ -46,7 +46,7 @@ import {
   keyParts,
   type Parts,
   valueParts,
-} from "../types/message_parts.ts";
+} from "../types/message_splitting.ts";
 import { parsePickledGraph, type PickledGraph } from "../types/python_graph.ts";
 import { PERMISSIONS, type Permissions } from "../types/permissions.ts";
 import { isRetryPolicy, type RetryPolicy } from "../types/retry_policy.ts";

@@ -9,7 +9,7 @@
  */
 
 import { type CompactForm, CompactForms, type ValueReader } from "../../msgpack/compact_forms.ts";
-import { EMPTY } from "../types/fields.ts";
+import { EMPTY } from "../types/field_validators.ts";
 import type { KeyInMemory } from "./scheduler_to_client.ts";
 import type { ComputeTask } from "./scheduler_to_worker.ts";
 import { isNative, type NativeSpec } from "../types/run_spec.ts";

@@ -8,8 +8,8 @@ import {
 } from "../../framing/message.ts";
 import { UNLIMITED } from "../../framing/message_limits.ts";
 import { COMPACT_FORM, COMPACT_FORM_VALUES } from "../../msgpack/compact_forms.ts";
-import { serializeValue } from "../../values/values.ts";
-import { type Address, type FunctionHash, type Key, MessageError } from "../types/fields.ts";
+import { serializeValue } from "../../values/serialize.ts";
+import { type Address, type FunctionHash, type Key, MessageError } from "../types/field_validators.ts";
 import { isUnimplemented, type StreamTable } from "../types/operation_table.ts";
 import { CLIENT_REPORTS, type KeyInMemory } from "./scheduler_to_client.ts";
 import { type ComputeTask, inputsOf, WORKER_COMMANDS } from "./scheduler_to_worker.ts";

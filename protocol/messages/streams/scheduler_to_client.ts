@@ -15,7 +15,7 @@ import {
   type Key,
   type RawMessage,
   refuse,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { parseTopicReport } from "../requests/coordination.ts";
 import {
   type MessageOf,
@@ -26,7 +26,7 @@ import {
   unchecked,
   unimplemented,
 } from "../types/operation_table.ts";
-import { keyParts, type Parts } from "../types/message_parts.ts";
+import { keyParts, type Parts } from "../types/message_splitting.ts";
 import { withShortError } from "../types/shorten_error.ts";
 import { aboutKey, type CloseStream } from "./client_to_scheduler.ts";
 

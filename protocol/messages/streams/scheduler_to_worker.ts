@@ -27,7 +27,7 @@ import {
   type Priority,
   type RawMessage,
   refuse,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import { keyFromWire } from "../types/keys.ts";
 import {
   type MessageOf,
@@ -45,7 +45,7 @@ import {
   type Parts,
   resultParts,
   valueParts,
-} from "../types/message_parts.ts";
+} from "../types/message_splitting.ts";
 import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "../types/run_spec.ts";
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_to_scheduler.ts";
 

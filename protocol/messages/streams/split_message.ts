@@ -11,9 +11,9 @@ import {
   taskCount,
   type UpdateGraph,
 } from "./client_to_scheduler.ts";
-import type { RawMessage } from "../types/fields.ts";
+import type { RawMessage } from "../types/field_validators.ts";
 import { isUnimplemented, type StreamTable } from "../types/operation_table.ts";
-import { graphParts, PART_SIZE, type Parts } from "../types/message_parts.ts";
+import { graphParts, PART_SIZE, type Parts } from "../types/message_splitting.ts";
 
 /** Candidate numbers of tasks or keys per part. The largest one that splits the message is used. */
 const SIZES = [10_000, 1000, 100, 10, 1];

@@ -3,7 +3,7 @@ import { decodeError, encodeError } from "../../values/errors/remote_error.ts";
 import { Serialized } from "../../msgpack/serialized.ts";
 import { CLIENT_STREAM, taskCount, type UpdateGraph } from "./client_to_scheduler.ts";
 import { CLIENT_REPORTS } from "./scheduler_to_client.ts";
-import type { FunctionHash, Key } from "../types/fields.ts";
+import type { FunctionHash, Key } from "../types/field_validators.ts";
 import type { StreamTable } from "../types/operation_table.ts";
 import { splitMap, splitMessage } from "./split_message.ts";
 import { WORKER_COMMANDS } from "./scheduler_to_worker.ts";

@@ -22,7 +22,7 @@ import {
   type RawMessage,
   refuse,
   type WorkerStatus,
-} from "../types/fields.ts";
+} from "../types/field_validators.ts";
 import {
   type MessageOf,
   named,
@@ -31,7 +31,7 @@ import {
   unchecked,
   WORKERS,
 } from "../types/operation_table.ts";
-import { keyParts, type Parts } from "../types/message_parts.ts";
+import { keyParts, type Parts } from "../types/message_splitting.ts";
 import { checkTopics } from "../requests/coordination.ts";
 import { withShortError } from "../types/shorten_error.ts";
 import type { StartStop } from "../types/start_stop.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Address, Key, WorkerStatus } from "./fields.ts";
-import type { Grant } from "./grant.ts";
+import type { Address, Key, WorkerStatus } from "./field_validators.ts";
+import type { Grant } from "./access_grant.ts";
 
 /** Versions of the host and of packages; the maps can be empty. */
 export interface Versions {
@@ -25,7 +25,8 @@ export interface WorkerMetrics {
     readonly types: Readonly<Record<string, unknown>>;
   };
   /**
-   * Measurements since the last heartbeat, by name or by labels (`protocol/messages/types/performance.ts`).
+   * Measurements since the last heartbeat, by name or by labels
+   * (`protocol/messages/types/performance_metrics.ts`).
    */
   readonly digests_total_since_heartbeat:
     | Readonly<Record<string, number>>

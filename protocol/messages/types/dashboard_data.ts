@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Key } from "./fields.ts";
+import type { Key } from "./field_validators.ts";
 import type { TaskExplanation, WaitingFacts } from "./cluster_info.ts";
 
 /** A list of rows, stored as one array per field. All arrays have the same length. */

@@ -6,7 +6,7 @@
  */
 
 import { keyWithin, MARK_CODE } from "../../msgpack/canonical_keys.ts";
-import type { Key } from "./fields.ts";
+import type { Key } from "./field_validators.ts";
 
 /**
  * Maximum length of a task key in characters. The limit exists because stories and logs keep keys even after

@@ -9,9 +9,9 @@
  * @module
  */
 
-import { MessageError, type RawMessage } from "./fields.ts";
-import { type ClientAccess, type Grant, grantText, includes } from "./grant.ts";
-import type { Parts } from "./message_parts.ts";
+import { MessageError, type RawMessage } from "./field_validators.ts";
+import { type ClientAccess, type Grant, grantText, includes } from "./access_grant.ts";
+import type { Parts } from "./message_splitting.ts";
 
 /** Peers that may use an operation, if `authorization` is configured. */
 export interface Access {

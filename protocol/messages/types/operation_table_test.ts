@@ -2,7 +2,7 @@ import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/ass
 import { loadVectors } from "../../../tests/support/vectors.ts";
 import { CLIENT_STREAM } from "../streams/client_to_scheduler.ts";
 import { CLIENT_REPORTS } from "../streams/scheduler_to_client.ts";
-import { isString, listOf, mapOf, MessageError, type RawMessage } from "./fields.ts";
+import { isString, listOf, mapOf, MessageError, type RawMessage } from "./field_validators.ts";
 import {
   ADMINISTER,
   expecting,

@@ -5,7 +5,7 @@
  */
 
 import type { Validator } from "../../../internal/options/validators.ts";
-import { isRecord } from "./fields.ts";
+import { isRecord } from "./field_validators.ts";
 
 /** Name of one of Deno's permissions. */
 export type PermissionName = "env" | "ffi" | "import" | "net" | "read" | "run" | "sys" | "write";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isName, isNumber, type RawMessage } from "./fields.ts";
+import { isName, isNumber, type RawMessage } from "./field_validators.ts";
 
 /** A node of a call tree: a call and its callees. */
 export interface Profile {

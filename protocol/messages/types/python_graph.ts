@@ -18,7 +18,7 @@ import {
   optionalSeconds,
   type RawMessage,
   refuse,
-} from "./fields.ts";
+} from "./field_validators.ts";
 import { type Operation, THE_SCHEDULER } from "./operation_table.ts";
 import type { NativeSpec } from "./run_spec.ts";
 

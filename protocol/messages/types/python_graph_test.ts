@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { Pickled, Serialized } from "../../msgpack/serialized.ts";
 import { parseClientStreamMessage } from "../streams/client_to_scheduler.ts";
-import { MessageError, type RawMessage } from "./fields.ts";
+import { MessageError, type RawMessage } from "./field_validators.ts";
 import { RUN } from "./python_graph.ts";
 
 const EXPRESSION = new Serialized({ serializer: "pickle" }, [Uint8Array.of(1)]);

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isName, isRecord } from "./fields.ts";
+import { isName, isRecord } from "./field_validators.ts";
 
 /** Maximum number of error names in a policy. */
 export const ERRORS_MAX = 100;

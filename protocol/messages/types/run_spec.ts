@@ -17,7 +17,7 @@ import {
   MessageError,
   type RawMessage,
   refuse,
-} from "./fields.ts";
+} from "./field_validators.ts";
 import { keyFromWire } from "./keys.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { Pickled } from "../../msgpack/serialized.ts";
-import { type FunctionHash, MessageError } from "./fields.ts";
+import { type FunctionHash, MessageError } from "./field_validators.ts";
 import { isNative, parseRunSpec, referencesFromWire, runtimeOf } from "./run_spec.ts";
 
 Deno.test("parseRunSpec accepts a task of this package's clients", () => {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isInteger, optional, type RawMessage } from "./fields.ts";
+import { isInteger, optional, type RawMessage } from "./field_validators.ts";
 
 /** A message that must be handled exactly once. Not in Dask. */
 export interface Numbered {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Address } from "./fields.ts";
+import type { Address } from "./field_validators.ts";
 
 /** One timed step of a task, in seconds since the epoch. */
 export interface StartStop {

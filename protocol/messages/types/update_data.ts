@@ -17,7 +17,7 @@ import {
   MessageError,
   optional,
   type RawMessage,
-} from "./fields.ts";
+} from "./field_validators.ts";
 import { type Numbered, numberOf } from "./sequence_numbers.ts";
 
 /** Client → scheduler: the sender stored values on workers, and wants them. */

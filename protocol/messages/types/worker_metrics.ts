@@ -5,7 +5,7 @@
  * @module
  */
 
-import { checkRecord, isNumber, isRecord, type RawMessage, refuse } from "./fields.ts";
+import { checkRecord, isNumber, isRecord, type RawMessage, refuse } from "./field_validators.ts";
 import type { WorkerMetrics } from "./cluster_info.ts";
 
 /**

@@ -8,7 +8,7 @@
 import { codeOf, ownErrorClass } from "../../../internal/errors.ts";
 import { isNumberList } from "../../../internal/v8/float_arrays.ts";
 import { type ActorAt, CloneKind, damaged, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS } from "./format.ts";
-import { markStored } from "./stored_views.ts";
+import { markStored } from "./shared_result_views.ts";
 import { LONG_STRING_LENGTH, LongStrings } from "../../msgpack/long_strings.ts";
 import { expectElements } from "../../msgpack/containers.ts";
 import { define, isIndex, isShape } from "../../msgpack/plain_data.ts";

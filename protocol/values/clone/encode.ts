@@ -7,7 +7,7 @@
  */
 
 import { isNumberList } from "../../../internal/v8/float_arrays.ts";
-import { nameOn } from "../../../internal/v8/named_properties.ts";
+import { nameOn } from "../../../internal/v8/non_index_properties.ts";
 import { classNameOf } from "../../../internal/short_names.ts";
 import { CloneBuffers } from "./buffers.ts";
 import {
@@ -18,7 +18,7 @@ import {
   DENO_ERRORS,
   ERROR_FIELDS,
 } from "./format.ts";
-import { isStoredView } from "./stored_views.ts";
+import { isStoredView } from "./shared_result_views.ts";
 import { LONG_STRING_LENGTH, LongStrings } from "../../msgpack/long_strings.ts";
 import { Encoder } from "../../msgpack/encode.ts";
 import {
@@ -31,7 +31,7 @@ import {
 } from "../../msgpack/plain_data.ts";
 import { type RecordShape, shapeCacheFor } from "../../msgpack/record_shapes.ts";
 import { SerializationError, shownPath, Written } from "../../msgpack/serialized.ts";
-import { adviceFor } from "./serialization_advice.ts";
+import { adviceFor } from "./error_hints.ts";
 
 /** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
 const HOLES_MAX = 64;

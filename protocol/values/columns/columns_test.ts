@@ -18,7 +18,7 @@ import {
   serializeArguments,
   serializeValue,
   serializeWithoutColumns,
-} from "../values.ts";
+} from "../serialize.ts";
 
 const many = <T>(count: number, make: (i: number) => T): T[] =>
   Array.from({ length: count }, (_, i) => make(i));
@@ -298,7 +298,7 @@ Deno.test("payloadForPython lets Python decode a large plain table, and this pac
 Deno.test("decodeColumns gives lists of numbers and strings the forms that take V8 the least memory", async () => {
   const program = `
     import { serialize } from "node:v8";
-    import { deserializeValue, serializeValue } from "${import.meta.resolve("../values.ts")}";
+    import { deserializeValue, serializeValue } from "${import.meta.resolve("../serialize.ts")}";
     const areFloats = new Function("list", "return %HasDoubleElements(list)");
     const isNarrow = (text) => serialize(text).length < 2 * text.length; // it copies the text as V8 keeps it
     const series = (i) => Array.from({ length: 16 }, (_, j) => i % 100 === j ? null : j + 0.5);

@@ -22,7 +22,7 @@ import { Pickled, SerializationError, Serialized } from "../../msgpack/serialize
 import { encodeClone } from "../clone/encode.ts";
 import { decodeClone } from "../clone/decode.ts";
 import { CLASSES_MAX, read, readable, textOf } from "./thrown_values.ts";
-import { bytesPayload, deserializeValue } from "../values.ts";
+import { bytesPayload, deserializeValue } from "../serialize.ts";
 
 /** A serializable description of an error from another process. */
 export interface RemoteErrorInfo {

@@ -15,7 +15,7 @@ import {
 } from "./remote_error.ts";
 import { Pickled, Serialized } from "../../msgpack/serialized.ts";
 import { encodeClone } from "../clone/encode.ts";
-import { bytesPayload, serializeValue } from "../values.ts";
+import { bytesPayload, serializeValue } from "../serialize.ts";
 
 Deno.test("decodeError gives name, message, stack and causes of what encodeError was given", () => {
   const error = new RangeError("outer", { cause: new TypeError("inner", { cause: "text" }) });

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { nameOn } from "../../../internal/v8/named_properties.ts";
+import { nameOn } from "../../../internal/v8/non_index_properties.ts";
 import { rawKey } from "../../msgpack/canonical_keys.ts";
 import { putSpecialKey, type Rare } from "../../msgpack/containers.ts";
 import { isBareArray, isPlainPrototype } from "../../msgpack/plain_data.ts";
@@ -14,7 +14,7 @@ import { dateValue } from "./dates.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../pickle/decode.ts";
 import { SerializationError, shownPath } from "../../msgpack/serialized.ts";
 import { isBuiltinView, stepTo, viewName } from "../clone/encode.ts";
-import { adviceFor } from "../clone/serialization_advice.ts";
+import { adviceFor } from "../clone/error_hints.ts";
 import { isWide, wideRecords } from "../../msgpack/wide_records.ts";
 
 const DEPTH_MAX = 500;

@@ -4,7 +4,7 @@ import { dateValue } from "./dates.ts";
 import { plainFromPython } from "./convert.ts";
 import { SerializationError } from "../../msgpack/serialized.ts";
 import { payloadForPython } from "../python_payloads.ts";
-import { deserializeValue, serializeValue } from "../values.ts";
+import { deserializeValue, serializeValue } from "../serialize.ts";
 
 /** `pickle.dumps(datetime(…), 4)`, with `zone` in place of the last argument. */
 function datetimePickle(

@@ -5,14 +5,14 @@
  */
 
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Dataset } from "../../../protocol/messages/requests/coordination.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { hold, releaseAllHeld, releaseHeld } from "./task_holders.ts";
+import { hold, releaseAllHeld, releaseHeld } from "./pseudo_clients.ts";
 import { kept, resumeRequest, shown, wait } from "./request_helpers.ts";
 
 /** Maximum number of flush ids per client that are remembered after their request has arrived. */

@@ -5,7 +5,7 @@
  */
 
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import { wait } from "./request_helpers.ts";
 

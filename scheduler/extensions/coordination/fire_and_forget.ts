@@ -8,9 +8,9 @@
 import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import { releaseKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
-import { holdAs } from "./task_holders.ts";
+import { holdAs } from "./pseudo_clients.ts";
 
 /** Keeps fire-and-forget tasks alive until they finish or fail. */
 export class FireAndForget implements Extension {

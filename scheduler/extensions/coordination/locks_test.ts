@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
 import type { SemaphoreStats } from "./semaphores.ts";

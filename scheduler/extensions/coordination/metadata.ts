@@ -5,10 +5,10 @@
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { EnumMember } from "../../../protocol/msgpack/serialized.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { kept, shown } from "./request_helpers.ts";

@@ -7,12 +7,12 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { ByClient } from "./by_client.ts";
+import { ByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
 import { checkOwner, ownerOf, wait } from "./request_helpers.ts";
 

@@ -9,16 +9,16 @@
 import { Fifo } from "../../../internal/collections/fifo.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import { desireKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { LATER, RequestError } from "../../state/model/extension_requests.ts";
-import { ByClient } from "./by_client.ts";
+import { ByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
-import { hold, releaseAllHeld, releaseHeld } from "./task_holders.ts";
+import { hold, releaseAllHeld, releaseHeld } from "./pseudo_clients.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
 import { checkOwner, ownerOf, shown, wait } from "./request_helpers.ts";
 

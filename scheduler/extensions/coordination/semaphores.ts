@@ -8,13 +8,13 @@
 
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { ByClient } from "./by_client.ts";
+import { ByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
 import { checkOwner, ownerOf, shown, wait } from "./request_helpers.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { KeyTable } from "../../../internal/collections/key_table.ts";
+import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import type { TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
 
 /** Maximum number of events per topic; the oldest are dropped. */

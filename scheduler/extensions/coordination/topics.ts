@@ -4,14 +4,14 @@
  * @module
  */
 
-import { KeyTable } from "../../../internal/collections/key_table.ts";
+import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { Address, ClientId } from "../../../protocol/messages/types/fields.ts";
+import type { Address, ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
 import { CONSOLE_TOPIC } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { TopicLog } from "./topic_log.ts";

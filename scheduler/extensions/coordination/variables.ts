@@ -5,15 +5,15 @@
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import { desireKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { ByClient } from "./by_client.ts";
+import { ByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
-import { hold, releaseAllHeld, releaseHeld } from "./task_holders.ts";
+import { hold, releaseAllHeld, releaseHeld } from "./pseudo_clients.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
 import { wait } from "./request_helpers.ts";
 

@@ -12,7 +12,7 @@ import type {
   ShownTotals,
   ShownWorker,
 } from "../../../protocol/messages/types/dashboard_data.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { memoryOf } from "../../state/model/worker_memory.ts";
 import { occupancy } from "../../state/placement/placement.ts";
 import { unrunnableByReason, unrunnableCount } from "../../state/model/unrunnable_tasks.ts";

@@ -8,7 +8,7 @@ import type { Moment, Present } from "../../../protocol/messages/types/dashboard
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { clusterSummary, totalsOf } from "./cluster_summary.ts";

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskFilter, TaskList } from "../../../protocol/messages/types/dashboard_data.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import { resolveKey } from "./task_page.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskRecord } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";

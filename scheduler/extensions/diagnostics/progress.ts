@@ -5,15 +5,15 @@
  * @module
  */
 
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import { keyFromWire } from "../../../protocol/messages/types/keys.ts";
 import { Arrivals } from "../coordination/shared_values.ts";
 import { resumeRequest, wait } from "../coordination/request_helpers.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { type BeginProgress, RequestError } from "../../state/model/extension_requests.ts";
-import type { ErrorPayload } from "../../state/model/task_details.ts";
+import type { ErrorPayload } from "../../state/model/task_options_and_failures.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 
 /** The state of a progress bar. If tasks are grouped, the counts are maps by group name. */

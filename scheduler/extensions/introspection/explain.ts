@@ -6,10 +6,10 @@
  */
 
 import { durationText } from "../../../internal/units.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskExplanation, TaskReason } from "../../../protocol/messages/types/cluster_info.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { isWorkerFull } from "../../state/placement/placement.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { reasonOf } from "../../state/model/unrunnable_tasks.ts";

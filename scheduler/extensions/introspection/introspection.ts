@@ -7,13 +7,13 @@
 
 import { sum } from "../../../internal/sum.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { isNative } from "../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { similarKeys } from "../../../protocol/messages/types/similar_keys.ts";
-import { Entries } from "../../../protocol/framing/sliced_responses.ts";
+import { Entries } from "../../../protocol/framing/incremental_encoding.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { scheduleUnrunnable } from "../../state/handlers/worker_membership.ts";
 import { totalOccupancy, updateOverclaimed } from "../../state/placement/placement.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";

@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
-import { Entries } from "../../../protocol/framing/sliced_responses.ts";
+import { Entries } from "../../../protocol/framing/incremental_encoding.ts";
 import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
 Deno.test("Introspection requests describe tasks and workers", () => {

@@ -7,7 +7,7 @@
  */
 
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { memoryUsed } from "../../state/model/worker_memory.ts";
 import { dropReplicas, removeReplica } from "../../state/dispatch/worker_accounting.ts";
 import { drainWorker, stays } from "../../state/handlers/retire.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, ALICE, B, METRICS } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";

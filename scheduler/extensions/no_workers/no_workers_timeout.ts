@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { NoWorkerError } from "../../state/model/errors.ts";
 import { EVENT_KEYS_MAX, type Extension } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { unrunnableTasks } from "../../state/model/unrunnable_tasks.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { transition } from "../../state/transitions/transitions.ts";
-import { poolOf } from "../../state/model/task_traits.ts";
+import { poolOf } from "../../state/model/task_classification.ts";
 
 /** Number of checks per timeout period. */
 const CHECKS_PER_TIMEOUT = 10;

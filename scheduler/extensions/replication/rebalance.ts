@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";

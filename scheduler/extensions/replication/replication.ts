@@ -6,12 +6,12 @@
  */
 
 import { StringSet } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CopyReply } from "../../../protocol/messages/requests/coordination.ts";
 import { AcquireReplicasBatch } from "../../state/handlers/acquire_replicas.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { Receivers } from "../../state/handlers/replica_receivers.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import { Receivers } from "../../state/handlers/replica_placement.ts";
 import { Renewal } from "../../state/model/replica_retry_schedule.ts";
 import { dropReplicas } from "../../state/dispatch/worker_accounting.ts";
 import { LATER, RequestError } from "../../state/model/extension_requests.ts";

@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { Address } from "../../../protocol/messages/types/fields.ts";
+import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../../protocol/pickle/decode.ts";
 import { encodePickle } from "../../../protocol/pickle/encode.ts";
-import { definedBy } from "../../../protocol/pickle/source_functions.ts";
+import { definedBy } from "../../../protocol/pickle/function_from_source.ts";
 import { RUN_SPEC_PY } from "./embedded.generated.ts";
 
 /** How a shuffle run assigns its output partitions to workers. */

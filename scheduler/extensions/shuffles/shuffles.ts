@@ -13,16 +13,16 @@
 
 import { NO_STATE } from "../../../internal/machine/recommendations.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { Check, Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { stays } from "../../state/handlers/retire.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { type Distribution, inconsistent, pickleRun } from "./pickled_replies.ts";
-import { poolOf } from "../../state/model/task_traits.ts";
+import { poolOf } from "../../state/model/task_classification.ts";
 import { possibleWorkers } from "../../state/placement/constraints.ts";
 
 const BARRIER_PREFIX = "shuffle-barrier-";

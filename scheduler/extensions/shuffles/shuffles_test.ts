@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { PythonRow } from "../../../protocol/messages/types/python_graph.ts";
 import { decodePickle, PyObject } from "../../../protocol/pickle/decode.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";

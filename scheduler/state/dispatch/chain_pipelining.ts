@@ -11,12 +11,12 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { addToProcessing } from "./worker_accounting.ts";
 import { sendTask } from "./task_messages.ts";
 import { inputBytes, mustNotBeBatched, State, type TaskState, tickOf } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
-import { isUnconstrained } from "../model/task_traits.ts";
+import { isUnconstrained } from "../model/task_classification.ts";
 
 /**
  * Maximum bytes of inputs that a task may have to fetch if it is sent ahead. A task that needs more may be

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { UpdateGraph } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import {
   A,
   ALICE,

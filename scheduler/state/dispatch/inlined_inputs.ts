@@ -10,7 +10,7 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { isNative, type NativeSpec, type Reference } from "../../../protocol/messages/types/run_spec.ts";
 import {
   frameFromString,
@@ -18,7 +18,7 @@ import {
   frameToString,
   listOfFrames,
 } from "../../../protocol/framing/frame_strings.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { addReplica } from "./worker_accounting.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";

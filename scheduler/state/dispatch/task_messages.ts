@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Address, EMPTY, type Key } from "../../../protocol/messages/types/fields.ts";
+import { type Address, EMPTY, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import type {
   Blame,
   ClientReport,
@@ -15,9 +15,9 @@ import { assert, assertTask } from "../../../internal/assert.ts";
 import { Random, seedOf } from "../../../internal/random.ts";
 import { inlineInputs, mayBeInlined } from "./inlined_inputs.ts";
 import type { ClientState } from "../model/client_state.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { spanOfTask } from "../model/spans.ts";
-import type { TaskFailure } from "../model/task_details.ts";
+import type { TaskFailure } from "../model/task_options_and_failures.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { inputsOf } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { taskErred, updateGraph } from "../../../tests/support/scheduler_simulation.ts";

@@ -6,8 +6,8 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { checkIdleSaturated, updateOverclaimed } from "../placement/placement.ts";
 import { Claims } from "../model/load/resource_demand.ts";
 import type { TaskState } from "../model/task_state.ts";

@@ -1,12 +1,12 @@
 /**
- * Asks workers to fetch replicas of results. `replica_receivers.ts` chooses the workers, and
+ * Asks workers to fetch replicas of results. `replica_placement.ts` chooses the workers, and
  * `replica_retry_schedule.ts` decides when to repeat a request.
  *
  * @module
  */
 
-import type { Address } from "../../../protocol/messages/types/fields.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { Address } from "../../../protocol/messages/types/field_validators.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { holders } from "../dispatch/task_messages.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";

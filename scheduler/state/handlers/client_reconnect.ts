@@ -6,11 +6,11 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { StillWanted } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { releaseKeys, removeClient } from "./client_stimuli.ts";
-import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
+import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import type { ClientAway, ResumeClient } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 

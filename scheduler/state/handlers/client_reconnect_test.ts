@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/machine.ts";
+import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
 
 const CAROL = "carol" as ClientId;
 const SESSION = { proof: "hash of a secret", owner: "her certificate", host: "10.0.0.9", seconds: 30 };

@@ -7,11 +7,11 @@
 
 import { assert } from "../../../internal/assert.ts";
 import type { CancelKeys } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { ClientState } from "../model/client_state.ts";
 import { wantTask } from "./graph.ts";
-import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
+import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { AddClient, ClientMessage, Retry } from "../model/stimulus.ts";

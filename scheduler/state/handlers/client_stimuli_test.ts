@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { A, ALICE, B, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";

@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
-import { poolOf } from "../model/task_traits.ts";
+import { poolOf } from "../model/task_classification.ts";
 import { isPossibleWorker, possibleWorkers } from "../placement/constraints.ts";
 
 /**

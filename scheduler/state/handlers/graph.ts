@@ -8,7 +8,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { KeyTable } from "../../../internal/collections/key_table.ts";
+import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import {
   type GraphAnnotations,
   takesResults,
@@ -17,16 +17,16 @@ import {
   type TaskRow,
   type UpdateGraph,
 } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import { EMPTY, type Key } from "../../../protocol/messages/types/fields.ts";
+import { EMPTY, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../../protocol/messages/types/run_spec.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { warnOfIgnoredOptions, warnOfRedefinition } from "./resubmission_warnings.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { GraphRow, orderRows } from "./graph_order.ts";
 import { joinSpans } from "../model/spans.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
-import { TaskDetails } from "../model/task_details.ts";
+import { TaskDetails } from "../model/task_options_and_failures.ts";
 import { State, type TaskState, withDependents } from "../model/task_state.ts";
 import type { Place } from "../model/fair_share.ts";
 

@@ -1,7 +1,7 @@
 /**
  * Orders the tasks of a graph as they were submitted, except that a result is consumed before the next one is
- * computed (the idea of `dask.order`). Also finds cycles, and tasks that depend on refused ones.
- * A large graph is first ordered when it is split into parts (`protocol/messages/types/message_parts.ts`).
+ * computed (the idea of `dask.order`). Also finds cycles, and tasks that depend on refused ones. A large
+ * graph is first ordered when it is split into parts (`protocol/messages/types/message_splitting.ts`).
  *
  * @module
  */
@@ -9,7 +9,7 @@
 import { assert } from "../../../internal/assert.ts";
 import { Edges } from "../../../internal/order/adjacency_lists.ts";
 import { lowMemoryOrderSync } from "../../../internal/order/low_memory_order.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskGroupRows, TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { TaskState } from "../model/task_state.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { ClientId, FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { ClientId, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import {
   A,
   ALICE,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 
 /** Time at which the idle timeout expires; `Infinity` if it is not running. */
 export function idleDeadline(m: SchedulerMachine): number {

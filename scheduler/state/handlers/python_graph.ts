@@ -7,16 +7,16 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { FailedGraph, PythonGraph, PythonRow } from "../../../protocol/messages/types/python_graph.ts";
 import type { HashedBody } from "../../../protocol/messages/types/run_spec.ts";
 import { canonicalForm } from "../../../protocol/msgpack/canonical_keys.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { beginGeneration, startTasks, wantTask } from "./graph.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { joinSpans } from "../model/spans.ts";
-import { TaskDetails } from "../model/task_details.ts";
+import { TaskDetails } from "../model/task_options_and_failures.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { Place } from "../model/fair_share.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { PythonGraph } from "../../../protocol/messages/types/python_graph.ts";
 import { A, ALICE, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { pythonGraph as graph } from "../../../tests/support/scheduler_simulation.ts";

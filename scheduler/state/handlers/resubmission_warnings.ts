@@ -10,10 +10,10 @@ import type {
   GraphAnnotations,
   UpdateGraph,
 } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../model/client_state.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 
 /**

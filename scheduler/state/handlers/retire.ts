@@ -12,15 +12,15 @@
 import { assert } from "../../../internal/assert.ts";
 import { sum } from "../../../internal/sum.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
-import type { Address, WorkerStatus } from "../../../protocol/messages/types/fields.ts";
+import type { Address, WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";
 import { CLOSES_ANYWAY } from "../../../protocol/messages/requests/membership.ts";
 import { ReplicaRequests } from "../model/replica_requests.ts";
 import { AcquireReplicasBatch } from "./acquire_replicas.ts";
-import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
+import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import { isActorOf, removeWorker } from "./worker_membership.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { memoryUsed } from "../model/worker_memory.ts";
-import { Receivers } from "./replica_receivers.ts";
+import { Receivers } from "./replica_placement.ts";
 import { Renewal } from "../model/replica_retry_schedule.ts";
 import type { DownscaleOptions, Retirement, RetireOptions, RetireRequest } from "../model/retirement.ts";
 import type { Retire } from "../model/stimulus.ts";

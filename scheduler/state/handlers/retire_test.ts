@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { CLOSES_ANYWAY } from "../../../protocol/messages/requests/membership.ts";
 import type { AcquireReplicas } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import {

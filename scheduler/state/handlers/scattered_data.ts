@@ -8,11 +8,11 @@
 
 import { assert } from "../../../internal/assert.ts";
 import type { UpdateData } from "../../../protocol/messages/types/update_data.ts";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { wantTask } from "./graph.ts";
 import { isDrained } from "./drained_workers.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import {
   addReplica,
   dropReplicas,
@@ -25,7 +25,7 @@ import {
 } from "../dispatch/worker_accounting.ts";
 import { inMemoryReport, reportTask, reportToWanters } from "../dispatch/task_messages.ts";
 import type { UnwantedData } from "../model/stimulus.ts";
-import { NO_DETAILS } from "../model/task_details.ts";
+import { NO_DETAILS } from "../model/task_options_and_failures.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 

@@ -13,15 +13,15 @@ import * as clients from "./client_stimuli.ts";
 import { setAhead } from "./clock_jumps.ts";
 import { dropData, updateData } from "./scattered_data.ts";
 import { updateGraph } from "./graph.ts";
-import { handleUnreachable } from "../placement/rerouting.ts";
-import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
+import { handleUnreachable } from "../placement/unreachable_inputs.ts";
+import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import { addWorker, heartbeatInterval, heartbeatWorker, removeWorker } from "./worker_membership.ts";
 import { cancelAll } from "./restart.ts";
 import { retire } from "./retire.ts";
 import { failGraph, updatePythonGraph } from "./python_graph.ts";
 import { noteGraphs } from "../model/unrunnable_tasks.ts";
 import type { ClientMessage, SchedulerStimulus } from "../model/stimulus.ts";
-import { waitForWorkers, waitUntilFreed } from "./wait_requests.ts";
+import { waitForWorkers, waitUntilFreed } from "./wait_for_workers.ts";
 import { loseCopy, refuseTask } from "./worker_stimuli.ts";
 
 /** All stimuli except message batches and {@linkcode Tick}. */

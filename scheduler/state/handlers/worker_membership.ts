@@ -7,14 +7,14 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { isAddressOf, looksLikeAddress } from "../../../protocol/messages/types/address.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
-import { NO_DIGESTS } from "../../../protocol/messages/types/performance.ts";
+import { NO_DIGESTS } from "../../../protocol/messages/types/performance_metrics.ts";
 import { MARK } from "../../../protocol/msgpack/canonical_keys.ts";
 import { handOverInlined } from "../dispatch/inlined_inputs.ts";
 import { KilledWorker } from "../model/errors.ts";
 import { EVENT_KEYS_MAX } from "../model/extension.ts";
-import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
+import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import { checkIdleSaturated } from "../placement/placement.ts";
 import { removeReplica } from "../dispatch/worker_accounting.ts";
 import { State, type TaskState } from "../model/task_state.ts";

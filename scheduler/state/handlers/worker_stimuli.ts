@@ -12,7 +12,7 @@ import {
   isRecord,
   type Key,
   type WorkerStatus,
-} from "../../../protocol/messages/types/fields.ts";
+} from "../../../protocol/messages/types/field_validators.ts";
 import type {
   AboutKeys,
   FetchFailed,
@@ -28,13 +28,13 @@ import type {
 import { assert, unreachable } from "../../../internal/assert.ts";
 import { canInlineInputs, isBeforeHandOver } from "../dispatch/inlined_inputs.ts";
 import { checkData } from "./scattered_data.ts";
-import { canComputeAgain, computeAgain } from "../placement/rerouting.ts";
+import { canComputeAgain, computeAgain } from "../placement/unreachable_inputs.ts";
 import { isDrained, mustRunElsewhere } from "./drained_workers.ts";
 import { TaskTooLarge } from "../model/errors.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { noteMissedTurn } from "../placement/queue_starvation.ts";
 import { COUNT_OF_FREES } from "../model/outbox.ts";
-import { promisedWorker } from "../placement/urgent_tasks.ts";
+import { promisedWorker } from "../placement/high_priority_tasks.ts";
 import { checkIdleSaturated } from "../placement/placement.ts";
 import { decideOtherWorker } from "../placement/thieves.ts";
 import {

@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
+import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import { heartbeatInterval, removeWorker } from "./worker_membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 

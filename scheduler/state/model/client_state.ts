@@ -5,9 +5,9 @@
  */
 
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import type { ClientId, FunctionHash } from "../../../protocol/messages/types/fields.ts";
-import { Members } from "../../../internal/collections/member_sets.ts";
-import { TaskDetails } from "./task_details.ts";
+import type { ClientId, FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
+import { Members } from "../../../internal/collections/compact_sets.ts";
+import { TaskDetails } from "./task_options_and_failures.ts";
 import { WantedTasks } from "./task_set.ts";
 
 /** The credentials with which a client resumes its session on a new connection. */

@@ -12,7 +12,7 @@
 import { NO_STATE } from "../../../internal/machine/recommendations.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
-import { isMovable } from "./task_traits.ts";
+import { isMovable } from "./task_classification.ts";
 
 /**
  * An input counts as large if it has at least this number of bytes for each task that waits for it. From this

@@ -6,7 +6,7 @@
  */
 
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
 import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerDescription } from "./worker_state.ts";

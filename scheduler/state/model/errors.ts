@@ -8,7 +8,7 @@ import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { PyGlobal, PyObject } from "../../../protocol/pickle/decode.ts";
 import { pythonKey } from "../../../protocol/values/python/convert.ts";
 import { TO_PYTHON } from "../../../protocol/values/errors/remote_error.ts";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { type Runtime, WORKER_FOR } from "../../../protocol/messages/types/run_spec.ts";
 import { hostOf } from "../../../protocol/messages/types/address.ts";
 import type { WorkerInfo } from "./worker_state.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "../../../protocol/pickle/decode.ts";
 import { decodeError, encodeError, pickleError } from "../../../protocol/values/errors/remote_error.ts";

@@ -12,12 +12,12 @@ import type {
   FireAndForget,
   UpdateGraph,
 } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CoordinationMessage } from "../../../protocol/messages/requests/coordination.ts";
-import type { Digests } from "../../../protocol/messages/types/performance.ts";
+import type { Digests } from "../../../protocol/messages/types/performance_metrics.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { ClientState } from "./client_state.ts";
-import type { SchedulerMachine } from "./machine.ts";
+import type { SchedulerMachine } from "./state_machine_data.ts";
 import { type ExtensionRequest, LATER, RequestError } from "./extension_requests.ts";
 import type { TaskGroup } from "./task_group.ts";
 import type { TaskState } from "./task_state.ts";

@@ -6,7 +6,7 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CoordinationRequest } from "../../../protocol/messages/requests/coordination.ts";
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import type { TaskFilter } from "../../../protocol/messages/types/dashboard_data.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { AssertionError } from "../../../internal/assert.ts";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, status } from "../../../tests/support/scheduler_fixture.ts";
 import {
   pythonGraph,
@@ -9,7 +9,7 @@ import {
   updateGraph,
 } from "../../../tests/support/scheduler_simulation.ts";
 import { type Extension, type ExtensionHandlers, Extensions } from "./extension.ts";
-import type { SchedulerMachine, SchedulerStateOptions } from "./machine.ts";
+import type { SchedulerMachine, SchedulerStateOptions } from "./state_machine_data.ts";
 import { machineOf, SchedulerState } from "../scheduler_state.ts";
 import { State, type TaskState } from "./task_state.ts";
 

@@ -19,7 +19,7 @@
 import { assert } from "../../../internal/assert.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Rank, TaskState } from "./task_state.ts";
-import { isRootish } from "./task_traits.ts";
+import { isRootish } from "./task_classification.ts";
 
 /**
  * Maximum number of `PriorityLine`s (task orders, one per user priority) that are remembered, and of graph

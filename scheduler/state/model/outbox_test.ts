@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { ClientState } from "./client_state.ts";
 import { OutboxBuilder } from "./outbox.ts";
 import { Pool } from "./worker_pool.ts";

@@ -1,13 +1,13 @@
 /**
  * Tracks which workers can't fetch results from which others, although the scheduler is connected to both: an
  * address is unroutable, a certificate is refused, or a worker does not answer. Without this, a task would
- * wait for its input forever (`rerouting.ts` reroutes it instead).
+ * wait for its input forever (`unreachable_inputs.ts` reroutes it instead).
  *
  * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Address } from "../../../protocol/messages/types/fields.ts";
+import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Address, WorkerStatus } from "../../../protocol/messages/types/fields.ts";
+import type { Address, WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";
 import type { ReplicaRequests } from "./replica_requests.ts";
 import type { Renewal } from "./replica_retry_schedule.ts";
 import type { WorkerDescription, WorkerState } from "./worker_state.ts";

@@ -7,10 +7,10 @@
 import { assert } from "../../../internal/assert.ts";
 import { Heap } from "../../../internal/collections/heap.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskErred } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
-import type { SchedulerMachine } from "./machine.ts";
+import type { SchedulerMachine } from "./state_machine_data.ts";
 import { State, type TaskState } from "./task_state.ts";
 
 /** A task that is waiting out its retry delay. */

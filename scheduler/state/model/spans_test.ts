@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { PythonGraph } from "../../../protocol/messages/types/python_graph.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";

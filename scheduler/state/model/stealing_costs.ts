@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { SchedulerMachine } from "./machine.ts";
+import type { SchedulerMachine } from "./state_machine_data.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 

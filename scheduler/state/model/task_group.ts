@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Span } from "./spans.ts";
 import type { TaskPrefix } from "./load/task_prefix.ts";
 import { State, STATE_NAMES } from "./task_state.ts";

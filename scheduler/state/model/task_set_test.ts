@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
-import { TaskGroups } from "./task_groups.ts";
-import { NO_DETAILS } from "./task_details.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { TaskGroups } from "./task_group_assignment.ts";
+import { NO_DETAILS } from "./task_options_and_failures.ts";
 import { HeldTasks, WantedTasks } from "./task_set.ts";
 import { TaskState } from "./task_state.ts";
 

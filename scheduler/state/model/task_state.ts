@@ -5,7 +5,7 @@
  */
 
 import type { TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import {
   isNative,
   type OpaqueSpec,
@@ -19,9 +19,9 @@ import { assert } from "../../../internal/assert.ts";
 import { hasSameBytes } from "../../../internal/bytes.ts";
 import { NO_STATE } from "../../../internal/machine/recommendations.ts";
 import type { ClientState } from "./client_state.ts";
-import { Members, NONE, withMember, withoutMember } from "../../../internal/collections/member_sets.ts";
+import { Members, NONE, withMember, withoutMember } from "../../../internal/collections/compact_sets.ts";
 import type { Pool } from "./worker_pool.ts";
-import { DetailedTask, type TaskDetails } from "./task_details.ts";
+import { DetailedTask, type TaskDetails } from "./task_options_and_failures.ts";
 import type { TaskGroup } from "./task_group.ts";
 import type { WorkerState } from "./worker_state.ts";
 

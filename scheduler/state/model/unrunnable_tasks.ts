@@ -12,7 +12,7 @@ import type { WaitingFacts } from "../../../protocol/messages/types/cluster_info
 import { type Runtime, WORKER_FOR } from "../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "./client_state.ts";
-import type { SchedulerMachine } from "./machine.ts";
+import type { SchedulerMachine } from "./state_machine_data.ts";
 import type { Pool } from "./worker_pool.ts";
 import type { GraphsWait } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address } from "../../../protocol/messages/types/fields.ts";
+import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 

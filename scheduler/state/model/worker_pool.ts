@@ -5,13 +5,13 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { TaskQueue } from "./task_queue.ts";
 import type { TaskState } from "./task_state.ts";
 import { WorkerSet } from "./worker_set.ts";
 import type { WorkerState } from "./worker_state.ts";
-import { Workload } from "./load/workload.ts";
+import { Workload } from "./load/occupancy.ts";
 
 /**
  * The workers of one runtime. A task is placed within its pool, and workers are compared within their pool.

@@ -8,7 +8,7 @@ import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import { workerLabel } from "../../../internal/worker_label.ts";
 import { hostOf } from "../../../protocol/messages/types/address.ts";
-import type { Address, Key, WorkerStatus } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key, WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_info.ts";
 import type { RegisterWorker } from "../../../protocol/messages/requests/membership.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
@@ -16,12 +16,12 @@ import type { SchedulerCommand } from "../../../protocol/messages/streams/schedu
 import { UnmanagedMemory } from "./worker_memory.ts";
 import type { Pool } from "./worker_pool.ts";
 import type { Claims } from "./load/resource_demand.ts";
-import { Members } from "../../../internal/collections/member_sets.ts";
+import { Members } from "../../../internal/collections/compact_sets.ts";
 import { OrderedTaskSet } from "./ordered_task_set.ts";
 import type { TaskState } from "./task_state.ts";
 import { HeldTasks } from "./task_set.ts";
-import { UrgencyCounts } from "./load/urgency_counts.ts";
-import { Workload } from "./load/workload.ts";
+import { UrgencyCounts } from "./load/priority_counts.ts";
+import { Workload } from "./load/occupancy.ts";
 
 /** The part of a worker's registration that the machine uses. */
 export type WorkerInfo =

@@ -14,10 +14,10 @@
  */
 
 import { StringSet } from "../../../internal/collections/string_map.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import type { TaskState } from "../model/task_state.ts";
-import { poolOf } from "../model/task_traits.ts";
+import { poolOf } from "../model/task_classification.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
 /** Returns the running workers that meet all constraints of a task, loose ones included; `null` for all. */

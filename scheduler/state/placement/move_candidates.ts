@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { MANY_WORKERS } from "./placement.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import type { WorkerState } from "../model/worker_state.ts";

@@ -1,14 +1,14 @@
 /**
  * Chooses a worker for a task (`distributed/scheduler.py`, `decide_worker*`, `check_idle_saturated`).
- * `constraints.ts` says which workers may run the task. If the chosen worker is busy, `spreading.ts` may
- * choose another.
+ * `constraints.ts` says which workers may run the task. If the chosen worker is busy,
+ * `eager_load_balancing.ts` may choose another.
  *
  * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { delaysFold } from "./lagging_folds.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import { delaysFold } from "./lagging_reductions.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { takeOwedTurn } from "./queue_starvation.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { roundsOf } from "../model/load/resource_demand.ts";
@@ -16,7 +16,7 @@ import { joinSiblings, leadSiblings, mayGoTogether } from "./sibling_batching.ts
 import { mustNotBeBatched, State, type TaskState } from "../model/task_state.ts";
 import { warmWorker } from "./warm_worker.ts";
 import type { WorkerState } from "../model/worker_state.ts";
-import { isRootish, poolOf } from "../model/task_traits.ts";
+import { isRootish, poolOf } from "../model/task_classification.ts";
 import { possibleWorkers, validWorkers } from "./constraints.ts";
 
 /** Maximum number of workers that are compared for a task. In larger pools the candidates rotate. */

@@ -7,13 +7,13 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { stuckSeconds } from "../model/stealing_costs.ts";
 import { MANY_WORKERS, occupancy, secondsForResources } from "./placement.ts";
 import { Demand } from "../model/load/resource_demand.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { Move, WorkerState } from "../model/worker_state.ts";
-import { poolOf } from "../model/task_traits.ts";
+import { poolOf } from "../model/task_classification.ts";
 import { ConstraintCache, hardRestrictions, hasHardConstraints, possibleWorkers } from "./constraints.ts";
 
 /** Shared empty set for thieves that fetch nothing. */
@@ -234,8 +234,9 @@ function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
 
 /**
  * Returns the best worker for a task that `ws` has given back. Returns `null` if no other worker may run the
- * task, or if workers are idle but none of them can fetch its inputs. In the latter case `rerouting.ts`
- * decides, because the task would otherwise keep moving from one busy worker to the next.
+ * task, or if workers are idle but none of them can fetch its inputs. In the latter case
+ * `unreachable_inputs.ts` decides, because the task would otherwise keep moving from one busy worker to the
+ * next.
  */
 export function decideOtherWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): WorkerState | null {
   assert(ts.pool === ws.pool, "A task was given back by a worker of another pool");

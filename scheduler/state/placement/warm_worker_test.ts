@@ -1,5 +1,5 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 

@@ -1,7 +1,7 @@
 /** Tasks that Dask marks as loading or making data. */
 
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { pythonGraph } from "../../../tests/support/scheduler_simulation.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address } from "../../../protocol/messages/types/fields.ts";
+import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, METRICS, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import type { Effects } from "../model/effects.ts";

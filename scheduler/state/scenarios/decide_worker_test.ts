@@ -1,13 +1,13 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, keys, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/machine.ts";
+import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
 import { isWorkerFull, occupancy } from "../placement/placement.ts";
 import type { GroupRules } from "../model/task_group.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
-import { isRootish } from "../model/task_traits.ts";
+import { isRootish } from "../model/task_classification.ts";
 
 /** A worker's address; they sort as their numbers do. */
 function address(i: number): Address {

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 

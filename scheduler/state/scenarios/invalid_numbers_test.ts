@@ -2,8 +2,8 @@
 
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { parseClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
-import { MessageError } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { MessageError } from "../../../protocol/messages/types/field_validators.ts";
 import {
   parseWorkerStreamMessage,
   type WorkerStreamMessage,

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { taskErred } from "../../../tests/support/scheduler_simulation.ts";

@@ -2,8 +2,12 @@
 
 import { assertEquals, assertThrows } from "@std/assert";
 import { CLIENT_STREAM, type UpdateGraph } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import { type Key, MessageError, type RawMessage } from "../../../protocol/messages/types/fields.ts";
-import { graphParts } from "../../../protocol/messages/types/message_parts.ts";
+import {
+  type Key,
+  MessageError,
+  type RawMessage,
+} from "../../../protocol/messages/types/field_validators.ts";
+import { graphParts } from "../../../protocol/messages/types/message_splitting.ts";
 import { ALICE, BOB, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 

@@ -12,7 +12,7 @@ import type {
   FunctionHash,
   Key,
   WorkerStatus,
-} from "../../../protocol/messages/types/fields.ts";
+} from "../../../protocol/messages/types/field_validators.ts";
 import { type ComputeTask, inputsOf } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import {
   type GraphAnnotations,
@@ -30,13 +30,13 @@ import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { canonicalKey, rawKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { METRICS } from "../../../tests/support/scheduler_fixture.ts";
 import { type Compared, DIFFERENCES, SCENARIOS } from "../../../tools/parity/scenarios.ts";
-import { standardExtensions } from "../../driver/standard_state.ts";
+import { standardExtensions } from "../../driver/create_state_machine.ts";
 import type { Effects } from "../model/effects.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { registerClient } from "../handlers/client_stimuli.ts";
 import { addTasks, startTasks, wantTask } from "../handlers/graph.ts";
 import { keySplit } from "../../../protocol/messages/types/key_split.ts";
-import { type Afterwards, SchedulerMachine } from "../model/machine.ts";
+import { type Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import { addWorker, removeWorker } from "../handlers/worker_membership.ts";
 import { COUNT_OF_FREES } from "../model/outbox.ts";
 import { occupancy, totalOccupancy } from "../placement/placement.ts";
@@ -133,7 +133,7 @@ class Replay {
     const options = {
       validate: true,
       workerQueueTime: 0, // Dask's rule for full workers, and nothing else
-      // Its second branch would go to the idle worker; see spreading.ts.
+      // Its second branch would go to the idle worker; see eager_load_balancing.ts.
       ...(vector.id === "diamond" && runtime === "deno" ? { stealingInterval: Infinity } : {}),
       ...(allowedFailures === undefined ? {} : { allowedFailures }),
       ...(saturation === "inf" ? { workerSaturation: Infinity } : {}),

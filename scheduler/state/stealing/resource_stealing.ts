@@ -6,8 +6,8 @@
  * @module
  */
 
-import { canRunElsewhere } from "../placement/rerouting.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import { canRunElsewhere } from "../placement/unreachable_inputs.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { noteRecall } from "../model/stealing_costs.ts";
 import { secondsForResources } from "../placement/placement.ts";
 import type { Pool } from "../model/worker_pool.ts";

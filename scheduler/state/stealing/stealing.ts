@@ -10,17 +10,17 @@
  *   So tasks also leave a stuck worker, whatever their usual duration.
  * - The new worker is chosen when the task is given back, as more is known then.
  *
- * Between two scans, `spreading.ts` moves tasks that are cheap to move. `resource_stealing.ts` chooses tasks
- * that wait for resources rather than threads, and `urgent_tasks.ts` those that wait behind lower-priority
- * tasks.
+ * Between two scans, `eager_load_balancing.ts` moves tasks that are cheap to move. `resource_stealing.ts`
+ * chooses tasks that wait for resources rather than threads, and `high_priority_tasks.ts` those that wait
+ * behind lower-priority tasks.
  *
  * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
-import { canRunElsewhere } from "../placement/rerouting.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import { canRunElsewhere } from "../placement/unreachable_inputs.ts";
 import {
   COST_MULTIPLIERS,
   levelOf,
@@ -29,7 +29,7 @@ import {
   secondsToFetch,
   stuckSeconds,
 } from "../model/stealing_costs.ts";
-import { urgentTasksToMove } from "../placement/urgent_tasks.ts";
+import { urgentTasksToMove } from "../placement/high_priority_tasks.ts";
 import { occupancy, threadsInUse } from "../placement/placement.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { ResourceScan } from "./resource_stealing.ts";

@@ -9,15 +9,15 @@ import { assert, assertTask } from "../../../internal/assert.ts";
 import { noteSmallResult } from "../dispatch/inlined_inputs.ts";
 import { spanOfTask } from "../model/spans.ts";
 import { InputsTooLarge } from "../model/errors.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
-import { computeAgain, findDetour } from "../placement/rerouting.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import { computeAgain, findDetour } from "../placement/unreachable_inputs.ts";
 import { notePlaced, promoteFollower } from "../dispatch/chain_pipelining.ts";
 import { noteMissedTurn } from "../placement/queue_starvation.ts";
-import { noteOvertaking, overtakes, spreadUrgent } from "../placement/urgent_tasks.ts";
+import { noteOvertaking, overtakes, spreadUrgent } from "../placement/high_priority_tasks.ts";
 import { decideWorker, decideWorkerNonRootish, decideWorkerRootish } from "../placement/placement.ts";
 import { addReplica, addToProcessing, exitProcessing } from "../dispatch/worker_accounting.ts";
 import { inMemoryReport, reportToWanters, sendTask } from "../dispatch/task_messages.ts";
-import { noteFreedThread, spread } from "../placement/spreading.ts";
+import { noteFreedThread, spread } from "../placement/eager_load_balancing.ts";
 import {
   inputBytes,
   runsBefore,
@@ -28,7 +28,7 @@ import {
 } from "../model/task_state.ts";
 import { noteWarm } from "../placement/warm_worker.ts";
 import type { WorkerState } from "../model/worker_state.ts";
-import { isRootish, poolOf } from "../model/task_traits.ts";
+import { isRootish, poolOf } from "../model/task_classification.ts";
 
 /** Sends a ready task to a worker, or recommends the state in which it waits for one. */
 export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {

@@ -7,14 +7,14 @@
 import { assert, assertTask } from "../../../internal/assert.ts";
 import { ActorLost } from "../model/errors.ts";
 import { takeBack, takeBackFollowers } from "../dispatch/chain_pipelining.ts";
-import { reasonOfLoss } from "../model/lost_values.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
-import { NONE } from "../../../internal/collections/member_sets.ts";
+import { reasonOfLoss } from "../model/lost_scattered_data.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import { NONE } from "../../../internal/collections/compact_sets.ts";
 import { exitProcessing, freeReplicas, needLess } from "../dispatch/worker_accounting.ts";
 import { erredReport, reportToWanters } from "../dispatch/task_messages.ts";
-import type { TaskFailure } from "../model/task_details.ts";
+import type { TaskFailure } from "../model/task_options_and_failures.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import { poolOf } from "../model/task_traits.ts";
+import { poolOf } from "../model/task_classification.ts";
 
 /** Moves a released task to `waiting`, and starts its released dependencies. */
 export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {

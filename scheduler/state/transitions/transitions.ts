@@ -12,7 +12,7 @@ import { NO_STATE } from "../../../internal/machine/recommendations.ts";
 import { InvalidTransition, TRANSITION } from "../../../internal/machine/story.ts";
 import { TransitionTable } from "../../../internal/machine/transition_table.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { mayOvertake } from "../placement/placement.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { State, STATE_NAMES, stateName, type TaskState } from "../model/task_state.ts";

@@ -6,7 +6,7 @@
 
 import { AssertionError } from "../../../internal/assert.ts";
 import { sum } from "../../../internal/sum.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { Check } from "../model/extension.ts";
 import { isWorkerFull } from "../placement/placement.ts";
 import type { Pool } from "../model/worker_pool.ts";
@@ -329,7 +329,7 @@ function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
     for (const ws of running) {
       if (ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads)) continue;
       // The worker may have been left without a queued task so that a chain of accumulating tasks can catch
-      // up with its inputs (`lagging_folds.ts`). The worker is checked again when one of its tasks ends.
+      // up with its inputs (`lagging_reductions.ts`). The worker is checked again when one of its tasks ends.
       const mayFold = ws.busy >= ws.nthreads && [...ws.processing].some((ts) => ts.dependencies.size > 0);
       check(mayFold || isWorkerFull(m, ws), `tasks are queued, although worker ${ws.address} has room`);
     }

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { MoveTotals } from "../model/stealing_costs.ts";
 import { State } from "../model/task_state.ts";
 

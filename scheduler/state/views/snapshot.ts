@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { Span } from "../model/spans.ts";
 import type { StateName, TaskState } from "../model/task_state.ts";
 import { factsOf, type WorkerDescription, type WorkerState } from "../model/worker_state.ts";

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
-import type { SchedulerMachine } from "../model/machine.ts";
-import type { TaskFailure } from "../model/task_details.ts";
-import type { Members } from "../../../internal/collections/member_sets.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { TaskFailure } from "../model/task_options_and_failures.ts";
+import type { Members } from "../../../internal/collections/compact_sets.ts";
 import type { StateName, TaskState } from "../model/task_state.ts";
 
 /** Maximum number of tasks or clients in each list. */

@@ -29,7 +29,7 @@ export const CALLS: Faults = {
         "a task that is too large for any message fails alone, and the error gives its size, the limit and the fix",
       ],
       [
-        "scheduler/shell_test.ts",
+        "scheduler/scheduler_server_test.ts",
         "A graph that can't be handled has its tasks cancelled, and the client's stream goes on",
       ],
     ],

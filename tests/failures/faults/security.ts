@@ -33,7 +33,7 @@ export const SECURITY: Faults = {
         "tests/security/hostile_messages_test.ts",
         "A scheduler does not retain unused fields of a registration",
       ],
-      ["protocol/messages/types/fields_test.ts", "checkNames removes duplicate workers"],
+      ["protocol/messages/types/field_validators_test.ts", "checkNames removes duplicate workers"],
       ["scheduler/state/scenarios/queries_test.ts", "SchedulerState lists what a worker has once"],
       [
         "scheduler/state/scenarios/queries_test.ts",
@@ -64,7 +64,7 @@ export const SECURITY: Faults = {
       ],
       ["comm/transport/tls/refusal_test.ts", "nodeTls.listen charges the time that TLS spends on path"],
       ["comm/core/limits/rate_limit_test.ts", "Admission charges slow refused handshakes in proportion"],
-      ["security/x509/diagnosis_test.ts", "diagnose checks few signatures for a chain"],
+      ["security/x509/explain_rejection_test.ts", "diagnose checks few signatures for a chain"],
     ],
   },
   S5: {
@@ -168,7 +168,7 @@ export const SECURITY: Faults = {
         "security/create prints a configuration that works unchanged, with a role for each certificate",
       ],
       [
-        "internal/printable_test.ts",
+        "internal/escape_for_display_test.ts",
         "printable escapes invisible and bidirectional control characters",
       ],
       ["cli/status_test.ts", "statusText escapes terminal control characters in the names of peers"],

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import { encodeFrames } from "../../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../../protocol/framing/message.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";

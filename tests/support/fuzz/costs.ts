@@ -5,12 +5,16 @@
  * @module
  */
 
-import { isRecord, MessageError, type RawMessage } from "../../../protocol/messages/types/fields.ts";
+import {
+  isRecord,
+  MessageError,
+  type RawMessage,
+} from "../../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { FrameReader } from "../../../protocol/framing/frames.ts";
 import { decodeLimits, decodeMessage, MsgpackError } from "../../../protocol/framing/message.ts";
 import { Pickled, SerializationError, Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { deserializeValue } from "../../../protocol/values/values.ts";
+import { deserializeValue } from "../../../protocol/values/serialize.ts";
 import { heapBytes } from "../heap.ts";
 import { Random } from "../../../internal/random.ts";
 import type { Corpus } from "./corpus.ts";

@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { Address, Key, RawMessage } from "../../../protocol/messages/types/fields.ts";
-import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key, RawMessage } from "../../../protocol/messages/types/field_validators.ts";
+import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import { encodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { Random } from "../../../internal/random.ts";

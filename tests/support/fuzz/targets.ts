@@ -13,7 +13,7 @@ import {
   isRecord,
   MessageError,
   type RawMessage,
-} from "../../../protocol/messages/types/fields.ts";
+} from "../../../protocol/messages/types/field_validators.ts";
 import { parseWorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import { parseWorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { FrameError, FrameReader } from "../../../protocol/framing/frames.ts";
@@ -21,7 +21,7 @@ import { MsgpackError } from "../../../protocol/msgpack/msgpack.ts";
 import { decodePickle } from "../../../protocol/pickle/decode.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { Pickled, SerializationError, Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { deserializeValue } from "../../../protocol/values/values.ts";
+import { deserializeValue } from "../../../protocol/values/serialize.ts";
 import { parseRegisterWorker } from "../../../protocol/messages/requests/membership.ts";
 import { SchedulerDriver } from "../scheduler_driver.ts";
 import { ClientState } from "../../../client/state/client_state.ts";

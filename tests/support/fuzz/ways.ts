@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRecord, type RawMessage } from "../../../protocol/messages/types/fields.ts";
+import { isRecord, type RawMessage } from "../../../protocol/messages/types/field_validators.ts";
 import { CLIENT_STREAM } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import {
   isUnimplemented,

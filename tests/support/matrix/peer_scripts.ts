@@ -8,7 +8,7 @@
 import { PICKLE_PROTOCOL, WIRE_VERSION } from "../../../comm/core/handshake.ts";
 import { encodeFrames } from "../../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../../protocol/framing/message.ts";
-import { serializeValue } from "../../../protocol/values/values.ts";
+import { serializeValue } from "../../../protocol/values/serialize.ts";
 import type { Role } from "./roles.ts";
 
 /** Characters of the value that workers give each other and clients. */

@@ -11,7 +11,7 @@ import type { KeyRefId, KeyState } from "../../../client/state/key_state.ts";
 import type { ClientStimulus } from "../../../client/state/stimulus.ts";
 import { assert } from "../../../internal/assert.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Address, FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { isNative } from "../../../protocol/messages/types/run_spec.ts";
 import type { ComputeTask } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import { Random } from "../../../internal/random.ts";

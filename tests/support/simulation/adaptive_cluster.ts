@@ -7,20 +7,20 @@
 
 import { silenceLogs } from "../../../runtime/config/logging.ts";
 import type { AdaptOptions } from "../../../launcher/adaptive.ts";
-import { ClusterRoles } from "../../../launcher/cluster_roles.ts";
+import { ClusterRoles } from "../../../launcher/cluster_lifecycle.ts";
 import type { ClusterRole, StartWorker } from "../../../launcher/spec.ts";
-import type { Address } from "../../../protocol/messages/types/fields.ts";
+import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { Commons } from "./shared_primitives.ts";
 import { RandomFaults } from "./faults.ts";
 import { configOf, makeProfile, type Profile } from "./profile.ts";
 import { Program } from "./program.ts";
-import { Role } from "../../../testing/world/role.ts";
+import { Role } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS, SchedulerMember } from "./scheduler_member.ts";
 import { epochOf, Parts, type Setting } from "./setting.ts";
 import { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import { WorkerMember } from "./worker_member.ts";
 import { Catalogue } from "./workload.ts";
-import { check, World } from "../../../testing/world/world.ts";
+import { check, World } from "../../../testing/world/simulation_loop.ts";
 
 /** Nothing goes wrong. */
 const CALM: Partial<Profile> = {

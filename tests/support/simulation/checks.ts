@@ -5,11 +5,11 @@
  * @module
  */
 
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Program } from "./program.ts";
 import type { SchedulerMember } from "./scheduler_member.ts";
 import type { WorkerMember } from "./worker_member.ts";
-import { check } from "../../../testing/world/world.ts";
+import { check } from "../../../testing/world/simulation_loop.ts";
 
 /** Most time between two signs of life of a worker that nothing is done to, as a share of what is allowed. */
 const SILENT_MAX = 0.75;

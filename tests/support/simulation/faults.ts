@@ -6,16 +6,16 @@
 
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Profile } from "./profile.ts";
 import { briefly, isBatch } from "../../../testing/world/trace_format.ts";
-import type { Role } from "../../../testing/world/role.ts";
+import type { Role } from "../../../testing/world/simulated_process.ts";
 import type { Parts } from "./setting.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
 import type { Faults } from "../../../testing/world/virtual_network.ts";
-import type { World } from "../../../testing/world/world.ts";
+import type { World } from "../../../testing/world/simulation_loop.ts";
 
 /** Sees what passes the network. */
 export interface Observer {

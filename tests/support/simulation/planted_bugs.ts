@@ -15,7 +15,7 @@ import {
   type FunctionHash,
   isRecord,
   type Key,
-} from "../../../protocol/messages/types/fields.ts";
+} from "../../../protocol/messages/types/field_validators.ts";
 import { isNative } from "../../../protocol/messages/types/run_spec.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type {
@@ -26,11 +26,11 @@ import { Semaphores } from "../../../scheduler/extensions/coordination/semaphore
 import { GraphQueue } from "../../../scheduler/python/graph_queue.ts";
 import { addReplica } from "../../../scheduler/state/dispatch/worker_accounting.ts";
 import type { Extension } from "../../../scheduler/state/model/extension.ts";
-import type { SchedulerStateOptions } from "../../../scheduler/state/model/machine.ts";
+import type { SchedulerStateOptions } from "../../../scheduler/state/model/state_machine_data.ts";
 import type { Effects } from "../../../scheduler/state/model/effects.ts";
 import { machineOf, SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
-import { Peers, type WorkerPeer } from "../../../scheduler/driver/peers.ts";
+import { Peers, type WorkerPeer } from "../../../scheduler/driver/peer_registry.ts";
 import { ConnectionPool } from "../../../comm/rpc/pool.ts";
 import { Heartbeats } from "../../../worker/registration/heartbeats.ts";
 import { Transfers } from "../../../worker/driver/outgoing_transfers.ts";

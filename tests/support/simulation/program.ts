@@ -21,18 +21,18 @@ import type {
   TaskRow,
 } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
-import { deserializeInline } from "../../../protocol/values/values.ts";
+import { deserializeInline } from "../../../protocol/values/serialize.ts";
 import { Member } from "./shared_primitives.ts";
 import { PythonClientSpeech } from "./python_client.ts";
-import type { Role } from "../../../testing/world/role.ts";
+import type { Role } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS, type SchedulerMember } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";
 import { bodyOf, type Definition, errorTextOf, PYTHON_FUNCTION, unpackValue } from "./workload.ts";
-import { check } from "../../../testing/world/world.ts";
+import { check } from "../../../testing/world/simulation_loop.ts";
 
 const ARGUMENTS = Uint8Array.of(0x90);
 

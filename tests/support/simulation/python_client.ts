@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import { isBatch } from "../../../testing/world/trace_format.ts";
 import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";

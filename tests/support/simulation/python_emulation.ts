@@ -5,12 +5,12 @@
  * @module
  */
 
-import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import { joinBytes, joinFrames } from "../../../protocol/framing/payload_shards.ts";
 import { decodePickle, PyObject } from "../../../protocol/pickle/decode.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { loadVectors } from "../vectors.ts";
-import { check } from "../../../testing/world/world.ts";
+import { check } from "../../../testing/world/simulation_loop.ts";
 
 /** A message of a stream. */
 export type StreamMessage = { readonly op: string } & Readonly<Record<string, unknown>>;
@@ -49,7 +49,9 @@ export function readByPython(message: unknown): unknown {
   return { ...message, data: Object.fromEntries(data) };
 }
 
-/** A list that comes as a pickle of the call that reads it (`protocol/values/python/packed_data.ts`). */
+/**
+ * A list that comes as a pickle of the call that reads it (`protocol/values/python/msgpack_in_pickle.ts`).
+ */
 function plainValue(value: unknown): unknown {
   if (!(value instanceof Serialized) || value.header["serializer"] !== "pickle") return value;
   const call = decodePickle(joinBytes(joinFrames(value)));

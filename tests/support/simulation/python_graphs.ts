@@ -5,14 +5,14 @@
  * @module
  */
 
-import { isRecord, type Key } from "../../../protocol/messages/types/fields.ts";
+import { isRecord, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import { decodeMsgpack } from "../../../protocol/msgpack/decode.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/encode.ts";
 import { joinBytes, joinFrames } from "../../../protocol/framing/payload_shards.ts";
 import { decodePickle, PyObject, PyTuple } from "../../../protocol/pickle/decode.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { Catalogue } from "./workload.ts";
-import { check } from "../../../testing/world/world.ts";
+import { check } from "../../../testing/world/simulation_loop.ts";
 
 /** A graph, as the scheduler passes it on. */
 interface CommandTarget {

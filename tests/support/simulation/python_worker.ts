@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
-import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { StateName } from "../../../worker/state/task_state.ts";
@@ -15,7 +15,7 @@ import { isBatch } from "../../../testing/world/trace_format.ts";
 import type { Setting } from "./setting.ts";
 import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
-import { check } from "../../../testing/world/world.ts";
+import { check } from "../../../testing/world/simulation_loop.ts";
 import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
 
 /** Messages that Python's workers do not have. */

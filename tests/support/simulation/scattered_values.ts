@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
 import type { WorkerMember } from "./worker_member.ts";
 

@@ -4,19 +4,19 @@
  * @module
  */
 
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import { standardArguments } from "../../../scheduler/driver/standard_state.ts";
+import { standardArguments } from "../../../scheduler/driver/create_state_machine.ts";
 import { FunctionBodies } from "../../../scheduler/extensions/functions/function_bodies.ts";
-import { SchedulerShell } from "../../../scheduler/shell.ts";
+import { SchedulerShell } from "../../../scheduler/scheduler_server.ts";
 import type { Effects } from "../../../scheduler/state/model/effects.ts";
-import type { SchedulerMachine } from "../../../scheduler/state/model/machine.ts";
+import type { SchedulerMachine } from "../../../scheduler/state/model/state_machine_data.ts";
 import { machineOf, type SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
 import type { Random } from "../../../internal/random.ts";
-import type { Role } from "../../../testing/world/role.ts";
+import type { Role } from "../../../testing/world/simulated_process.ts";
 import type { Setting } from "./setting.ts";
-import { check } from "../../../testing/world/world.ts";
+import { check } from "../../../testing/world/simulation_loop.ts";
 
 /** Host of the scheduler. */
 const HOST = "10.1.0.1";

@@ -9,21 +9,21 @@ import { ClientState, type ClientStateOptions } from "../../../client/state/clie
 import type { Config } from "../../../runtime/config/config.ts";
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Extension } from "../../../scheduler/state/model/extension.ts";
-import type { SchedulerStateOptions } from "../../../scheduler/state/model/machine.ts";
+import type { SchedulerStateOptions } from "../../../scheduler/state/model/state_machine_data.ts";
 import { SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import { WorkerState, type WorkerStateOptions } from "../../../worker/state/worker_state.ts";
 import type { Random } from "../../../internal/random.ts";
 import type { Commons } from "./shared_primitives.ts";
 import type { Profile } from "./profile.ts";
-import type { Role } from "../../../testing/world/role.ts";
+import type { Role } from "../../../testing/world/simulated_process.ts";
 import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
 import type { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import type { Catalogue } from "./workload.ts";
-import type { World } from "../../../testing/world/world.ts";
+import type { World } from "../../../testing/world/simulation_loop.ts";
 
 /** Virtual time begins at this time of all clocks that are right. */
 const EPOCH = 1000;

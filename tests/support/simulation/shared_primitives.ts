@@ -12,11 +12,11 @@ import type { SharedHost } from "../../../client/shared/requests.ts";
 import { Semaphore } from "../../../client/shared/semaphore.ts";
 import { Queue, Variable } from "../../../client/shared/variable_and_queue.ts";
 import { TimeoutError } from "../../../internal/errors.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../../../comm/rpc/errors.ts";
 import type { Random } from "../../../internal/random.ts";
-import { check, type World } from "../../../testing/world/world.ts";
+import { check, type World } from "../../../testing/world/simulation_loop.ts";
 
 /** Locks, with the number of their holders at a time. */
 const LOCKS = [["lock", 1], ["semaphore", 2]] as const;

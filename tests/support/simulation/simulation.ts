@@ -7,7 +7,7 @@
 import { setLogLevel } from "../../../runtime/config/logging.ts";
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import { type Address, isRecord, type Key } from "../../../protocol/messages/types/fields.ts";
+import { type Address, isRecord, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import {
@@ -22,7 +22,7 @@ import { type Observer, RandomFaults } from "./faults.ts";
 import { Gifts } from "./scattered_values.ts";
 import { absenceOf, configOf, makeProfile, type Profile, profileFor, pythonConfigOf } from "./profile.ts";
 import { type Handle, Program } from "./program.ts";
-import { Role } from "../../../testing/world/role.ts";
+import { Role } from "../../../testing/world/simulated_process.ts";
 import { SchedulerMember } from "./scheduler_member.ts";
 import { epochOf, Parts, type Setting } from "./setting.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
@@ -30,7 +30,7 @@ import { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import { Waits } from "./waits.ts";
 import { WorkerMember } from "./worker_member.ts";
 import { Catalogue, makeAnnotations } from "./workload.ts";
-import { check, SimulationFailure, World } from "../../../testing/world/world.ts";
+import { check, SimulationFailure, World } from "../../../testing/world/simulation_loop.ts";
 
 /** Machines for workers; in peace each has one of each runtime, so that every restriction can be met. */
 const HOSTS = 4;

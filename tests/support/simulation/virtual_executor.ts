@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { encodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type {
@@ -15,10 +15,10 @@ import type {
   StopReason,
   Threads,
 } from "../../../worker/executor/executor.ts";
-import { placeCarried } from "../../../worker/executor/argument_paths.ts";
-import type { Role } from "../../../testing/world/role.ts";
+import { placeCarried } from "../../../worker/executor/substitute_dependencies.ts";
+import type { Role } from "../../../testing/world/simulated_process.ts";
 import { type Catalogue, type Definition, errorTextOf, unpackResult, unpackValue } from "./workload.ts";
-import { check, type World } from "../../../testing/world/world.ts";
+import { check, type World } from "../../../testing/world/simulation_loop.ts";
 
 /** What a {@linkcode VirtualExecutor} is made with. */
 export interface VirtualExecutorOptions {

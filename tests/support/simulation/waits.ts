@@ -4,7 +4,7 @@
  * @module
  */
 
-import { check, SimulationFailure, type World } from "../../../testing/world/world.ts";
+import { check, SimulationFailure, type World } from "../../../testing/world/simulation_loop.ts";
 
 /** Virtual seconds after the last fault, within which all must end, also if no worker gives its results. */
 const PATIENCE = 300;

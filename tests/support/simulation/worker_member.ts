@@ -5,19 +5,19 @@
  * @module
  */
 
-import type { Address } from "../../../protocol/messages/types/fields.ts";
+import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { MemoryStore } from "../../../worker/memory/memory_store.ts";
 import type { WorkerState } from "../../../worker/state/worker_state.ts";
 import { WorkerCredentials } from "../../../worker/driver/credentials.ts";
-import { WorkerShell } from "../../../worker/shell.ts";
+import { WorkerShell } from "../../../worker/worker_server.ts";
 import { startWorkerShell } from "../../../worker/startup.ts";
 import { PythonWorkerSpeech } from "./python_worker.ts";
-import type { Role } from "../../../testing/world/role.ts";
+import type { Role } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";
 import { VirtualExecutor } from "./virtual_executor.ts";
-import { check } from "../../../testing/world/world.ts";
+import { check } from "../../../testing/world/simulation_loop.ts";
 
 /** How a worker is made. */
 export interface WorkerMemberOptions {

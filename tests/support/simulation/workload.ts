@@ -7,10 +7,10 @@
 import { createHash } from "node:crypto";
 import type { FunctionBody } from "../../../client/state/stimulus.ts";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
 import type { Random } from "../../../internal/random.ts";
 import type { Profile } from "./profile.ts";
 

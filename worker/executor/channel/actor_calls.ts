@@ -9,7 +9,7 @@ import { noteDropped } from "../../../internal/v8/shared_memory.ts";
 import { sum } from "../../../internal/sum.ts";
 import { NONE_STARTED } from "../../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../../protocol/messages/requests/actors.ts";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../../protocol/messages/types/permissions.ts";
 import {
   fromInline,

@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { InlinedInputs } from "../../../protocol/messages/types/run_spec.ts";
 import { fillsBuffer } from "../../../internal/v8/buffer_sizes.ts";
 import { sharedCopy } from "../../../internal/v8/shared_memory.ts";

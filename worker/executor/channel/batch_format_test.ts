@@ -2,7 +2,7 @@ import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/ass
 import fc from "fast-check";
 import { Buffer } from "node:buffer";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
 import { Copied, frameView, Packer, shared, transferList, unpackPayload } from "./batch_format.ts";
 
 const SEED = 20260801;

@@ -5,7 +5,7 @@
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
 import type { RunTasks } from "./messages.ts";

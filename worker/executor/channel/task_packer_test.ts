@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
-import { bytesPayload } from "../../../protocol/values/values.ts";
+import { bytesPayload } from "../../../protocol/values/serialize.ts";
 import { TaskPacker } from "./task_packer.ts";
 
 Deno.test("TaskPacker gives medium inputs no buffers of their own unless it is told how to send them", () => {

@@ -16,10 +16,10 @@ import { parentPort, workerData } from "node:worker_threads";
 import { noteDropped } from "../../../internal/v8/shared_memory.ts";
 import { startTaskLoop } from "./setup.ts";
 import { ThreadChannel } from "../channel/thread_channel.ts";
-import { noteProgram } from "./modules/locked_ranges.ts";
+import { noteProgram } from "./modules/lock_file_imports.ts";
 import { movedWith, type ThreadCommand, type ThreadData, type ThreadReport } from "../channel/messages.ts";
 import { shared, transferList } from "../channel/batch_format.ts";
-import { Slots } from "../channel/slots.ts";
+import { Slots } from "../channel/shared_task_status.ts";
 import type { TaskSettings } from "../task_settings.ts";
 
 const data = workerData as ThreadData | null;

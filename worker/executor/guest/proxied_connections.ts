@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { SocketAddress } from "../../../internal/node_conn.ts";
-import type { ExpectedPeer, ProxiedStream } from "../../../internal/task_services.ts";
+import type { SocketAddress } from "../../../internal/node_socket_adapter.ts";
+import type { ExpectedPeer, ProxiedStream } from "../../../internal/task_client_interface.ts";
 import { freeChunk, type ProxyMessage, Receipts } from "../connection_proxy.ts";
 
 type Post = (message: ProxyMessage) => void;

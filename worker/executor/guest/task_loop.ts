@@ -10,21 +10,21 @@ import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { DistributedError } from "../../../internal/errors.ts";
 import { isPromiseLike } from "../../../internal/async/promise_like.ts";
 import { sum } from "../../../internal/sum.ts";
-import type { ClientTask } from "../../../internal/task_services.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
-import { serializeValue, serializeWithoutColumns, typenameOf } from "../../../protocol/values/values.ts";
-import { type Builtins, type Change, isArrayIterationIntact } from "./guards/builtins.ts";
+import type { ClientTask } from "../../../internal/task_client_interface.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
+import { serializeValue, serializeWithoutColumns, typenameOf } from "../../../protocol/values/serialize.ts";
+import { type Builtins, type Change, isArrayIterationIntact } from "./guards/restore_builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
 import { Inbox } from "./batch_queue.ts";
-import { type Batch, Job, TaskInfo } from "./task/job.ts";
+import { type Batch, Job, TaskInfo } from "./task/thread_task_state.ts";
 import { isLargeString, shareString } from "./inputs/large_strings.ts";
 import { GcTrigger } from "./inputs/gc_trigger.ts";
 import { callImportedBy } from "./functions/load_function.ts";
 import { LoadedFunctions } from "./functions/function_cache.ts";
 import { explainImportError } from "./modules/import_errors.ts";
 import { explainPermissionError } from "./guards/missing_permission.ts";
-import { type IoPauses, LONG_MS } from "./io_pauses.ts";
+import { type IoPauses, LONG_MS } from "./yield_for_io.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
 import type { RunTasks, ThreadReport } from "../channel/messages.ts";
 import {
@@ -34,15 +34,15 @@ import {
   type PackedTask,
   type PackedTasks,
 } from "../channel/batch_format.ts";
-import { NOBODY, type Slots, SlotState, STOP, StopRequest } from "../channel/slots.ts";
+import { NOBODY, type Slots, SlotState, STOP, StopRequest } from "../channel/shared_task_status.ts";
 import { RunSpans } from "./task/tracing_spans.ts";
-import { Series } from "./task/series_budget.ts";
+import { Series } from "./task/task_chain_limits.ts";
 import { sparesOf } from "./inputs/spare_buffers.ts";
-import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./functions/stop_checks.ts";
+import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./functions/cancellation_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
 import type { TaskSettings } from "../task_settings.ts";
 import { callLater, callWithin } from "./guards/sync_timeout.ts";
-import { UsedInputs } from "./inputs/used_inputs.ts";
+import { UsedInputs } from "./inputs/release_inputs.ts";
 
 /** Maximum milliseconds that outcomes are buffered. They are flushed before any task that may take longer. */
 const BATCH_MS = 1;

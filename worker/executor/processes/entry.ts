@@ -11,13 +11,13 @@
 
 import process from "node:process";
 import { startTaskLoop } from "../guest/setup.ts";
-import { Slots } from "../channel/slots.ts";
+import { Slots } from "../channel/shared_task_status.ts";
 import { KeptFrames } from "./frame_cache.ts";
 import type { EntryArguments } from "./launch.ts";
 import { commandFrom, encodeReport } from "./ipc_messages.ts";
 import { writeIpcMessage } from "./ipc_framing.ts";
 import { PipedInputGc } from "./piped_input_gc.ts";
-import { startRelay } from "./relay.ts";
+import { startRelay } from "./control_thread.ts";
 import { revokeStartPermissions } from "./start_permissions.ts";
 
 const { stdin, stdout, stderr } = Deno;

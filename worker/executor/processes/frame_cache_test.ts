@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
-import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
 import { type AnyFunction, Harness, success } from "../../../tests/support/executor_harness.ts";
 import { keptBytesOf, KeptFrames, PipedFrames } from "./frame_cache.ts";
 

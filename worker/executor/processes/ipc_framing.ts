@@ -3,7 +3,7 @@
  * followed by opaque buffers that are not copied on the way.
  *
  * {@linkcode IpcReader} and {@linkcode writeIpcMessage} are also sent as source to a thread that can't import
- * modules (`relay.ts`), so they may use only JavaScript built-ins.
+ * modules (`control_thread.ts`), so they may use only JavaScript built-ins.
  *
  * @module
  */

@@ -6,7 +6,12 @@
 
 import { sum } from "../../../internal/sum.ts";
 import { CALLS_MAX } from "../../../protocol/messages/requests/actor_handles.ts";
-import { type FunctionHash, isInteger, isName, isRecord } from "../../../protocol/messages/types/fields.ts";
+import {
+  type FunctionHash,
+  isInteger,
+  isName,
+  isRecord,
+} from "../../../protocol/messages/types/field_validators.ts";
 import type { SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
 import type { LineLevel, ProcessUsage } from "../executor.ts";
 import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../channel/messages.ts";

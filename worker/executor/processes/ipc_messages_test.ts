@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { serializeValue } from "../../../protocol/values/values.ts";
+import { serializeValue } from "../../../protocol/values/serialize.ts";
 import type { ThreadReport } from "../channel/messages.ts";
 import { Packer } from "../channel/batch_format.ts";
 import { KeptFrames, PipedFrames } from "./frame_cache.ts";

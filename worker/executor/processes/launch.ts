@@ -9,7 +9,7 @@ import { join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
 import { PACKAGE } from "../../../internal/modules/package_files.ts";
-import { runtime } from "../../../internal/runtime.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
 import {
   PERMISSION_NAMES,
   type Permissions,
@@ -21,7 +21,7 @@ import type { CallActor } from "../executor.ts";
 import type { StartProxy } from "../connection_proxy.ts";
 import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
-import { flagsWithoutNpm, mayUseNpm } from "./without_npm.ts";
+import { flagsWithoutNpm, mayUseNpm } from "./deny_npm.ts";
 
 /**
  * The command-line argument of a task process. All users of the machine can see it, so it must hold no

@@ -13,7 +13,7 @@ function program(root: string): string {
   return `
     import { ProcessExecutor } from "${root}/worker/executor/processes/process_executor.ts";
     import { encodeMsgpack } from "${root}/protocol/msgpack/msgpack.ts";
-    import { deserializeValue, serializeArguments } from "${root}/protocol/values/values.ts";
+    import { deserializeValue, serializeArguments } from "${root}/protocol/values/serialize.ts";
     const { promise, resolve } = Promise.withResolvers();
     const [mode] = Deno.args;
     const options = { nthreads: 1, onOutcomes: resolve, ...mode !== undefined && { permissions: {} } };

@@ -8,7 +8,7 @@ import { getLogger } from "../../../runtime/config/logging.ts";
 import { warnOfUnknownRegistries } from "../../../runtime/config/npm_registries.ts";
 import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import { bytesText } from "../../../internal/units.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import {
   areSame,
   excessOf,
@@ -25,17 +25,17 @@ import type {
   ProcessUsage,
   StopReason,
 } from "../executor.ts";
-import { SLOTS } from "../channel/slots.ts";
+import { SLOTS } from "../channel/shared_task_status.ts";
 import { heapMibOf, settingsOf } from "../task_settings.ts";
-import { logFromTask } from "../reports.ts";
-import { timeoutError } from "../stop_errors.ts";
+import { logFromTask } from "../failure_and_output_reports.ts";
+import { timeoutError } from "../stopped_task_errors.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import { keptBytesOf } from "./frame_cache.ts";
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
 import { SpareProcesses } from "./spare_processes.ts";
 import { Entry, type ProcessEnd, type ProcessListener, type Sandbox, TaskProcess } from "./task_process.ts";
-import { fetchParser, leaksFiles, mayUseNpm } from "./without_npm.ts";
+import { fetchParser, leaksFiles, mayUseNpm } from "./deny_npm.ts";
 
 const logger = getLogger("distributed.worker.executor");
 

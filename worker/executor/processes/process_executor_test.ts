@@ -1,8 +1,8 @@
 // deno-lint-ignore-file no-console
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
-import { deserializeValue } from "../../../protocol/values/values.ts";
+import { deserializeValue } from "../../../protocol/values/serialize.ts";
 import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { isAlive } from "../../../tests/support/processes.ts";

@@ -14,7 +14,7 @@ import { revokeStartPermissions, type StartPermissions } from "./start_permissio
 const thread = new Worker(threadUrl(new URL("entry.ts", import.meta.url)), { env: SHARE_ENV });
 thread.on("exit", Deno.exit);
 
-const [[port], { becomeRelay }] = await Promise.all([once(thread, "message"), import("./relay.ts")]);
+const [[port], { becomeRelay }] = await Promise.all([once(thread, "message"), import("./control_thread.ts")]);
 // Revoke the start-up permissions in this main thread too, before the first task arrives. Deno checks some
 // imports of a thread against the permissions of its parent.
 revokeStartPermissions(JSON.parse(Deno.args[0] ?? "") as StartPermissions);

@@ -5,17 +5,17 @@
  */
 
 import { timeOrigin } from "../../../internal/async/clock.ts";
-import { runtime } from "../../../internal/runtime.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../../protocol/messages/types/permissions.ts";
 import type { ExecutionOutcome, ExecutionRequest, LineLevel, ProcessUsage, StopReason } from "../executor.ts";
 import { NO_PROXY_ERROR, type ProxyMessage, type ProxyServer, type StartProxy } from "../connection_proxy.ts";
-import { isRegistered } from "../../../runtime/telemetry/api.ts";
+import { isRegistered } from "../../../runtime/telemetry/opentelemetry_api.ts";
 import { TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
 import { CallServer } from "../channel/actor_calls.ts";
 import type { ThreadCommand } from "../channel/messages.ts";
 import { OutcomeKind, type PackedBytes } from "../channel/batch_format.ts";
-import { SLOTS, StopRequest } from "../channel/slots.ts";
+import { SLOTS, StopRequest } from "../channel/shared_task_status.ts";
 import { PipedFrames } from "./frame_cache.ts";
 import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {

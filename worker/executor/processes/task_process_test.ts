@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
-import { serializeArguments } from "../../../protocol/values/values.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { serializeArguments } from "../../../protocol/values/serialize.ts";
 import { OutcomeBatch } from "../guest/outcome_batch.ts";
 import { OutcomeKind } from "../channel/batch_format.ts";
-import { SLOTS } from "../channel/slots.ts";
+import { SLOTS } from "../channel/shared_task_status.ts";
 import { settingsOf } from "../task_settings.ts";
 import { encodeReport, encodeWithdraw } from "./ipc_messages.ts";
 import { encodeIpcMessage, IpcKind } from "./ipc_framing.ts";

@@ -6,7 +6,7 @@
  */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
-import type { Entry } from "./entries.ts";
+import type { Entry } from "./request_records.ts";
 import type { ExecutorThread } from "./thread.ts";
 
 const logger = getLogger("distributed.worker.executor");

@@ -2,8 +2,8 @@ import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { PACKAGE } from "../../../internal/modules/package_files.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
-import { readOnly } from "../../../client/functions/read_only.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { readOnly } from "../../../client/functions/read_only_inputs.ts";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
 import { addToProcessLimit } from "../../../internal/process_memory_limit.ts";
 import { sharedMemory } from "../../../internal/v8/shared_memory.ts";
@@ -14,7 +14,7 @@ import {
   deserializeValue,
   serializeArguments,
   serializeValue,
-} from "../../../protocol/values/values.ts";
+} from "../../../protocol/values/serialize.ts";
 import { copied } from "../../../tests/support/counted_copies.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../tests/support/executor_harness.ts";
 import type { ExecutionRequest } from "../executor.ts";

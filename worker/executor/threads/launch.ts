@@ -10,11 +10,11 @@ import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker
 import { threadUrl } from "../../../internal/modules/import_module.ts";
 import { mayLoadPackage, PACKAGE } from "../../../internal/modules/package_files.ts";
 import { processMemoryLimit } from "../../../internal/process_memory_limit.ts";
-import { runtime } from "../../../internal/runtime.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
 import type {} from "../guest/entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import { CHANNEL_BYTES } from "../channel/thread_channel.ts";
 import type { ThreadData } from "../channel/messages.ts";
-import { Slots } from "../channel/slots.ts";
+import { Slots } from "../channel/shared_task_status.ts";
 import { heapMibOf, type TaskSettings } from "../task_settings.ts";
 
 /** URL of the module that threads run. */

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address } from "../../../protocol/messages/types/fields.ts";
+import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { Harness } from "../../../tests/support/executor_harness.ts";
 import { startThreadsAhead } from "./launch.ts";
 

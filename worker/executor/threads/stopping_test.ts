@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
-import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
-import { deserializeValue } from "../../../protocol/values/values.ts";
+import { deserializeValue } from "../../../protocol/values/serialize.ts";
 import {
   type AnyFunction,
   failure,

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { PACKAGE } from "../../../internal/modules/package_files.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
-import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
 import { Harness, success } from "../../../tests/support/executor_harness.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 
@@ -13,7 +13,7 @@ const ROOT = PACKAGE.href;
  * decodes.
  */
 async function keepsAll(input: string[], root: string): Promise<boolean[]> {
-  const values = await import(`${root}protocol/values/values.ts`);
+  const values = await import(`${root}protocol/values/serialize.ts`);
   const { collectGarbageSync } = await import(`${root}internal/v8/garbage_collection.ts`);
   const heap = () => (collectGarbageSync(), Deno.memoryUsage().heapUsed);
   const fetched: string[] = values.deserializeValue(values.serializeValue(input)); // as its client would

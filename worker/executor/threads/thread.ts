@@ -7,7 +7,7 @@
 import type { MessagePort, Worker } from "node:worker_threads";
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import { messageOf } from "../../../internal/errors.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { CallActor, ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
 import { NO_PROXY_ERROR, type ProxyMessage, type ProxyServer, type StartProxy } from "../connection_proxy.ts";
@@ -22,9 +22,9 @@ import {
   type ThreadReport,
 } from "../channel/messages.ts";
 import { movable, OutcomeKind, type PackedOutcome, shared, transferList } from "../channel/batch_format.ts";
-import { ALL, SLOTS, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
+import { ALL, SLOTS, type Slots, SlotState, StopRequest } from "../channel/shared_task_status.ts";
 import type { TaskSettings } from "../task_settings.ts";
-import { Entries, type Entry } from "./entries.ts";
+import { Entries, type Entry } from "./request_records.ts";
 import { launchThread } from "./launch.ts";
 
 type OutcomeReport = Extract<ThreadReport, { readonly op: "outcomes" }>;

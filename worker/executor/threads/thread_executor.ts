@@ -5,7 +5,7 @@
  */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../../protocol/messages/types/profile.ts";
 import { BaseExecutor } from "../base_executor.ts";
 import { blame, secededLast, withActorCaveat } from "../crash_attribution.ts";
@@ -17,14 +17,14 @@ import type {
   StopReason,
   Threads,
 } from "../executor.ts";
-import { SLOTS } from "../channel/slots.ts";
+import { SLOTS } from "../channel/shared_task_status.ts";
 import { heapMibOf, settingsOf } from "../task_settings.ts";
-import { logFromTask } from "../reports.ts";
-import { timeoutError } from "../stop_errors.ts";
+import { logFromTask } from "../failure_and_output_reports.ts";
+import { timeoutError } from "../stopped_task_errors.ts";
 import { AbandonedThreads } from "./abandoned_threads.ts";
 import { ENTRY } from "./launch.ts";
 import { StackHistory } from "./profile_history.ts";
-import { Entry } from "./entries.ts";
+import { Entry } from "./request_records.ts";
 import { ExecutorThread, type ThreadEnd, type ThreadListener, type ThreadOptions } from "./thread.ts";
 
 const logger = getLogger("distributed.worker.executor");

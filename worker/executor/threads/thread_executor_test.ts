@@ -1,11 +1,11 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { PACKAGE } from "../../../internal/modules/package_files.ts";
-import type { Key } from "../../../protocol/messages/types/fields.ts";
-import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
 import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { programCommand, runToEnd } from "../../../tests/support/processes.ts";
-import { SLOTS } from "../channel/slots.ts";
+import { SLOTS } from "../channel/shared_task_status.ts";
 import { ThreadEndedError, ThreadExecutor } from "./thread_executor.ts";
 
 Deno.test("ThreadExecutor runs functions on values of every family", async () => {
@@ -350,7 +350,7 @@ Deno.test("ThreadExecutor runs from a remote URL, with net and read alone", asyn
   const program = `
     import { ThreadExecutor } from "http://${host}/worker/executor/threads/thread_executor.ts";
     import { encodeMsgpack } from "http://${host}/protocol/msgpack/msgpack.ts";
-    import { deserializeValue, serializeArguments } from "http://${host}/protocol/values/values.ts";
+    import { deserializeValue, serializeArguments } from "http://${host}/protocol/values/serialize.ts";
     const { promise, resolve } = Promise.withResolvers();
     await using executor = await ThreadExecutor.start({ nthreads: 1, onOutcomes: resolve });
     executor.addFunction("f", encodeMsgpack({ kind: "source", name: "f", source: "(x) => x + 1" }));

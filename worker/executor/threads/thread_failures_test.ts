@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
-import { deserializeValue } from "../../../protocol/values/values.ts";
+import { deserializeValue } from "../../../protocol/values/serialize.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 

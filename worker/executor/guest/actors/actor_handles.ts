@@ -15,7 +15,7 @@ import {
   takeCalls,
 } from "../../../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../../../protocol/messages/requests/actors.ts";
-import type { Address, Key } from "../../../../protocol/messages/types/fields.ts";
+import type { Address, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { TaskArguments } from "../../../../protocol/messages/types/run_spec.ts";
 import type { ActorAt } from "../../../../protocol/values/clone/format.ts";
 import { ErrorBuilder } from "../../../../protocol/values/errors/error_builder.ts";

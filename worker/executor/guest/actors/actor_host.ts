@@ -5,7 +5,7 @@
  */
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
-import { findTaskServices } from "../../../../internal/task_services.ts";
+import { findTaskServices } from "../../../../internal/task_client_interface.ts";
 
 type TaskFunction = (...args: unknown[]) => unknown;
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { FunctionHash } from "../../../../protocol/messages/types/fields.ts";
+import type { FunctionHash } from "../../../../protocol/messages/types/field_validators.ts";
 import {
   FunctionLoadError,
   inputUseOfFunction,
@@ -12,7 +12,7 @@ import {
   loadFunction,
   type TaskFunction,
 } from "./load_function.ts";
-import type { CheckSnippets } from "./stop_checks.ts";
+import type { CheckSnippets } from "./cancellation_checks.ts";
 
 /** Maximum number of released functions that stay cached. */
 const RELEASED_MAX = 32;
@@ -38,7 +38,7 @@ export class LoadedFunction {
   longest = Infinity;
   /**
    * Whether the function is compiled, and is known to only read its inputs
-   * (`internal/syntax/plain_reads.ts`).
+   * (`internal/syntax/read_only_analysis.ts`).
    */
   onlyReads = false;
   /** Whether Python is likely to read the function's results. */

@@ -3,8 +3,8 @@
  *
  * A step gets the previous step's result without a copy, except where user code could observe the difference:
  *
- * - A step that is not on the allow-list (`internal/syntax/plain_reads.ts`) may retain its result, as in a
- *   module's cache. A later such step might modify that result, so it gets a copy.
+ * - A step that is not on the allow-list (`internal/syntax/read_only_analysis.ts`) may retain its result, as
+ *   in a module's cache. A later such step might modify that result, so it gets a copy.
  * - A typed array that covers only part of its buffer is copied, because an input from another task always
  *   covers its whole buffer.
  *
@@ -15,15 +15,15 @@ import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
 import { decodeSteps, type FusedStep } from "../../../../protocol/messages/types/fused_steps.ts";
 import { isolated } from "../../../../protocol/framing/payload_copies.ts";
 import { SerializationError } from "../../../../protocol/msgpack/serialized.ts";
-import { isStoredView } from "../../../../protocol/values/clone/stored_views.ts";
+import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";
 import {
   deserializeArguments,
   deserializeValue,
   serializeValue,
-} from "../../../../protocol/values/values.ts";
+} from "../../../../protocol/values/serialize.ts";
 import { currentTask } from "../../current_task.ts";
-import { placeAt } from "../../argument_paths.ts";
-import type { Slots } from "../../channel/slots.ts";
+import { placeAt } from "../../substitute_dependencies.ts";
+import type { Slots } from "../../channel/shared_task_status.ts";
 
 /** The function of one or more steps. */
 export interface StepFunction {

@@ -9,21 +9,21 @@ import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { PACKAGE } from "../../../../internal/modules/package_files.ts";
 import { importModule } from "../../../../internal/modules/import_module.ts";
-import { isRecord } from "../../../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import {
   type InputUse,
   inputUseOf,
   UNKNOWN_USE,
   useOfChain,
-} from "../../../../protocol/messages/types/input_use.ts";
+} from "../../../../protocol/messages/types/input_access_mode.ts";
 import { decodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
 import { type ActorHost, THREAD } from "../actors/actor_host.ts";
-import { isStopPoints, type StopPoints } from "../../../../protocol/messages/types/stop_points.ts";
+import { isStopPoints, type StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
 import { currentTask } from "../../current_task.ts";
 import { Reschedule } from "../../reschedule.ts";
 import { fetchModule } from "../modules/fetch_module.ts";
 import { fusedFunction } from "./fused_function.ts";
-import { findLockedName } from "../modules/locked_ranges.ts";
+import { findLockedName } from "../modules/lock_file_imports.ts";
 import { explainImportError } from "../modules/import_errors.ts";
 import { suggestReadFolder } from "../guards/missing_permission.ts";
 import {
@@ -35,7 +35,7 @@ import {
   withoutVersions,
 } from "../modules/module_versions.ts";
 import { noteInsertions, PREFIX } from "./stack_positions.ts";
-import { CHECKS, type CheckSnippets, withChecks } from "./stop_checks.ts";
+import { CHECKS, type CheckSnippets, withChecks } from "./cancellation_checks.ts";
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "../modules/remote_module_hashes.ts";
 
 /** A function that tasks call. */

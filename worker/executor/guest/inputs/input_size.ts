@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isStoredView } from "../../../../protocol/values/clone/stored_views.ts";
+import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";
 
 /**
  * Roughly the bytes that V8 takes for an object, for a view with its buffer, and for a value in an object.

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { Buffer, isAscii } from "node:buffer";
-import { serializeValue } from "../../../../protocol/values/values.ts";
+import { serializeValue } from "../../../../protocol/values/serialize.ts";
 import { isLargeString, largeAsciiIn, shareString } from "./large_strings.ts";
 import { shared } from "../../channel/batch_format.ts";
 

@@ -3,9 +3,9 @@
  *
  * - A copy of its own. This is the default.
  * - A cached value that earlier tasks of this thread have used. For that, its function must be on the
- *   allow-list (`internal/syntax/plain_reads.ts`), or be marked with `readOnly`. Allow-listed and marked
- *   functions never get the same value, so a wrong mark can harm only other marked functions. A function
- *   that is both counts as allow-listed.
+ *   allow-list (`internal/syntax/read_only_analysis.ts`), or be marked with `readOnly`. Allow-listed and
+ *   marked functions never get the same value, so a wrong mark can harm only other marked functions. A
+ *   function that is both counts as allow-listed.
  * - Views of the stored typed arrays, with no copy at all. Only allow-listed functions get those.
  *
  * @module
@@ -13,17 +13,17 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { getHeapStatistics } from "node:v8";
-import { type InputUse, sharesValues } from "../../../../protocol/messages/types/input_use.ts";
+import { type InputUse, sharesValues } from "../../../../protocol/messages/types/input_access_mode.ts";
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
-import { deserializeValue, serializeValue } from "../../../../protocol/values/values.ts";
-import { watchAdditions } from "./builtin_additions.ts";
-import type { Builtins } from "../guards/builtins.ts";
+import { deserializeValue, serializeValue } from "../../../../protocol/values/serialize.ts";
+import { watchAdditions } from "./added_builtin_properties.ts";
+import type { Builtins } from "../guards/restore_builtins.ts";
 import { InputCache } from "./input_cache.ts";
 import { measureInput } from "./input_size.ts";
-import type { Job } from "../task/job.ts";
+import type { Job } from "../task/thread_task_state.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
 import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
-import { RepeatedDecoding } from "./repeated_decoding.ts";
+import { RepeatedDecoding } from "./repeated_decode_warning.ts";
 import type { TaskSettings } from "../../task_settings.ts";
 
 /** Part of the thread's heap that cached inputs may take. */
@@ -105,8 +105,9 @@ export class SharedInputs {
 
   /**
    * Returns how a task may use its inputs now. The static analysis that proves a function read-only
-   * (`plain_reads.ts`) assumes that the function calls only unmodified built-in methods. So its verdict is
-   * ignored if built-ins were changed, or if the task takes an actor, whose methods can have any name.
+   * (`read_only_analysis.ts`) assumes that the function calls only unmodified built-in methods. So its
+   * verdict is ignored if built-ins were changed, or if the task takes an actor, whose methods can have any
+   * name.
    */
   useFor(declared: InputUse, hasActor: boolean): InputUse {
     if (declared.sharing === "none") return declared;

@@ -7,8 +7,8 @@
 import { bestFit, newSize } from "../../../../internal/v8/buffer_sizes.ts";
 import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../../../internal/v8/shared_memory.ts";
 import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
-import { isStoredView } from "../../../../protocol/values/clone/stored_views.ts";
-import type { Job } from "../task/job.ts";
+import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";
+import type { Job } from "../task/thread_task_state.ts";
 import { bufferAt, isShared, type PackedBytes } from "../../channel/batch_format.ts";
 
 /**

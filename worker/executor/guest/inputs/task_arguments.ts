@@ -7,7 +7,7 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { InputUse } from "../../../../protocol/messages/types/input_use.ts";
+import type { InputUse } from "../../../../protocol/messages/types/input_access_mode.ts";
 import type { ActorAt } from "../../../../protocol/values/clone/format.ts";
 import { decodeColumns } from "../../../../protocol/values/columns/decode.ts";
 import { isColumns } from "../../../../protocol/values/columns/format.ts";
@@ -17,8 +17,8 @@ import {
   deserializeFrame,
   deserializeValue,
   deserializeWithViews,
-} from "../../../../protocol/values/values.ts";
-import type { Batch, Job } from "../task/job.ts";
+} from "../../../../protocol/values/serialize.ts";
+import type { Batch, Job } from "../task/thread_task_state.ts";
 import { largeAsciiIn } from "./large_strings.ts";
 import { FunctionLoadError, inputUseOfFunction, type TaskFunction } from "../functions/load_function.ts";
 import {
@@ -32,7 +32,7 @@ import {
   REUSED_BYTES_MIN,
   unpackPayload,
 } from "../../channel/batch_format.ts";
-import { placeCarried, placeInputs } from "../../argument_paths.ts";
+import { placeCarried, placeInputs } from "../../substitute_dependencies.ts";
 import type { SharedInputs } from "./shared_inputs.ts";
 
 /** What a thread provides for the arguments of its tasks. */

@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 import { importModule } from "../../../../internal/modules/import_module.ts";
 import { lockedPackage } from "../../../../internal/modules/package_versions.ts";
-import { isRecord } from "../../../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { checkPackage, pinPackage } from "./remote_package_pins.ts";
 

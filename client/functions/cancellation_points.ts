@@ -1,0 +1,124 @@
+/**
+ * Finds the stop points of a function: the positions at which the worker inserts cancellation checks.
+ *
+ * There is a stop point in each loop iteration and at each call of an inner function, so the function's own
+ * code can't run for long without passing one. The length argument of `new Array(n)` is a stop point too.
+ * Without it, V8 would not interrupt a loop that allocates arrays of constant length, even if the heap is
+ * full.
+ *
+ * @module
+ */
+
+import { StopPoint, type StopPoints } from "../../protocol/messages/types/cancellation_points.ts";
+import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+
+const LOOPS: ReadonlySet<string> = new Set([
+  "DoWhileStatement",
+  "ForInStatement",
+  "ForOfStatement",
+  "ForStatement",
+  "WhileStatement",
+]);
+
+const FUNCTIONS: ReadonlySet<string> = new Set([
+  "ArrowFunctionExpression",
+  "FunctionDeclaration",
+  "FunctionExpression",
+]);
+
+/** Types of nodes that may end without a semicolon. */
+const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$/;
+
+/**
+ * Returns the stop points of a function.
+ *
+ * @param shift Offset in the parsed string at which the sent source starts.
+ */
+export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
+  const found: (readonly [offset: number, kind: StopPoint])[] = [];
+  // The task function itself needs a stop point only if it is recursive. Otherwise it is entered just once
+  // per task.
+  if (callsItself(fn)) visit(fn, found);
+  else if (nodesIn(fn).some(hasStopPoint)) childrenOf(fn).forEach((child) => visit(child, found));
+  else return [];
+  return found.sort(([a], [b]) => a - b).flatMap(([offset, kind]) => [offset - shift, kind]);
+}
+
+/**
+ * Whether a node needs a cancellation check of its own: a loop, an inner function, or `new Array(n)`. The
+ * node at index 0 is the task function itself, which does not count.
+ */
+function hasStopPoint(node: SyntaxNode, index: number): boolean {
+  return LOOPS.has(node.type) || (index > 0 && FUNCTIONS.has(node.type)) ||
+    lengthOfNewArray(node) !== undefined;
+}
+
+/**
+ * Adds the stop points in `node` to `found`. If two stop points have the same offset, the inner one comes
+ * first.
+ *
+ * @param around End offset of the statement that contains the node.
+ */
+function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoint])[], around = -1): void {
+  const end = STATEMENT.test(node.type) ? node.end : around;
+  const length = lengthOfNewArray(node);
+  if (length !== undefined) found.push([length.start, StopPoint.beforeExpression]);
+  const isLoop = LOOPS.has(node.type);
+  const body = isLoop || FUNCTIONS.has(node.type) ? asNode(node["body"]) : undefined;
+  for (const child of childrenOf(node)) if (child !== body) visit(child, found, end);
+  if (length !== undefined) found.push([length.end, StopPoint.afterExpression]);
+  if (body === undefined) return;
+  if (!isLoop && body.end === end && endsStatement(body)) return visitOperands(body, found, end);
+  const isBlock = body.type === "BlockStatement";
+  if (isBlock) found.push([body.start + 1, StopPoint.inBlock]);
+  else found.push([body.start, isLoop ? StopPoint.beforeStatement : StopPoint.beforeExpression]);
+  visit(body, found, end);
+  if (!isBlock) found.push([body.end, isLoop ? StopPoint.afterStatement : StopPoint.afterExpression]);
+}
+
+/**
+ * Like {@linkcode visit}, for the body of an arrow function after which nothing may be inserted (see
+ * `endsStatement`). The cancellation check wraps only the body's first operand.
+ */
+function visitOperands(
+  body: SyntaxNode,
+  found: (readonly [offset: number, kind: StopPoint])[],
+  around: number,
+): void {
+  let value = body;
+  while (value.type === "AssignmentExpression") value = asNode(value["right"]) as SyntaxNode;
+  const first = asNode(value["test"] ?? value["left"]);
+  if (first === undefined || first.type === "PrivateIdentifier") return visit(body, found, around);
+  found.push([first.start, StopPoint.beforeExpression]);
+  visit(body, found, around);
+  found.push([first.end, StopPoint.afterExpression]);
+}
+
+/**
+ * Whether the body of an arrow function ends in `x++` or `() => {}`. After such an ending, a line that starts
+ * with a bracket is a new statement, even without a semicolon. Wrapping the body in a cancellation check
+ * would add a `)`, and that line would then continue the expression.
+ */
+function endsStatement(body: SyntaxNode): boolean {
+  if (body.type === "BlockStatement") return false;
+  return nodesIn(body).some((node) =>
+    node.end === body.end &&
+    (node.type === "UpdateExpression" && node["prefix"] === false ||
+      node.type === "ArrowFunctionExpression" && asNode(node["body"])?.type === "BlockStatement")
+  );
+}
+
+/** Returns the argument of `Array(n)` or `new Array(n)`. */
+function lengthOfNewArray(node: SyntaxNode): SyntaxNode | undefined {
+  if (node.type !== "NewExpression" && node.type !== "CallExpression") return undefined;
+  if (asNode(node["callee"])?.["name"] !== "Array") return undefined;
+  const [, first, ...others] = childrenOf(node);
+  return others.length > 0 || first?.type === "SpreadElement" ? undefined : first;
+}
+
+/** Whether a function expression mentions its own name. Arrow functions have none. */
+function callsItself(fn: SyntaxNode): boolean {
+  const id = asNode(fn["id"]);
+  return id !== undefined &&
+    nodesIn(fn).some((node) => node !== id && node.type === "Identifier" && node["name"] === id["name"]);
+}

@@ -1,0 +1,353 @@
+/**
+ * Abstracts what differs between Deno, Node and Bun for a client: files, permissions, environment, output,
+ * threads and TCP. APIs that all three have, such as `node:tls` and `node:crypto`, are used directly.
+ * Schedulers and workers require Deno, and use its API directly.
+ *
+ * @module
+ */
+
+import * as modules from "node:module"; // Bun has a part of it
+import { networkInterfaces } from "node:os";
+import process from "node:process";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { parentPort, Worker as NodeThread } from "node:worker_threads";
+import { codeOf, DistributedError, messageOf } from "./errors.ts";
+import { connectNode, type SocketAddress, type TcpConn } from "./node_socket_adapter.ts";
+
+/** A runtime permission. */
+export type Permission =
+  | { readonly name: "read" | "write"; readonly path: string | URL }
+  | { readonly name: "env"; readonly variable?: string }
+  | { readonly name: "sys"; readonly kind: "homedir" }
+  | { readonly name: "net"; readonly host: string };
+
+/**
+ * The category of a failed system call.
+ *
+ * - `"denied"`: refused by the operating system.
+ * - `"unpermitted"`: refused by the runtime's permissions.
+ * - `"no file"`: the path is a directory, or can't lead to a file, as in `/dev/null/x`.
+ * - `"passing"`: any other system error, such as an I/O error or too many open files. It may be transient.
+ */
+export type Fault = "absent" | "denied" | "unpermitted" | "in use" | "no file" | "passing";
+
+/** File metadata, as from `stat`. */
+export interface FileInfo {
+  /** Whether it is a file. */
+  readonly isFile: boolean;
+  /** Whether it is a folder. */
+  readonly isDirectory: boolean;
+  /** Size of the file in bytes. */
+  readonly size: number;
+  /** A string that changes whenever the file is written or replaced. */
+  readonly stamp: string;
+}
+
+/** An address of this machine. */
+export interface MachineAddress {
+  /** Name of the network interface, such as `eth0`. */
+  readonly name: string;
+  /** IP address. */
+  readonly address: string;
+  /** `IPv4` or `IPv6`. */
+  readonly family: string;
+}
+
+/** A handle to a worker thread. */
+export interface Thread {
+  /** Posts a message to the thread. */
+  send(value: unknown): void;
+  /** Terminates the thread. */
+  end(): void;
+}
+
+/** The JavaScript runtime that this process runs on. */
+export interface Runtime {
+  /** Name of the runtime. */
+  readonly name: "Deno" | "Node" | "Bun";
+  /** The flag that allows reading a path. */
+  readonly readFlag: string;
+  /** Command-line arguments. */
+  readonly args: readonly string[];
+  /** URL of the entry module; empty if there is none. */
+  readonly mainModule: string;
+  /** Exits the process. */
+  exit(code: number): never;
+  /** Writes all bytes synchronously. */
+  print(to: "stdout" | "stderr", bytes: Uint8Array): void;
+  /** Adds a signal handler. Returns a function that removes it. */
+  onSignal(signal: ProgramSignal, listener: () => void): () => void;
+  /** Calls `callback` once the main module has been evaluated. Never calls it on Node and Bun. */
+  onceLoaded(callback: () => void): void;
+  /** Whether a permission is granted. Never prompts the user. */
+  may(permission: Permission): boolean;
+  /** Creates the runtime's error for a missing permission. */
+  notAllowed(message: string): Error;
+  /** Categorizes a system or permission error; undefined for other errors. */
+  faultOf(error: unknown): Fault | undefined;
+  /** Returns all environment variables. */
+  environment(): Record<string, string>;
+  /** Returns one environment variable. */
+  variable(name: string): string | undefined;
+  /** Returns the IP addresses of this machine; undefined without the permission to list them. */
+  addresses(): readonly MachineAddress[] | undefined;
+  /** Reads a file. */
+  readFile(path: string): Promise<Uint8Array>;
+  /** Reads a UTF-8 file. `signal` aborts the read. */
+  readText(path: string, signal?: AbortSignal): Promise<string>;
+  /** Reads a file synchronously. */
+  readFileSync(path: string | URL): Uint8Array;
+  /** Reads a UTF-8 file synchronously. */
+  readTextSync(path: string | URL): string;
+  /** Writes a UTF-8 file. A new file gets mode 0600. */
+  writeText(path: string, text: string): Promise<void>;
+  /** Lists the names in a directory. */
+  namesIn(folder: string): string[];
+  /** Returns the metadata of a file. */
+  look(path: string): Promise<FileInfo>;
+  /** Whether there is a folder at `path`. */
+  isFolder(path: string): boolean;
+  /**
+   * Transpiles TypeScript as the runtime does, with an inline source map. Absent on runtimes that have no
+   * public API for it.
+   */
+  readonly compile?: (text: string) => string;
+  /** Opens a TCP connection. `signal` aborts the attempt. */
+  connect(to: SocketAddress, signal?: AbortSignal): Promise<TcpConn>;
+  /** Whether threads are allowed. */
+  mayStartThreads(): boolean;
+  /** Starts a thread that runs a module. `onError` gets its uncaught error, and `onAnswer` its messages. */
+  startThread(
+    module: string,
+    onError: (message: string) => void,
+    onAnswer?: (value: unknown) => void,
+  ): Thread;
+  /** Inside a thread from `startThread`: calls `callback` with each message from the parent. */
+  onValue(callback: (value: unknown) => void): void;
+  /** Inside a thread from `startThread`: posts a message to the parent's `onAnswer`. */
+  answer(value: unknown): void;
+}
+
+/** Signals that this package's command-line programs handle. */
+export type ProgramSignal = "SIGINT" | "SIGTERM" | "SIGBREAK" | "SIGHUP";
+
+/** Error codes for paths that don't lead to a regular file. */
+const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
+
+const DENO: Runtime = {
+  name: "Deno",
+  readFlag: "--allow-read",
+  get args() {
+    return Deno.args;
+  },
+  get mainModule() {
+    return Deno.mainModule ?? ""; // threads have none
+  },
+  exit: (code) => Deno.exit(code),
+  print(to, bytes) {
+    for (let written = 0; written < bytes.length;) written += Deno[to].writeSync(bytes.subarray(written));
+  },
+  onSignal(signal, listener) {
+    Deno.addSignalListener(signal, listener);
+    return () => Deno.removeSignalListener(signal, listener);
+  },
+  onceLoaded: (callback) => globalThis.addEventListener("load", callback, { once: true }),
+  may: (permission) => Deno.permissions.querySync(permission).state === "granted",
+  notAllowed: (message) => new Deno.errors.NotCapable(message),
+  faultOf(error) {
+    if (error instanceof Deno.errors.NotFound) return "absent";
+    if (error instanceof Deno.errors.NotCapable) return "unpermitted";
+    if (error instanceof Deno.errors.PermissionDenied) return "denied";
+    if (error instanceof Deno.errors.AddrInUse) return "in use";
+    if (NO_FILE.includes(codeOf(error))) return "no file";
+    // Match the message, as Deno sets no code for some errors, such as ESTALE and ENFILE.
+    return /\(os error \d+\)/.test(messageOf(error)) ? "passing" : undefined;
+  },
+  environment: () => Deno.env.toObject(),
+  variable: (name) => Deno.env.get(name),
+  addresses() {
+    const { state } = Deno.permissions.querySync({ name: "sys", kind: "networkInterfaces" });
+    return state === "granted" ? Deno.networkInterfaces() : undefined;
+  },
+  readFile: (path) => Deno.readFile(path),
+  readText: (path, signal) => Deno.readTextFile(path, signal === undefined ? {} : { signal }),
+  readFileSync: (path) => Deno.readFileSync(path),
+  readTextSync: (path) => Deno.readTextFileSync(path),
+  writeText: (path, text) => Deno.writeTextFile(path, text, { mode: 0o600 }),
+  namesIn: (folder) => Array.from(Deno.readDirSync(folder), ({ name }) => name),
+  async look(path) {
+    const { isFile, isDirectory, size, mtime, ino, dev } = await Deno.stat(path);
+    return { isFile, isDirectory, size, stamp: `${mtime?.getTime()} ${size} ${ino} ${dev}` };
+  },
+  isFolder: (path) => Deno.statSync(path).isDirectory,
+  compile: (text) => modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true }),
+  connect: ({ hostname, port }, signal) =>
+    Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),
+  mayStartThreads: () => true,
+  startThread(module, onError, onAnswer) {
+    const thread = new Worker(module, { type: "module" });
+    thread.addEventListener("message", ({ data }) => onAnswer?.(data));
+    thread.addEventListener("error", (event) => {
+      event.preventDefault(); // otherwise the error would end the process
+      onError(event.message);
+    });
+    return { send: (value) => thread.postMessage(value), end: () => thread.terminate() };
+  },
+  onValue: (callback) =>
+    globalThis.addEventListener("message", (event) => {
+      if (event instanceof MessageEvent) callback(event.data);
+    }),
+  answer: (value) => (globalThis as unknown as MessagePort).postMessage(value),
+};
+
+/** Categories of Node's error codes. */
+const FAULTS: Readonly<Record<string, Fault>> = {
+  ENOENT: "absent",
+  EACCES: "denied",
+  EPERM: "denied",
+  ERR_ACCESS_DENIED: "unpermitted",
+  EADDRINUSE: "in use",
+};
+
+/** Loads `node:fs` lazily. A static import would add 9 ms to each start on Deno, which doesn't need it. */
+const fs = () => process.getBuiltinModule("node:fs");
+
+/** Node's permission API; undefined unless Node runs with `--permission`. */
+function nodePermissions(): { has(scope: string, path?: string): boolean } | undefined {
+  return process.permission;
+}
+
+function nodeMay(permission: Permission): boolean {
+  if (!("path" in permission)) return true;
+  const path = permission.path instanceof URL ? fileURLToPath(permission.path) : permission.path;
+  return nodePermissions()?.has(`fs.${permission.name}`, path) ?? true;
+}
+
+const NODE: Runtime = {
+  name: "Bun" in globalThis ? "Bun" : "Node",
+  readFlag: "--allow-fs-read",
+  get args() {
+    return process.argv.slice(2);
+  },
+  get mainModule() {
+    const [, path] = process.argv;
+    return path === undefined ? "" : pathToFileURL(path).href;
+  },
+  exit: (code) => process.exit(code),
+  print(to, bytes) {
+    const file = to === "stdout" ? 1 : 2;
+    let written = 0;
+    try {
+      while (written < bytes.length) written += fs().writeSync(file, bytes, written);
+    } catch (error) {
+      if (codeOf(error) !== "EAGAIN") throw error;
+      process[to].write(bytes.subarray(written)); // the pipe is full, so write asynchronously
+    }
+  },
+  onSignal(signal, listener) {
+    process.on(signal, listener);
+    return () => process.off(signal, listener);
+  },
+  onceLoaded: () => {},
+  may: nodeMay,
+  notAllowed: (message) => Object.assign(new Error(message), { code: "ERR_ACCESS_DENIED" }),
+  faultOf(error) {
+    if (NO_FILE.includes(codeOf(error))) return "no file";
+    return FAULTS[codeOf(error)] ?? (error instanceof Error && "syscall" in error ? "passing" : undefined);
+  },
+  environment() {
+    const all = Object.entries(process.env);
+    return Object.fromEntries(all.flatMap(([name, value]) => value === undefined ? [] : [[name, value]]));
+  },
+  variable: (name) => process.env[name],
+  addresses: () =>
+    Object.entries(networkInterfaces()).flatMap(([name, own = []]) => own.map((one) => ({ name, ...one }))),
+  // A plain `Uint8Array`, because some methods of `Buffer` behave differently.
+  readFile: async (path) => new Uint8Array(await fs().promises.readFile(path)),
+  readText: (path, signal) => fs().promises.readFile(path, { encoding: "utf8", signal }),
+  readFileSync: (path) => fs().readFileSync(path),
+  readTextSync: (path) => fs().readFileSync(path, "utf8"),
+  writeText: (path, text) => fs().promises.writeFile(path, text, { mode: 0o600 }),
+  namesIn: (folder) => fs().readdirSync(folder),
+  async look(path) {
+    const stats = await fs().promises.stat(path);
+    const { size, mtimeMs, ino, dev } = stats;
+    return {
+      isFile: stats.isFile(),
+      isDirectory: stats.isDirectory(),
+      size,
+      stamp: `${mtimeMs} ${size} ${ino} ${dev}`,
+    };
+  },
+  isFolder: (path) => fs().statSync(path).isDirectory(),
+  connect: connectNode,
+  mayStartThreads: () => nodePermissions()?.has("worker") ?? true,
+  startThread(module, onError, onAnswer) {
+    const thread = new NodeThread(new URL(module));
+    thread.on("message", (value) => onAnswer?.(value));
+    thread.on("error", (error) => onError(String(error)));
+    return { send: (value) => thread.postMessage(value), end: () => void thread.terminate() };
+  },
+  onValue: (callback) => parentPort?.on("message", callback),
+  answer: (value) => parentPort?.postMessage(value),
+};
+
+/** The runtime of this program. */
+export const runtime: Runtime = "Deno" in globalThis ? DENO : NODE;
+
+/** Name of the environment variable that holds the user's home directory. */
+export const HOME: string = process.platform === "win32" ? "USERPROFILE" : "HOME";
+
+/** Whether the `cause` of an error is a system error that may be transient. */
+export function mayPass(error: unknown): boolean {
+  return error instanceof Error && runtime.faultOf(error.cause) === "passing";
+}
+
+/** The oldest supported Deno release. The TLS implementation of 2.8 crashes the process. */
+const OLDEST_DENO = "2.9.6";
+
+/**
+ * Refuses a Deno that is too old.
+ *
+ * @throws {DistributedError} With code `"NEEDS_DENO"`.
+ */
+export function refuseOldDeno(): void {
+  if (runtime.name !== "Deno") return;
+  const order = (version: string) => version.replace(/\d+/g, (number) => number.padStart(9, "0"));
+  if (order(Deno.version.deno) >= order(OLDEST_DENO)) return;
+  throw new DistributedError(
+    "NEEDS_DENO",
+    `@dask/distributed needs Deno ${OLDEST_DENO} or later, and this is ${Deno.version.deno}: run "deno upgrade"`,
+  );
+}
+
+/**
+ * Throws if this package runs in a `node:vm` context. There, byte arrays and errors created by Node fail
+ * `instanceof` checks, so certificates would seem to be missing, and data read from sockets would be dropped.
+ *
+ * @throws {DistributedError} With code `"OTHER_REALM"`.
+ */
+export function refuseOtherRealm(): void {
+  if (runtime.name === "Deno" || process.getBuiltinModule("node:buffer").Buffer instanceof Object) return;
+  throw new DistributedError(
+    "OTHER_REALM",
+    `@dask/distributed was loaded into a node:vm context, whose built-in classes differ from ${runtime.name}'s own. ` +
+      "Run Jest with --runner=jest-light-runner, and Vitest with --pool=forks",
+  );
+}
+
+/**
+ * Throws unless this process runs on a supported version of Deno.
+ *
+ * @param what What was called, such as `"Scheduler.start"`.
+ * @throws {DistributedError} On Node, Bun and a Deno that is too old; its code is `"NEEDS_DENO"`.
+ */
+export function needsDeno(what: string): void {
+  if (runtime.name === "Deno") return refuseOldDeno();
+  throw new DistributedError(
+    "NEEDS_DENO",
+    `${what} needs Deno, and this is ${runtime.name}: only the client is supported here. Run schedulers and ` +
+      `workers with Deno (npx -y deno run --allow-net --allow-read jsr:@dask/distributed/scheduler), and connect ` +
+      `by Client.connect(address)`,
+  );
+}

@@ -1,0 +1,125 @@
+/**
+ * Finds properties that a function or class reads on itself (such as `fn.cache`) but does not define in its
+ * source. A copy rebuilt from the source on a worker would lack them.
+ *
+ * @module
+ */
+
+import { findDependencies } from "./free_variables.ts";
+import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.ts";
+
+/** Whether the code reads a property that a copy rebuilt from its source would lack. */
+export type PropertyTest = (key: string | symbol) => boolean;
+
+/** Properties that the engine gives to functions. */
+const BUILT_IN: readonly string[] = ["length", "name", "prototype", "arguments", "caller"];
+/** Operators that create a property if it is missing, as for a cache. */
+const DEFINING: ReadonlySet<unknown> = new Set(["=", "??=", "||="]);
+/** Stands for a name that is not known before the code runs. */
+const ANY = "";
+/** Functions of `Object` that can read any property of an argument. */
+const LISTING = /^(assign|create|entries|keys|values|hasOwn|getOwnProperty.*)$/;
+/** Functions of `Object` that return their first argument. */
+const RETURNING = /^(assign|definePropert.*|freeze|seal|preventExtensions|setPrototypeOf)$/;
+
+/** Returns the {@linkcode PropertyTest} for a function; undefined if it reads none of its own properties. */
+export function findOwnProperties(fn: SyntaxNode): PropertyTest | undefined {
+  const name = asNode(fn["id"])?.["name"];
+  if (name === undefined) return undefined;
+  const test = testOf(fn, (node) => node["name"] === name, []);
+  if (test === undefined) return undefined;
+  const isShadowed = !findDependencies({ ...fn, id: null }).free.some((use) => use.name === name);
+  return isShadowed ? undefined : test;
+}
+
+/**
+ * Returns the {@linkcode PropertyTest} for a class; undefined if it reads no static property, or has a static
+ * block, which could define any.
+ */
+export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined {
+  const members = nodesOf(asNode(type["body"])?.["body"]);
+  if (members.some((member) => member.type === "StaticBlock")) return undefined;
+  const statics = members.filter((member) => member["static"] === true);
+  const name = asNode(type["id"])?.["name"];
+  const isClass = (node: SyntaxNode): boolean => {
+    if (node.type === "Identifier") return node["name"] === name;
+    if (node.type !== "ThisExpression") return nameOf(node) === "constructor";
+    return statics.some(({ start, end }) => start <= node.start && node.end <= end);
+  };
+  return testOf(type, isClass, statics.map(knownKeyOf));
+}
+
+/** Builds the test from the properties read on nodes that match `namesOwner`; undefined if none is read. */
+function testOf(
+  root: SyntaxNode,
+  namesOwner: (node: SyntaxNode) => boolean,
+  declared: readonly string[],
+): PropertyTest | undefined {
+  const isOwner = (node: SyntaxNode): boolean =>
+    namesOwner(node) ||
+    (RETURNING.test(objectFunctionOf(node)) && nodesOf(node["arguments"]).slice(0, 1).some(isOwner));
+  const used = new Set<string | symbol>();
+  const defined = new Set<string | symbol>([...BUILT_IN, ...declared]);
+  for (const parent of nodesIn(root)) {
+    for (const node of childrenOf(parent)) {
+      if (isOwner(node)) {
+        const given = namesGiven(parent, node);
+        for (const name of given ?? []) defined.add(name);
+        if (given === undefined) { for (const name of namesRead(parent, node)) used.add(name); }
+      }
+      const object = asNode(node["object"]);
+      if (object === undefined || !isOwner(object)) continue;
+      if (node === parent["left"] && DEFINING.has(parent["operator"])) defined.add(knownKeyOf(node));
+      if (nameOf(node) === "hasOwnProperty") used.add(literalOf(nodesOf(parent["arguments"])[0]));
+    }
+  }
+  if (used.size === 0) return undefined;
+  const usesAny = used.has(ANY) && !defined.has(ANY);
+  return (key) => !defined.has(key) && (usesAny || used.has(key));
+}
+
+/**
+ * Returns the property names that `parent` reads on `owner`. Passing `owner` to a function counts as no read.
+ */
+function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
+  if (owner === parent["object"]) return [knownKeyOf(parent)];
+  const [target, key] = nodesOf(parent["arguments"]);
+  if (owner === target && /^(get|has)$/.test(objectFunctionOf(parent, "Reflect"))) return [literalOf(key)];
+  if (owner === parent["right"] && parent["operator"] === "in") return [literalOf(asNode(parent["left"]))];
+  const pattern = asNode(parent["id"] ?? parent["left"]);
+  if (pattern?.type === "ObjectPattern") return nodesOf(pattern["properties"]).map(knownKeyOf);
+  const isListed = LISTING.test(objectFunctionOf(parent)) || parent.type === "ForInStatement";
+  return isListed || parent.type === "SpreadElement" ? [ANY] : [];
+}
+
+/**
+ * Returns the property names that a call such as `Object.assign` defines on `owner`; undefined for other
+ * nodes.
+ */
+function namesGiven(parent: SyntaxNode, owner: SyntaxNode): readonly string[] | undefined {
+  const [target, ...rest] = nodesOf(parent["arguments"]);
+  if (target !== owner) return undefined;
+  const name = objectFunctionOf(parent);
+  if (name === "defineProperty") return [literalOf(rest[0])];
+  if (name !== "assign" && name !== "defineProperties") return undefined;
+  return rest.flatMap((source) => nodesOf(source["properties"]).map(knownKeyOf));
+}
+
+/** For a call such as `Object.keys(…)`, returns `"keys"`. Empty if the node calls no method of `object`. */
+function objectFunctionOf(call: SyntaxNode, object = "Object"): string {
+  const callee = asNode(call["callee"]);
+  return callee !== undefined && asNode(callee["object"])?.["name"] === object ? keyOf(callee) : "";
+}
+
+/** Like `keyOf`, but a private name keeps its `#`, and a template with substitutions can be any name. */
+function knownKeyOf(property: SyntaxNode): string {
+  const key = asNode(property["key"] ?? property["property"]);
+  if (key?.type === "PrivateIdentifier") return `#${keyOf(property)}`;
+  return nodesOf(key?.["expressions"]).length > 0 ? ANY : keyOf(property);
+}
+
+/** Returns the property name given by a literal or a private name; `ANY` for other expressions. */
+function literalOf(node: SyntaxNode | undefined): string {
+  if (node?.type === "PrivateIdentifier") return `#${node["name"]}`;
+  return node?.type === "Literal" ? String(node["value"]) : ANY;
+}

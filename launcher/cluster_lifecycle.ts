@@ -1,0 +1,354 @@
+/**
+ * Starts, scales and stops a scheduler and its workers. Used by the clusters of `deploy/`, and by a client
+ * that connects without an address. Source: `distributed/deploy/spec.py`.
+ *
+ * @module
+ */
+
+import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
+import type { Config } from "../runtime/config/config.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import { Deadline, type DeadlineOptions, orAborted } from "../internal/async/deadline.ts";
+import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
+import type { Security } from "../security/security.ts";
+import { type Adaptive, AdaptiveLoop, adaptiveSettings, type AdaptOptions } from "./adaptive.ts";
+import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
+import { checkedRole, Member } from "./managed_worker.ts";
+import { SchedulerControl } from "./scheduler_requests.ts";
+import type { ClusterPlan, ClusterRole, StartWorker } from "./spec.ts";
+
+const logger = getLogger("distributed.deploy");
+
+/** A scheduler and workers. */
+export class ClusterRoles {
+  /** Certificates of the cluster and its clients; absent without TLS. */
+  readonly security: Security | undefined;
+  /** Configuration of the cluster and its clients. */
+  readonly config: Config;
+  /** See `Cluster.finished`. */
+  readonly finished: Promise<void>;
+  readonly #finish = Promise.withResolvers<void>();
+  readonly #plan: ClusterPlan;
+  readonly #platform: Platform;
+  readonly #scheduler: ClusterRole;
+  readonly #control: SchedulerControl;
+  /** Workers by name, in start order. */
+  readonly #members = new Map<string, Member>();
+  /** Retirements in progress: workers being drained and closed. */
+  readonly #departures = new Set<Promise<void>>();
+  #nextName = 0;
+  /** The latest scaling operation; the next one waits for it. */
+  #scaling: Promise<void> = Promise.resolve();
+  #adaptive: AdaptiveLoop | undefined;
+  readonly #closed = new AbortController();
+  #closing: Promise<void> | undefined;
+
+  private constructor(plan: ClusterPlan, scheduler: ClusterRole) {
+    const { security, config, platform = systemPlatform } = plan;
+    this.security = security;
+    this.config = config;
+    this.finished = this.#finish.promise;
+    this.#plan = plan;
+    this.#platform = platform;
+    this.#scheduler = scheduler;
+    this.#control = new SchedulerControl({ address: this.schedulerAddress, security, config, platform });
+    // Close the cluster when the scheduler stops, as when a client shuts it down.
+    scheduler.finished
+      .catch((error) => logger.error(`The scheduler failed: ${messageOf(error)}`))
+      .then(() => this.close())
+      .catch((error) => logger.error(`Cannot close the ${plan.name}: ${messageOf(error)}`));
+  }
+
+  /** Starts the scheduler and the first workers, and waits until they run. */
+  static async start(plan: ClusterPlan, options: DeadlineOptions): Promise<ClusterRoles> {
+    using deadline = new Deadline(
+      options,
+      (ms) => new TimeoutError(`The ${plan.name} did not start within ${ms} ms`),
+      plan.platform?.clock,
+    );
+    const signal = deadline.signal ?? new AbortController().signal;
+    await using starting = new AsyncDisposableStack();
+    starting.defer(() => plan.owned?.[Symbol.dispose]());
+    signal.throwIfAborted();
+    const lostMs = lostWorkerTimeout(plan.config);
+    const scheduler = checkedRole("scheduler", await plan.scheduler({ signal }));
+    const roles = new ClusterRoles(plan, scheduler);
+    starting.move();
+    try {
+      signal.throwIfAborted();
+      const more = plan.nWorkers > 0 ? roles.#newWorkers(plan.nWorkers) : [];
+      await roles.#add([...Object.entries(plan.workers), ...more], signal);
+    } catch (error) {
+      await roles.close();
+      throw error;
+    }
+    const { clock } = roles.#platform;
+    const members = () => roles.#members.values();
+    void endLostWorkers({ clock, control: roles.#control, members }, lostMs, roles.#closed.signal);
+    return roles;
+  }
+
+  /** Address of the scheduler. */
+  get schedulerAddress(): Address {
+    return this.#scheduler.address as Address;
+  }
+
+  /** URL of the dashboard; undefined if there is none. */
+  get dashboardLink(): string | undefined {
+    return this.#scheduler.dashboardLink;
+  }
+
+  /** Addresses of the workers by name, excluding workers that are starting or leaving. */
+  get workers(): ReadonlyMap<string, Address> {
+    const running = new Map<string, Address>();
+    for (const { name, address, isLeaving, isGone } of this.#members.values()) {
+      if (address !== undefined && !isLeaving && !isGone) running.set(name, address);
+    }
+    return running;
+  }
+
+  /** See `Cluster.scale`. */
+  async scale(nWorkers: number, options: DeadlineOptions): Promise<void> {
+    this.checkOpen("scale");
+    using deadline = new Deadline(
+      { signal: this.untilClosed(options.signal), timeout: options.timeout },
+      (ms) => new TimeoutError(`The cluster did not reach ${nWorkers} workers within ${ms} ms`),
+      this.#platform.clock,
+    );
+    const signal = deadline.signal ?? this.#closed.signal;
+    signal.throwIfAborted();
+    this.#adaptive?.stop();
+    const previous = this.#scaling.catch(() => {}); // the caller of that operation gets its error
+    const mine = orAborted(previous, signal).then(() => this.#scale(nWorkers, signal));
+    // The next scaling operation waits for this one and for the previous one, even if this one was aborted
+    // before it started.
+    this.#scaling = mine.catch(() => previous);
+    await mine;
+  }
+
+  /** See `Cluster.adapt`. */
+  adapt(options: AdaptOptions): Adaptive {
+    this.checkOpen("adapt");
+    if (this.#plan.worker === undefined) throw this.#cannotGrow();
+    const settings = adaptiveSettings(options, this.config, this.#plan.maximum);
+    this.#adaptive?.stop();
+    const previous = this.#scaling;
+    const adaptive = new AdaptiveLoop(settings, {
+      clock: this.#platform.clock,
+      control: this.#control,
+      staying: () => [...this.#members.values()].filter(({ isLeaving }) => !isLeaving),
+      start: (count) =>
+        this.#newWorkers(count).map(([name, start]) => this.#begin(name, start, this.#closed.signal)),
+      close: (members) => this.#depart(() => this.#closeSpared(members)),
+    });
+    this.#adaptive = adaptive;
+    this.#scaling = previous.catch(() => {}).then(() => adaptive.run());
+    return adaptive;
+  }
+
+  /** Aborts the current scaling operation, and prevents further ones. Idempotent. */
+  async stopScaling(): Promise<void> {
+    this.#closed.abort(this.#closedError("continue"));
+    this.#adaptive?.stop();
+    await this.#scaling.catch(() => {}); // the caller of that operation gets its error
+  }
+
+  /** Stops workers and the scheduler. Idempotent. */
+  close(): Promise<void> {
+    return this.#closing ??= this.#close().finally(this.#finish.resolve);
+  }
+
+  /** Whether the cluster is neither closed nor closing. It closes with its scheduler, too. */
+  get isOpen(): boolean {
+    return !this.#closed.signal.aborted;
+  }
+
+  /** Returns a signal that is aborted with `signal`, or when the cluster begins to close. */
+  untilClosed(signal: AbortSignal | undefined): AbortSignal {
+    return AbortSignal.any([this.#closed.signal, ...signal === undefined ? [] : [signal]]);
+  }
+
+  /** @throws {DistributedError} If the cluster is closed or closing. `what` names the refused action. */
+  checkOpen(what: string): void {
+    if (!this.isOpen) throw this.#closedError(what);
+  }
+
+  #closedError(what: string): DistributedError {
+    return new DistributedError("CLUSTER_CLOSED", `Cannot ${what}: this ${this.#plan.name} is closed`);
+  }
+
+  #cannotGrow(): DistributedError {
+    return new DistributedError(
+      "CLUSTER_FIXED",
+      `This ${this.#plan.name} can't start more workers: the option "worker" was not given`,
+    );
+  }
+
+  async #scale(nWorkers: number, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    // Loop, because a client can retire workers in the meantime.
+    for (;;) {
+      const staying = await this.#staying(signal);
+      const missing = nWorkers - staying.length;
+      const starting = staying.filter((member) => member.isStarting);
+      if (missing > 0) await this.#add(this.#newWorkers(missing), signal);
+      else if (missing < 0) await this.#leave(await this.#dispensable(staying, -missing, signal), signal);
+      else if (starting.length === 0) break;
+      else await orAborted(Promise.allSettled(starting.map(({ started }) => started)), signal);
+    }
+    this.#closeGone(nWorkers);
+  }
+
+  /**
+   * Closes workers that the scheduler does not list. If a nanny restarted such a worker, the cluster would
+   * have more than `nWorkers` workers. Workers from the `workers` option can't be recreated, so they are
+   * closed only if `nWorkers` is 0.
+   */
+  #closeGone(nWorkers: number): void {
+    const gone = [...this.#members.values()].filter(({ name, isGone, isLeaving }) =>
+      isGone && !isLeaving && (nWorkers === 0 || !Object.hasOwn(this.#plan.workers, name))
+    );
+    if (gone.length === 0) return;
+    // Don't wait for the lost workers to close, because their machines may be unreachable.
+    this.#leave(gone, this.#closed.signal).catch((error) => {
+      if (this.isOpen) logger.warning(`Cannot close a worker that was lost: ${messageOf(error)}`);
+    });
+  }
+
+  /** Returns the workers that are neither leaving nor gone, newest last. */
+  async #staying(signal: AbortSignal): Promise<Member[]> {
+    if (this.#members.size > 0) {
+      const statuses = await this.#control.statuses(signal);
+      for (const member of this.#members.values()) {
+        member.isGone = !member.isStarting &&
+          (statuses.get(member.name)?.startsWith("closing") ?? true);
+      }
+    }
+    return [...this.#members.values()].filter(({ isLeaving, isGone }) => !isLeaving && !isGone);
+  }
+
+  /**
+   * Chooses `count` workers to retire. Picks the newest, as Dask does (`SpecCluster.scale`), but idle workers
+   * first, then busy ones, then those that can't be drained. Workers with actors go last, because a task can
+   * run again but an actor can't.
+   */
+  async #dispensable(staying: readonly Member[], count: number, signal: AbortSignal): Promise<Member[]> {
+    // A worker can be running tasks before its start function returns. Only one that the scheduler does not
+    // list is sure to hold nothing.
+    const known = await this.#control.statuses(signal);
+    const movable = new Set(await this.#control.workersToClose(0, signal));
+    const canLeave = ({ name }: Member) => !known.has(name) || movable.has(name);
+    const others = staying.filter((member) => !canLeave(member));
+    if (others.length > 1) {
+      const withActors = await this.#control.workersWithActors(signal);
+      others.sort((left, right) => Number(withActors.has(right.name)) - Number(withActors.has(left.name)));
+    }
+    const idleNames = new Set(await this.#control.idleWorkers(signal));
+    const { busy = [], idle = [] } = Object.groupBy(
+      staying.filter(canLeave),
+      ({ name }) => known.has(name) && !idleNames.has(name) ? "busy" : "idle",
+    );
+    const leaving = [...others, ...busy, ...idle].slice(-count);
+    const lossy = leaving.filter((member) => !canLeave(member)).map(({ name }) => `"${name}"`);
+    if (lossy.length > 0) {
+      logger.warning(
+        `Closing workers that have actors or seceded tasks, because no other worker is left to close: ` +
+          `${lossy.join(", ")}. Their actors are lost, and their seceded tasks will run again`,
+      );
+    }
+    return leaving;
+  }
+
+  #newWorkers(count: number): (readonly [name: string, start: StartWorker])[] {
+    const { worker } = this.#plan;
+    if (worker === undefined) throw this.#cannotGrow();
+    return Array.from({ length: count }, () => {
+      while (Object.hasOwn(this.#plan.workers, this.#nextName)) this.#nextName++;
+      // `local.ts` pre-starts processes under these names.
+      return [String(this.#nextName++), worker] as const;
+    });
+  }
+
+  #begin(name: string, start: StartWorker, signal: AbortSignal): Member {
+    const member = new Member({
+      name,
+      start,
+      registered: this.#plan.isNameAsked === true ? this.#registered : undefined,
+      scheduler: this.schedulerAddress,
+      signal,
+      onEnd: () => this.#members.delete(name),
+    });
+    this.#members.set(name, member);
+    return member;
+  }
+
+  readonly #registered = async (name: string, signal: AbortSignal): Promise<void> => {
+    const timeoutMs = lostWorkerTimeout(this.config);
+    if (await this.#control.hasRegistered(name, timeoutMs, signal)) return;
+    throw new TimeoutError(
+      `Worker "${name}" did not register under its name within ${
+        timeoutMs / 1000
+      } s after its start, and was ` +
+        `closed. The function that starts a worker must pass its name argument on to the worker. If workers need ` +
+        `more time, set distributed.deploy.lost-worker-timeout`,
+    );
+  };
+
+  /**
+   * Starts workers, and waits for all of them. If one fails to start, this throws its error, and the other
+   * workers keep running.
+   */
+  async #add(workers: readonly (readonly [string, StartWorker])[], signal: AbortSignal): Promise<void> {
+    const members = workers.map(([name, start]) => this.#begin(name, start, signal));
+    const started = await Promise.allSettled(members.map((member) => member.started));
+    const failed = started.find((result) => result.status === "rejected");
+    if (failed !== undefined) throw failed.reason;
+  }
+
+  /**
+   * Retires workers. Their results are moved to the other workers first. A result that no other worker can
+   * hold is lost, and computed again when workers join. Retirement continues if the caller stops waiting.
+   */
+  async #leave(leaving: readonly Member[], signal: AbortSignal): Promise<void> {
+    for (const member of leaving) member.isLeaving = true;
+    await orAborted(this.#depart(() => this.#empty(leaving)), signal);
+  }
+
+  /** Runs `empty`, and tracks it as a retirement in progress until it settles. */
+  #depart(empty: () => Promise<void>): Promise<void> {
+    const departure = empty();
+    this.#departures.add(departure);
+    const forget = () => void this.#departures.delete(departure);
+    departure.then(forget, forget);
+    return departure;
+  }
+
+  async #empty(leaving: readonly Member[]): Promise<void> {
+    try {
+      // Include starting workers, which may have registered. The scheduler ignores unknown names.
+      await this.#control.retire(leaving.map(({ name }) => name), true);
+    } finally {
+      await Promise.all(leaving.map((member) => member.close()));
+    }
+  }
+
+  /** Closes workers for adaptive scaling. A worker whose results can't be moved keeps running. */
+  async #closeSpared(members: readonly Member[]): Promise<void> {
+    const safe = await this.#control.retire(members.map(({ name }) => name));
+    const emptied = members.filter(({ name }) => safe.has(name));
+    // Aborting a start can be slow, and the next poll must not wait for it.
+    await Promise.all(emptied.map((member) => member.isStarting ? void member.close() : member.close()));
+  }
+
+  async #close(): Promise<void> {
+    await this.stopScaling();
+    // A worker that fails to close must not keep the other workers and the scheduler running.
+    const ends = await Promise.allSettled(Array.from(this.#members.values(), (member) => member.close()));
+    await this.#control[Symbol.asyncDispose]();
+    await this.#scheduler.close();
+    await Promise.allSettled(this.#departures); // whoever started a retirement gets its error
+    this.#plan.owned?.[Symbol.dispose]();
+    for (const end of ends) if (end.status === "rejected") throw end.reason;
+  }
+}

@@ -1,0 +1,158 @@
+/**
+ * The requests that a cluster sends to its scheduler, local or remote.
+ *
+ * @module
+ */
+
+import { commOptions } from "../comm/core/options_from_config.ts";
+import type { Platform } from "../comm/core/injected_dependencies.ts";
+import type { Config } from "../runtime/config/config.ts";
+import { orAborted } from "../internal/async/deadline.ts";
+import type { Address, WorkerStatus } from "../protocol/messages/types/field_validators.ts";
+import { CLOSES_ANYWAY } from "../protocol/messages/requests/membership.ts";
+import type { FieldsOf, Operation } from "../protocol/messages/types/operation_table.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { ConnectionPool } from "../comm/rpc/pool.ts";
+import { Credentials } from "../security/live/certificate_watcher.ts";
+import type { Security } from "../security/security.ts";
+
+/** Milliseconds between polls of Python's scheduler while waiting for a worker to register. */
+const PAUSE_MS = 100;
+
+/** Where the scheduler is, and how it is reached. */
+export interface ControlOptions {
+  /** The scheduler's address. */
+  readonly address: Address;
+  /** Certificates; the client certificate is used. */
+  readonly security: Security | undefined;
+  /** Configuration. */
+  readonly config: Config;
+  /** Clock, ids and network. */
+  readonly platform: Platform;
+}
+
+/** A cluster's connection to its scheduler, opened on the first request. */
+export class SchedulerControl implements AsyncDisposable {
+  readonly #options: ControlOptions;
+  readonly #open = new AsyncDisposableStack();
+  #pool: Promise<ConnectionPool> | undefined;
+  #statuses: Promise<ReadonlyMap<string, WorkerStatus>> | undefined;
+
+  /** Stores the options. The connection is opened by the first request. */
+  constructor(options: ControlOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the status of each worker by its name. */
+  async statuses(signal?: AbortSignal): Promise<ReadonlyMap<string, WorkerStatus>> {
+    const { workers } = await this.#ask(SCHEDULER_OPERATIONS.identity, {}, signal);
+    return new Map(Object.values(workers).map(({ name, status }) => [String(name), status]));
+  }
+
+  /** Returns the names of the workers that have actors. Python's scheduler does not report any. */
+  async workersWithActors(signal?: AbortSignal): Promise<ReadonlySet<string>> {
+    const { workers } = await this.#ask(SCHEDULER_OPERATIONS.identity, {}, signal);
+    return new Set(Object.values(workers).filter((one) => one.has_actors).map(({ name }) => String(name)));
+  }
+
+  /** Waits up to `timeoutMs` for a worker to register under `name`. Returns whether it did. */
+  async hasRegistered(name: string, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    const { clock } = this.#options.platform;
+    const end = clock.now() + timeoutMs;
+    const timeout = timeoutMs === Infinity ? null : timeoutMs / 1000;
+    const request = { n: 1, workers: [name], timeout };
+    if (await this.#ask(SCHEDULER_OPERATIONS.wait_for_workers, request, signal) !== null) return true;
+    // Python's scheduler does not have this operation and replies null at once, so poll instead.
+    while (!(await this.#sharedStatuses(signal)).has(name)) {
+      if (clock.now() >= end) return false;
+      await clock.sleep(PAUSE_MS, signal);
+    }
+    return true;
+  }
+
+  /**
+   * Like `statuses`, but concurrent callers share one request. Otherwise the full list of workers would be
+   * fetched once for each of 1,000 starting workers.
+   */
+  #sharedStatuses(signal: AbortSignal): Promise<ReadonlyMap<string, WorkerStatus>> {
+    signal.throwIfAborted();
+    this.#statuses ??= this.statuses().finally(() => this.#statuses = undefined);
+    return orAborted(this.#statuses, signal);
+  }
+
+  /**
+   * Returns the number of workers, and the number of graphs waiting because no worker can materialize them.
+   */
+  async load(signal?: AbortSignal): Promise<{ readonly workers: number; readonly graphs: number }> {
+    const { n_workers: workers, waiting = [] } = await this.#ask(
+      SCHEDULER_OPERATIONS.identity,
+      { n_workers: 0 },
+      signal,
+    );
+    return { workers, graphs: waiting.reduce((sum, { graphs }) => sum + graphs, 0) };
+  }
+
+  /** Returns the number of workers needed to finish all tasks within `targetDuration` seconds. */
+  async adaptiveTarget(targetDuration: number, signal?: AbortSignal): Promise<number> {
+    const request = { target_duration: targetDuration };
+    return await this.#ask(SCHEDULER_OPERATIONS.adaptive_target, request, signal);
+  }
+
+  /** Returns the names of the workers that are cheapest to close, so that `target` workers remain. */
+  workersToClose(target: number, signal?: AbortSignal): Promise<readonly string[]> {
+    return this.#closable({ target, memory_ratio: undefined }, signal);
+  }
+
+  /** Returns the names of the workers that have neither tasks nor actors. */
+  idleWorkers(signal?: AbortSignal): Promise<readonly string[]> {
+    // Without a target, the scheduler lists only idle workers; ratio 0 includes those that hold results.
+    return this.#closable({ target: undefined, memory_ratio: 0 }, signal);
+  }
+
+  async #closable(
+    limits: Readonly<Record<"target" | "memory_ratio", number | undefined>>,
+    signal: AbortSignal | undefined,
+  ): Promise<readonly string[]> {
+    const request = { ...limits, n: undefined, minimum: undefined, attribute: "name" } as const;
+    const names = await this.#ask(SCHEDULER_OPERATIONS.workers_to_close, request, signal);
+    // Convert to strings: the scheduler sends some names as numbers, because Python's clusters expect that.
+    return names.map(String);
+  }
+
+  /**
+   * Retires workers: they get no more tasks, and their results are copied to other workers. Returns the names
+   * of the workers that can now be closed without losing results.
+   */
+  async retire(names: readonly string[], closesAnyway = false): Promise<ReadonlySet<string>> {
+    const request = {
+      names,
+      remove: false,
+      ...closesAnyway && { stimulus_id: `${CLOSES_ANYWAY}-by-cluster` },
+    };
+    const retired = await this.#ask(SCHEDULER_OPERATIONS.retire_workers, request, undefined);
+    return new Set(Object.values(retired).map(({ name }) => name));
+  }
+
+  async #ask<Request, Reply>(
+    operation: Operation<Request, Reply>,
+    request: FieldsOf<Request>,
+    signal: AbortSignal | undefined,
+  ): Promise<Reply> {
+    this.#pool ??= this.#connect();
+    return await (await this.#pool).call(this.#options.address, operation, request, signal);
+  }
+
+  async #connect(): Promise<ConnectionPool> {
+    const { address, security, config, platform } = this.#options;
+    const links = await commOptions(security, "client", config);
+    const credentials = new Credentials(links.context); // reloads certificate files when they change
+    this.#open.defer(() => credentials.close());
+    return this.#open.use(new ConnectionPool({ ...links, scheduler: address, platform }));
+  }
+
+  /** Closes the connection. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#pool?.catch(() => {}); // the request that tried to connect has got the error
+    await this.#open.disposeAsync();
+  }
+}

@@ -1,0 +1,453 @@
+/**
+ * The scheduler's shell: it wires the components of a scheduler together, starts them and closes them. All
+ * state and decisions are in `scheduler/state/`. `driver/` runs the state machine, `streams/` serves the
+ * streams of clients and workers, and `handlers/` answers requests.
+ *
+ * @module
+ */
+
+import { advertisedAddress, parseAddress } from "../comm/core/address.ts";
+import type { Listener } from "../comm/core/comm.ts";
+import { dashboardLinks } from "../comm/core/dashboard_link.ts";
+import type { HttpServices } from "../comm/http/services.ts";
+import { asksForHttp } from "../comm/http/options.ts";
+import { metricsNamespace } from "../comm/http/prometheus_prefix.ts";
+import { Ticks } from "../comm/http/process_metrics.ts";
+import type { CommOptions } from "../comm/core/connection_options.ts";
+import { PeerLog } from "../comm/core/rate_limited_log.ts";
+import { plainTextNotice } from "../comm/core/plaintext_policy.ts";
+import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
+import { commOptions } from "../comm/core/options_from_config.ts";
+import { applyErrorLength } from "../comm/core/settings.ts";
+import type { Config } from "../runtime/config/config.ts";
+import { ConfigError } from "../runtime/config/errors.ts";
+import { announceConfig, currentConfig } from "../runtime/config/load.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import { Deadline } from "../internal/async/deadline.ts";
+import { TimeoutError } from "../internal/errors.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
+import type { LinkFacts, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { withoutFrames } from "../internal/v8/stack_filter.ts";
+import type { PluginScheduler } from "../runtime/plugins/plugins.ts";
+import { preloadPlugins } from "../runtime/plugins/preload.ts";
+import { encodeError } from "../protocol/values/errors/remote_error.ts";
+import { Backlogs } from "../comm/rpc/fairness/send_queue_limits.ts";
+import { accessGuard } from "../comm/rpc/access_guard.ts";
+import { serve } from "../comm/rpc/handlers.ts";
+import { describeConnections } from "../comm/rpc/connection_info.ts";
+import { ConnectionPool } from "../comm/rpc/pool.ts";
+import { Server } from "../comm/rpc/server.ts";
+import { Credentials } from "../security/live/certificate_watcher.ts";
+import type { Security } from "../security/security.ts";
+import { meter } from "../runtime/telemetry/opentelemetry_api.ts";
+import { MetricsExporter } from "../runtime/telemetry/metrics_exporter.ts";
+import { isOwnNanny } from "./streams/authorization.ts";
+import { FanOutRequests } from "./handlers/fan_out_requests.ts";
+import { announceAddress, logEvent } from "./streams/event_log.ts";
+import { Gatherer } from "./handlers/gather.ts";
+import { GraphSpans } from "./driver/tracing_spans.ts";
+import { schedulerIdentity } from "./handlers/identity.ts";
+import { ConnectionCounters, type MetricsHost, metricsOf } from "./http/prometheus.ts";
+import { Observers } from "./handlers/monitoring_requests.ts";
+import { schedulerOperations } from "./handlers/operations.ts";
+import { type SchedulerOptions, type SchedulerSettings, schedulerSettings } from "./driver/options.ts";
+import { PeerLiveness } from "./streams/peer_liveness.ts";
+import { Peers } from "./driver/peer_registry.ts";
+import { closingError, Driver } from "./driver/driver.ts";
+import { GraphQueue } from "./python/graph_queue.ts";
+import { materialise } from "./python/materialiser.ts";
+import { Recorder, RecordingFile } from "./driver/stimulus_recorder.ts";
+import { ScatterRelay } from "./handlers/scatter.ts";
+import { SchedulerFile } from "./scheduler_file.ts";
+import { SchedulerPlugins } from "./scheduler_plugins.ts";
+import type { SchedulerEvent } from "./state/model/effects.ts";
+import type { SchedulerStateOptions } from "./state/model/state_machine_data.ts";
+import { checkRetireOptions } from "./state/handlers/retire.ts";
+import type { RetireOptions } from "./state/model/retirement.ts";
+import { standardState } from "./driver/create_state_machine.ts";
+import { replaceSilent } from "./handlers/restart.ts";
+import { Streams } from "./streams/streams.ts";
+import type { SchedulerState } from "./state/scheduler_state.ts";
+import type { WorkerDescription } from "./state/model/worker_state.ts";
+
+const logger = getLogger("distributed.scheduler");
+
+/** Timeout in milliseconds for closing the peers' streams gracefully. */
+const CLOSE_TIMEOUT_MS = 2000;
+
+/** Dependencies of a shell that tests and simulations replace. */
+export interface SchedulerParts {
+  /** Whether the scheduler is the only thing that runs in its process. Default: false. */
+  readonly isAlone?: boolean;
+  /** Clock, id source and network. Default: the real ones. */
+  readonly platform?: Platform;
+  /** Creates the state machine. */
+  readonly makeState?: (options: SchedulerStateOptions) => SchedulerState;
+  /** Called with each line of a recording of all stimuli. */
+  readonly onRecord?: (line: string) => void;
+}
+
+/** A running scheduler. */
+export class SchedulerShell {
+  /** Unique id of the form `Scheduler-<uuid>`. */
+  readonly id: string;
+  /** Resolves when the scheduler has closed, by `close` or by itself; rejects if it failed. */
+  readonly finished: Promise<void>;
+  readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly #platform: Platform;
+  readonly #state: SchedulerState;
+  readonly #driver: Driver;
+  readonly #peers = new Peers();
+  readonly #server: Server;
+  readonly #pool: ConnectionPool;
+  /** Aborted when the scheduler starts to close. */
+  readonly #stopping = new AbortController();
+  readonly #gatherer: Gatherer;
+  readonly #scatterRelay: ScatterRelay;
+  readonly #graphs: GraphQueue;
+  readonly #observers: Observers;
+  readonly #credentials: Credentials;
+  readonly #started: number;
+  readonly #plugins: SchedulerPlugins;
+  readonly #fanOutRequests: FanOutRequests;
+  #listener: Listener | undefined;
+  /** The advertised address, if it differs from the listener's. */
+  #contact: Address | undefined;
+  #http: HttpServices | undefined;
+  #ticks: Ticks | undefined;
+  readonly #exporting = new DisposableStack();
+  #isStarted = false;
+  readonly #connectionCounts = new ConnectionCounters();
+  #file: SchedulerFile | undefined;
+  #recording: RecordingFile | undefined;
+  #closing: Promise<void> | undefined;
+
+  private constructor(settings: SchedulerSettings, links: CommOptions, parts: SchedulerParts) {
+    const { platform = systemPlatform, makeState = standardState } = parts;
+    const { clock } = platform;
+    this.#platform = platform;
+    this.id = `Scheduler-${platform.ids.uuid()}`;
+    this.#started = clock.time();
+    this.finished = this.#finish.promise;
+    this.finished.catch(() => {}); // not an unhandled rejection if nobody awaits it
+    this.#state = makeState({ ...settings.state, encodeError: (error) => encodeError(error, withoutFrames) });
+    this.#credentials = new Credentials(links.context);
+    this.#pool = new ConnectionPool({ ...links, expect: "worker", platform });
+    this.#driver = new Driver({
+      state: this.#state,
+      clock,
+      peers: this.#peers,
+      spans: GraphSpans.open(clock),
+      recorder: parts.onRecord === undefined ? undefined : new Recorder(settings.state, parts.onRecord),
+      onEvent: (event) => this.#onEvent(event),
+      onFailure: (error) => this.#fail(error),
+    });
+    const { verifiesContact } = settings;
+    const [state, driver, peers, pool] = [this.#state, this.#driver, this.#peers, this.#pool];
+    this.#gatherer = new Gatherer({
+      pool,
+      state,
+      holders: (keys) => state.whoHas(keys),
+      onLacking: (worker, keys) => driver.handle([{ op: "lacking", worker, keys }]),
+      onUnreachable: (worker, keys, reason) => {
+        // Report the worker as unreachable only if the scheduler is expected to reach workers. With
+        // `verifiesContact` off, the scheduler may simply be outside the workers' network.
+        if (verifiesContact) driver.handle([{ op: "unreachable", worker, keys, reason }]);
+      },
+    }, platform);
+    this.#graphs = new GraphQueue({
+      chooseWorker: (tried) => state.leastBusy("python", tried, clock.time()),
+      materialise: (graphs, worker, signal) =>
+        materialise(graphs, worker, state.freeMemory(worker), pool, signal),
+      deliver: driver.onClientMessages,
+      onWait: (client, count) => driver.handle([{ op: "graphs-wait", client, count }]),
+      onMaking: (worker, isMaking) => driver.handle([{ op: "making-graphs", worker, isMaking }]),
+      noWorkersTimeout: settings.state.noWorkersTimeout ?? Infinity,
+      clock,
+    });
+    this.#observers = new Observers({
+      state,
+      clock,
+      request: (request, signal) => driver.request(request, signal),
+      identity: (nWorkers) => this.identity(nWorkers),
+    });
+    const log = PeerLog.warnings(logger, clock);
+    const describe = this.#observers.describe.bind(this.#observers);
+    const fanOut = this.#fanOutRequests = new FanOutRequests({
+      pool,
+      state,
+      driver,
+      peers,
+      log,
+      clock,
+      describe,
+    });
+    const watch = new PeerLiveness(pool.liveness, peers);
+    const countRefusal = () => this.#credentials.countRefusal();
+    const shared = { state, driver, peers, graphs: this.#graphs, watch, countRefusal };
+    const streams = new Streams({
+      ...shared,
+      backlogs: new Backlogs(settings.limits),
+      platform,
+      links,
+      log,
+      verifiesContact,
+      id: this.id,
+      clientTtl: settings.clientTtl,
+      address: () => this.#listener?.contactAddress ?? "" as Address,
+      workerPlugins: (runtime) => fanOut.plugins.forWorker(runtime),
+    });
+    this.#scatterRelay = new ScatterRelay({
+      pool,
+      state,
+      driver,
+      peers,
+      clock,
+      closing: this.#stopping.signal,
+    });
+    const operations = schedulerOperations({
+      ...shared,
+      pool,
+      clock,
+      streams,
+      gatherer: this.#gatherer,
+      scatterRelay: this.#scatterRelay,
+      observers: this.#observers,
+      fanOut,
+      retire: (options, signal) => this.retireWorkers(options, signal),
+      identity: (nWorkers) => this.identity(nWorkers),
+      links: () => this.links(),
+      onRestart: () => this.#plugins.onRestart(),
+      closeSoon: () => this.#closeSoon(),
+    });
+    this.#plugins = new SchedulerPlugins({
+      id: this.id,
+      clock: platform.clock,
+      address: () => this.address,
+      close: () => this.#closeSoon(),
+    }, this.#driver);
+    this.#server = new Server({
+      name: "Scheduler",
+      platform,
+      limits: settings.limits,
+      silenceTimeout: links.silenceTimeout,
+      blockedHandlers: settings.blockedHandlers,
+      access: accessGuard({ role: "scheduler", context: links.context }),
+      operations: serve(SCHEDULER_OPERATIONS, operations),
+      takesChannels: true,
+    });
+  }
+
+  /** Same as `Scheduler.start`, but `parts` can replace the scheduler's dependencies. */
+  static async start(options: SchedulerOptions, parts: SchedulerParts = {}): Promise<SchedulerShell> {
+    const { security, config = currentConfig(), schedulerFile } = options;
+    announceConfig(config, "scheduler");
+    applyErrorLength(config);
+    if (schedulerFile !== undefined) SchedulerFile.check(schedulerFile);
+    if (options.record !== undefined) RecordingFile.check(options.record);
+    const settings = schedulerSettings(options, config);
+    const links = { ...await commOptions(security, "scheduler", config), limits: settings.limits };
+    options.signal?.throwIfAborted();
+    const preloads = await preloadPlugins<PluginScheduler>(options, config, "distributed.scheduler", logger);
+    const journal = options.record === undefined ? undefined : await RecordingFile.open(options.record);
+    const onRecord = journal === undefined ? parts.onRecord : (line: string) => journal.write(line);
+    const shell = new SchedulerShell(settings, links, {
+      ...parts,
+      ...onRecord !== undefined && { onRecord },
+    });
+    shell.#recording = journal;
+    try {
+      const isAlone = parts.isAlone === true && preloads.length === 0;
+      const { address } = settings.place;
+      const listener = shell.#listener = await shell.#server.listen(address, { ...links, isAlone });
+      if (settings.contactAddress !== undefined) {
+        shell.#contact = advertisedAddress(settings.contactAddress, listener.listenAddress);
+      }
+      await shell.#openHttp(options, links, config);
+      shell.#exportMetrics();
+      if (schedulerFile !== undefined) {
+        shell.#file = await SchedulerFile.write(schedulerFile, shell.identity());
+      }
+      await shell.#plugins.start([...preloads, ...options.plugins ?? []], options.signal);
+    } catch (error) {
+      await shell.close();
+      throw error;
+    }
+    const { listenAddress } = shell.#listener;
+    if (settings.place.isPlainByDefault) logger.warning(plainTextNotice(listenAddress, config));
+    announceAddress(listenAddress, shell.address, shell.#contact === undefined);
+    shell.#http?.announce(logger, parseAddress(shell.address).host);
+    shell.#driver.handle([{ op: "tick" }]);
+    shell.#isStarted = true;
+    return shell;
+  }
+
+  /** Contact address, such as `tls://10.0.0.5:8786`. */
+  get address(): Address {
+    return this.#contact ?? this.#listener?.contactAddress ?? "" as Address;
+  }
+
+  /** URL of the dashboard; undefined if there is none. */
+  get dashboardLink(): string | undefined {
+    return this.#http?.dashboardLink(parseAddress(this.address).host);
+  }
+
+  /** Answer to `identity`: the scheduler and at most `nWorkers` workers; -1 for all. */
+  identity(nWorkers = -1): SchedulerIdentity {
+    return schedulerIdentity(this.#state, {
+      id: this.id,
+      address: this.address,
+      started: this.#started,
+      services: this.#http?.services ?? {},
+      dashboardLink: this.dashboardLink,
+      security: this.#credentials.facts(),
+    }, nWorkers);
+  }
+
+  /** Exports the metrics of `/metrics` through OpenTelemetry, if that is enabled. */
+  #exportMetrics(): void {
+    if (meter() === undefined) return;
+    const ticks = this.#exporting.use(new Ticks(this.#platform.clock));
+    const { signal } = new AbortController(); // never aborted: closing rejects pending requests
+    const scheduler: MetricsHost = {
+      ticks,
+      state: this.#state,
+      connectionCounters: this.#connectionCounts,
+      identity: () => this.identity(),
+      request: (request) => this.#driver.request(request, signal),
+    };
+    this.#exporting.use(MetricsExporter.open(() => metricsOf(scheduler, signal)));
+  }
+
+  async #openHttp(options: SchedulerOptions, links: CommOptions, config: Config): Promise<void> {
+    if (!asksForHttp(options)) return;
+    const { schedulerRoutes } = await import("./http/routes.ts");
+    const { HttpServices } = await import("../comm/http/services.ts");
+    const { clock } = this.#platform;
+    const driver = this.#driver;
+    const ticks = this.#ticks = new Ticks(clock);
+    const routes = schedulerRoutes({
+      clock,
+      ticks,
+      state: this.#state,
+      connectionCounters: this.#connectionCounts,
+      identity: (nWorkers) => this.identity(nWorkers),
+      request: (request, signal) => driver.request(request, signal),
+      callStacks: (keys, signal) => this.#fanOutRequests.callStacks(keys, signal),
+      workerLog: (worker, signal) => this.#fanOutRequests.workerLog(worker, signal),
+      id: this.id,
+      metricsNamespace: metricsNamespace(config),
+      links: () => this.links(),
+      whyNotReady: () => {
+        if (this.#closing !== undefined) return "closing";
+        return this.#isStarted ? undefined : "starting";
+      },
+      retireWorkers: (chosen) => this.retireWorkers(chosen),
+    });
+    const { host } = parseAddress(this.address);
+    const linkOf = linksFrom(config);
+    this.#http = await HttpServices.start(options, { links, config, routes, place: [host, 8787], linkOf });
+  }
+
+  /** Lists the open connections. */
+  links(): LinkFacts[] {
+    return describeConnections(this.#server.comms(), this.#pool.openComms);
+  }
+
+  /** See `Scheduler.retireWorkers`. */
+  async retireWorkers(
+    options: RetireOptions,
+    signal?: AbortSignal,
+  ): Promise<Record<Address, WorkerDescription>> {
+    checkRetireOptions(options);
+    const stimulusId = options.stimulusId ?? `retire-workers-${this.#platform.clock.time()}`;
+    return (await this.#driver.askLater<"retire">({ op: "retire", options, stimulusId }, signal)).workers;
+  }
+
+  /** See `Scheduler.reloadSecurity`. */
+  reloadSecurity(security?: Security): Promise<void> {
+    return this.#credentials.reload(security);
+  }
+
+  /** Notifies clients and workers, then closes the scheduler. Idempotent. */
+  close(): Promise<void> {
+    return this.#closing ??= this.#close();
+  }
+
+  async #close(): Promise<void> {
+    this.#driver.stop();
+    this.#stopping.abort(closingError());
+    this.#file?.[Symbol.dispose](); // first, in case the process is killed during plugin teardown
+    if (!this.#plugins.isEmpty) await this.#plugins.close();
+    this.#ticks?.[Symbol.dispose]();
+    this.#exporting.dispose();
+    if (this.#listener !== undefined) logger.info("Scheduler closing");
+    await Promise.all([this.#listener?.close(), this.#http?.close()]);
+    using deadline = new Deadline(
+      { timeout: CLOSE_TIMEOUT_MS },
+      () => new TimeoutError("Timed out flushing messages to peers"),
+      this.#platform.clock,
+    );
+    await this.#peers.closeAll(deadline.signal);
+    this.#graphs.close();
+    await this.#server.close();
+    this.#driver.rejectWaits();
+    await this.#pool.close();
+    await this.#credentials.close();
+    this.#recording?.[Symbol.dispose]();
+    this.#finish.resolve();
+  }
+
+  /** Closes the scheduler after the reply to the current request has been sent. */
+  #closeSoon(): void {
+    this.#platform.clock.timer(0, () => void this.close().catch(() => {}));
+  }
+
+  /** Handles a bug: closes the scheduler, because continuing could give wrong results. */
+  #fail(error: unknown): void {
+    logger.error(
+      `Scheduler failed: ${error instanceof Error ? error.stack ?? error.message : String(error)}`,
+    );
+    this.#finish.reject(error);
+    void this.close().catch(() => {});
+  }
+
+  #onEvent(event: SchedulerEvent): void {
+    logEvent(event);
+    this.#connectionCounts.onEvent(event);
+    this.#observers.onEvent(event);
+    this.#plugins.onEvent(event);
+    if (event.event === "worker-removed") {
+      if (event.expected) {
+        this.#graphs.workerRetired(event.worker);
+        this.#scatterRelay.workerRetired(event.worker);
+      }
+      this.#pool.remove(event.worker);
+      this.#gatherer.forget(event.worker);
+    } else if (event.event === "worker-silent") {
+      const { worker, nanny } = event;
+      const peer = this.#peers.workers.get(worker);
+      peer?.stream.abort();
+      if (nanny !== null && isOwnNanny(nanny, worker, peer?.comm)) void replaceSilent(this.#pool, nanny);
+    } else if (event.event === "idle") {
+      this.#closeSoon();
+    }
+  }
+}
+
+/**
+ * Reads the dashboard's link template. An invalid one is only a warning, as in `start_unsafe` of
+ * `distributed/scheduler.py`.
+ */
+function linksFrom(config: Config): ReturnType<typeof dashboardLinks> {
+  try {
+    return dashboardLinks(config);
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    logger.warning(
+      `Ignoring the dashboard link template, and using the dashboard's own address: ${error.message}`,
+    );
+    return undefined;
+  }
+}

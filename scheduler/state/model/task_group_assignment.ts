@@ -1,0 +1,215 @@
+/**
+ * Assigns tasks to groups.
+ *
+ * Dask groups tasks by a part of the key. Native tasks are grouped by their function, which is more exact:
+ * two anonymous functions are two groups with separate durations.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import { keySplit, keySplitGroup } from "../../../protocol/messages/types/key_split.ts";
+import { GROUP_RULES, type GroupRules, TaskGroup } from "./task_group.ts";
+import { TaskPrefix } from "./load/task_prefix.ts";
+import { State, STATE_NAMES } from "./task_state.ts";
+
+/** Maximum number of groups without tasks that are kept for their learned durations. */
+const HISTORY_MAX = 4096;
+/**
+ * The name under which worker deaths are counted once `HISTORY_MAX` different task names are being tracked.
+ */
+const OTHERS = "(others)";
+
+/** All groups that have tasks, and recently emptied groups that are kept for their durations. */
+export class TaskGroups {
+  readonly #defaultDurations: Readonly<Record<string, number>>;
+  readonly #unknownDuration: number | undefined;
+  readonly #rules: GroupRules;
+  /** Groups by function, including kept ones without tasks. */
+  readonly #ofFunctions: Map<FunctionHash, TaskGroup> = new Map();
+  readonly #ofNames: Map<string, TaskGroup> = new StringMap();
+  /** Durations of the tasks without a function, by key prefix. */
+  readonly #prefixes: Map<string, TaskPrefix> = new StringMap();
+  /**
+   * Functions whose group became empty and was kept, oldest first. An entry stays when its group gets tasks
+   * again, because most clients reuse a function many times.
+   */
+  readonly #emptied: Set<FunctionHash> = new Set();
+  /** The newest entry of `#emptied`. */
+  #latest: FunctionHash | undefined;
+  /** Number of groups that have no tasks and are kept. */
+  #kept = 0;
+  /** Number of tasks in groups that were dropped. */
+  #forgotten = 0;
+  /** Number of worker deaths, by the name of the tasks that were running. */
+  readonly #deaths: Map<string, number> = new StringMap();
+
+  /**
+   * @param defaultDurations Assumed seconds per task until the first one has run, by key prefix.
+   * @param unknownDuration Assumed seconds per task for all other prefixes. Default: 0.5.
+   * @param rules Placement settings for all groups.
+   */
+  constructor(
+    defaultDurations: Readonly<Record<string, number>>,
+    unknownDuration?: number,
+    rules: GroupRules = GROUP_RULES,
+  ) {
+    this.#defaultDurations = defaultDurations;
+    this.#unknownDuration = unknownDuration;
+    this.#rules = rules;
+  }
+
+  /** Number of groups that have tasks. */
+  get size(): number {
+    return this.#ofFunctions.size - this.#kept + this.#ofNames.size;
+  }
+
+  /** The groups that have tasks. */
+  *values(): Generator<TaskGroup, void, undefined> {
+    for (const group of this.#ofFunctions.values()) if (!group.isKept) yield group;
+    yield* this.#ofNames.values();
+  }
+
+  /** Number of tasks that were forgotten so far. */
+  get forgotten(): number {
+    let count = this.#forgotten;
+    for (const group of this.values()) count += group.counts[State.FORGOTTEN] ?? 0;
+    return count;
+  }
+
+  /** Number of worker deaths, by the name of the tasks that were running. */
+  get deaths(): ReadonlyMap<string, number> {
+    return this.#deaths;
+  }
+
+  /** Counts a worker that died while running a task of this group. */
+  noteDeath({ name }: TaskGroup): void {
+    const known = this.#deaths.has(name) || this.#deaths.size < HISTORY_MAX ? name : OTHERS;
+    this.#deaths.set(known, (this.#deaths.get(known) ?? 0) + 1);
+    assert(
+      this.#deaths.size <= HISTORY_MAX + 1,
+      "The number of task names with worker deaths exceeds its limit",
+    );
+  }
+
+  /**
+   * Yields the duration statistics of all prefixes, including those without tasks. Names need not be unique.
+   */
+  *prefixes(): Generator<TaskPrefix, void, undefined> {
+    for (const { prefix } of this.#ofFunctions.values()) yield prefix;
+    yield* this.#prefixes.values();
+  }
+
+  /** Whether any known task uses the function. */
+  hasFunction(hash: FunctionHash): boolean {
+    return this.#ofFunctions.get(hash)?.isKept === false;
+  }
+
+  /** Returns the group for a new task `key` with a function. */
+  ofFunction(hash: FunctionHash, key: Key): TaskGroup { // hot: per task
+    let group = this.#ofFunctions.get(hash);
+    if (group === undefined) {
+      group = new TaskGroup(hash, this.#newPrefix(keySplit(key)), undefined, this.#rules);
+      this.#ofFunctions.set(hash, group);
+    } else if (group.isKept) {
+      assert(group.taskCount === 0, "A group that is marked as empty has tasks");
+      group.isKept = false;
+      this.#kept--;
+    }
+    return group;
+  }
+
+  /**
+   * Returns the group for a new task `key` without a function. As in Dask, the start of the key selects it.
+   */
+  ofName(key: Key): TaskGroup {
+    const text = keyText(key);
+    const name = keySplitGroup(text);
+    let group = this.#ofNames.get(name);
+    if (group === undefined) {
+      group = new TaskGroup(null, this.#prefixOf(keySplit(text)), name, this.#rules);
+      this.#ofNames.set(name, group);
+    }
+    return group;
+  }
+
+  #prefixOf(name: string): TaskPrefix {
+    let prefix = this.#prefixes.get(name);
+    if (prefix === undefined) {
+      if (this.#prefixes.size >= HISTORY_MAX) this.#prefixes.clear();
+      this.#prefixes.set(name, prefix = this.#newPrefix(name));
+    }
+    return prefix;
+  }
+
+  #newPrefix(name: string): TaskPrefix {
+    const isPreset = Object.hasOwn(this.#defaultDurations, name);
+    const seconds = (isPreset ? this.#defaultDurations[name] : undefined) ?? -1;
+    return new TaskPrefix(name, seconds, this.#unknownDuration);
+  }
+
+  /** Drops a group whose last task was forgotten. */
+  drop(group: TaskGroup): void {
+    this.#forgotten += group.size;
+    group.reset();
+    if (group.function === null) {
+      this.#ofNames.delete(group.groupName);
+      return;
+    }
+    assert(group.prefix.processing === 0, () => `Dropped group ${group.name} still has processing tasks`);
+    if (group.prefix.hasLearned) this.#keep(group, group.function);
+    else this.#ofFunctions.delete(group.function);
+  }
+
+  /** Keeps an empty group for its durations, evicting the oldest one if there are too many. */
+  #keep(group: TaskGroup, hash: FunctionHash): void {
+    assert(this.#ofFunctions.get(hash) === group, "The group to keep is not registered under its function");
+    group.isKept = true;
+    this.#kept++;
+    if (this.#latest !== hash) {
+      this.#emptied.delete(hash);
+      this.#emptied.add(hash);
+      this.#latest = hash;
+    }
+    if (this.#emptied.size > HISTORY_MAX) this.#dropOldest();
+  }
+
+  #dropOldest(): void {
+    for (const oldest of this.#emptied) {
+      if (this.#emptied.size <= HISTORY_MAX) return;
+      this.#emptied.delete(oldest);
+      if (this.hasFunction(oldest)) continue;
+      this.#ofFunctions.delete(oldest);
+      this.#kept--;
+    }
+  }
+
+  /** Returns the bytes of the results that workers hold, by the name of the tasks. */
+  bytesByName(): Map<string, number> {
+    const found = new StringMap<string, number>();
+    for (const { name, heldBytes } of this.values()) {
+      if (heldBytes > 0) found.set(name, (found.get(name) ?? 0) + heldBytes);
+    }
+    return found;
+  }
+
+  /**
+   * Returns the number of tasks in each state, by the name of the tasks. Tasks of one function can have
+   * different names, and functions can share a name.
+   */
+  countsByName(): Map<string, Record<string, number>> {
+    const found = new StringMap<string, Record<string, number>>();
+    for (const group of this.values()) {
+      const counts = found.get(group.name) ?? {};
+      STATE_NAMES.forEach((name, state) => {
+        if (name === "none" || name === "forgotten") return;
+        counts[name] = (counts[name] ?? 0) + (group.counts[state] ?? 0);
+      });
+      found.set(group.name, counts);
+    }
+    return found;
+  }
+}

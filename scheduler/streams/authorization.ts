@@ -1,0 +1,128 @@
+/**
+ * The scheduler's authorization checks that depend on a request's content, such as a worker acting only for
+ * itself. Refusals use the error format that the peer expects.
+ *
+ * @module
+ */
+
+import { isWildcard, parseAddress } from "../../comm/core/address.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { messageOf } from "../../internal/errors.ts";
+import { checkEncryption, type CommOptions } from "../../comm/core/connection_options.ts";
+import { PeerLog } from "../../comm/core/rate_limited_log.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { hostOf } from "../../protocol/messages/types/address.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import { MEMORY_RESTART_TOPIC } from "../../protocol/messages/requests/nanny_operations.ts";
+
+const peers = PeerLog.warnings(getLogger("distributed.scheduler"));
+
+/**
+ * Returns why a worker's contact address is refused: it can't be dialled, is the scheduler's own, or needs
+ * plain text where that is forbidden. Returns undefined if the address is acceptable.
+ *
+ * @param comm The connection on which the worker registers.
+ * @param own The scheduler's address.
+ */
+export function contactRefusal(
+  address: Address,
+  comm: Comm,
+  own: Address,
+  links: CommOptions,
+): string | undefined {
+  const parsed = parseAddress(address);
+  if (address === own) return `"${address}" is the scheduler's own address`;
+  if (parsed.scheme === "inproc" && parseAddress(comm.peerAddress).scheme !== "inproc") {
+    return `"${address}" is an in-process address, but the worker is in another process`;
+  }
+  if (parsed.scheme !== "inproc" && isWildcard(parsed.host)) {
+    return `"${address}" is a wildcard address, which can't be dialled: set --host or --contact-address`;
+  }
+  if (parsed.scheme !== "tcp") return undefined;
+  try {
+    checkEncryption("connect to", address, parsed, links);
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
+/**
+ * Checks that a peer with the worker role acts only for itself: its certificate must have the same subject
+ * and alternative names as the certificate with which that worker registered. So a worker may renew its
+ * certificate while it runs, and workers that share a certificate may act for each other.
+ *
+ * @param address Address of the worker that the request names.
+ * @param registered The connection on which that worker registered; undefined if it is unknown.
+ * @throws {Error} A `PermissionError`, if the names differ.
+ */
+export function checkSpeaksFor(
+  comm: Comm,
+  op: string,
+  address: string,
+  registered: Comm | undefined,
+  count: () => void,
+): void {
+  const [caller, owner] = [comm.tls?.peer, registered?.tls?.peer];
+  if (caller?.grant?.role !== "worker" || owner === undefined) return;
+  if (caller.identity === owner.identity) return;
+  const reason = `the certificate "${caller.name}" may not act for the worker "${address}", ` +
+    `which registered with the certificate "${owner.name}"` +
+    (caller.name === owner.name ? " with another subject or other alternative names" : "");
+  throw refusal(comm, op, reason, count);
+}
+
+/**
+ * Whether the nanny that a worker named is on the worker's machine. Without this check, a worker could get
+ * other workers restarted by naming their nanny and then stopping its heartbeats.
+ *
+ * @param registered The connection on which the worker registered.
+ */
+export function isOwnNanny(
+  nanny: Address,
+  worker: Address,
+  registered: Pick<Comm, "peerAddress" | "tls"> | undefined,
+): boolean {
+  if (registered?.tls?.peer.grant?.role !== "worker") return true; // such a peer could call any nanny itself
+  const host = hostOf(nanny);
+  if (host === hostOf(worker) || host === hostOf(registered.peerAddress)) return true;
+  peers.about(
+    registered.peerAddress,
+    `Not restarting worker ${worker} through nanny ${nanny}: the nanny is on another machine`,
+  );
+  return false;
+}
+
+/**
+ * Checks that a peer may list all keys. A worker may only ask about specific keys. It is already told the
+ * keys that it needs, and a malicious worker could falsely claim to hold any other key that it learned of.
+ *
+ * @throws {Error} A `PermissionError`, if the peer is a worker.
+ */
+export function checkMayList(comm: Comm, op: string, count: () => void): void {
+  const peer = comm.tls?.peer;
+  if (peer?.grant?.role !== "worker") return;
+  const reason = `the certificate "${peer.name}" belongs to a worker, and workers may not list all keys`;
+  throw refusal(comm, op, reason, count);
+}
+
+/**
+ * Checks that a peer with the worker role uses `log_event` only for the nannies' topic. Workers must log on
+ * their streams, where the scheduler adds their address.
+ *
+ * @throws {Error} A `PermissionError`, if the peer names another topic.
+ */
+export function checkMayLog(comm: Comm, topics: readonly string[], count: () => void): void {
+  const peer = comm.tls?.peer;
+  if (peer?.grant?.role !== "worker" || topics.every((topic) => topic === MEMORY_RESTART_TOPIC)) return;
+  const reason = `the certificate "${peer.name}" belongs to a worker, ` +
+    `and workers must send events on their scheduler stream`;
+  throw refusal(comm, "log_event", reason, count);
+}
+
+/** Logs and counts a refusal. Returns its error. */
+function refusal(comm: Comm, op: string, reason: string, count: () => void): Error {
+  count();
+  peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
+  return Object.assign(new Error(`The scheduler refuses "${op}": ${reason}`), { name: "PermissionError" });
+}

@@ -1,0 +1,91 @@
+/**
+ * Inserts stop checks into the source of a function, so that a task can be stopped in the middle of a loop.
+ * The fast path of a check reads one integer.
+ *
+ * Checks refer only to constant globals, which V8 embeds in the machine code. They throw inline, because a
+ * call that might return to the loop keeps V8 from optimizing it: a matrix product would take two to three
+ * times as long (`cancellation_checks_bench.ts`).
+ *
+ * @module
+ */
+
+import { StopPoint, type StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
+
+/** The code to insert at each kind of {@linkcode StopPoint}. */
+export type CheckSnippets = Readonly<Record<StopPoint, string>>;
+
+/** Names of the globals that checks use, chosen not to clash with user code. */
+const [FLAG, ERROR, LOOK] = ["dask_stop_flag", "dask_stop_error", "dask_stop_look"] as const;
+/** Precedes inserted brackets, so that {@linkcode withoutChecks} can tell them from the user's. */
+const MARK = "/*dask_stop*/";
+
+function textsWith(check: string): CheckSnippets {
+  return {
+    [StopPoint.inBlock]: check,
+    [StopPoint.beforeStatement]: `${MARK}{${check}`,
+    [StopPoint.afterStatement]: `${MARK}}`,
+    [StopPoint.beforeExpression]: `${MARK}((${FLAG}[1]|${FLAG}[2])!==0&&${LOOK}(),`,
+    [StopPoint.afterExpression]: `${MARK})`,
+  };
+}
+
+/** Checks for threads that run one task at a time: any loop that sees the flag throws. */
+export const CHECKS: CheckSnippets = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}();`);
+
+/** Checks for threads with concurrent tasks: a loop first finds out whether its own task must stop. */
+export const SHARED_CHECKS: CheckSnippets = textsWith(`if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK}();`);
+
+/** All inserted snippets, longest first, as some contain others. */
+const INSERTED = [...new Set([CHECKS, SHARED_CHECKS].flatMap((texts) => Object.values(texts)))]
+  .sort((a, b) => b.length - a.length);
+
+/** The values behind the globals that stop checks use. */
+export interface StopChecks {
+  /**
+   * The control words of `Slots.stops`. Index 0 is negative while the running loop must stop. Index 1 is
+   * nonzero while any task must stop. Index 2 is set periodically to force a function call: V8 stops a thread
+   * with a full heap only at a call, and some loops make none.
+   */
+  readonly flag: Int32Array;
+  /** Returns the error that stops the running task. */
+  readonly error: () => Error;
+  /** Throws the error from `error()` if the running task must stop. */
+  readonly look: () => void;
+}
+
+/** Defines the globals that stop checks use in this thread. */
+export function announceChecks({ flag, error, look }: StopChecks): void {
+  for (const [name, value] of [[FLAG, flag], [ERROR, error], [LOOK, look]] as const) {
+    Object.defineProperty(globalThis, name, { value, configurable: true });
+  }
+}
+
+/**
+ * Patches `Function.prototype.toString` to return source without stop checks. A task may submit the function,
+ * or send its source to a browser or another thread, where the checks' globals don't exist.
+ */
+export function hideChecks(): void {
+  const { apply } = Reflect;
+  const value = new Proxy(Function.prototype.toString, { // a proxy still prints as native code
+    apply: (toString, fn, args) => withoutChecks(apply(toString, fn, args) as string),
+  });
+  Object.defineProperty(Function.prototype, "toString", { value });
+}
+
+/** Removes the checks that {@linkcode withChecks} inserted from a string. */
+export function withoutChecks(text: string): string {
+  if (!text.includes(FLAG)) return text;
+  return INSERTED.reduce((rest, inserted) => rest.replaceAll(inserted, ""), text);
+}
+
+/** Returns `source` with stop checks inserted. Line numbers are unchanged. */
+export function withChecks(source: string, stops: StopPoints, texts: CheckSnippets): string {
+  let text = "";
+  let last = 0;
+  for (let i = 0; i < stops.length; i += 2) {
+    const offset = stops[i] as number;
+    text += source.slice(last, offset) + texts[stops[i + 1] as StopPoint];
+    last = offset;
+  }
+  return text + source.slice(last);
+}

@@ -1,0 +1,172 @@
+/**
+ * The state of one task inside an executor thread.
+ *
+ * @module
+ */
+
+import type { Address, FunctionHash, Key } from "../../../../protocol/messages/types/field_validators.ts";
+import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
+import type { CurrentTask } from "../../current_task.ts";
+import type { LoadedFunction } from "../functions/function_cache.ts";
+import type { PackedBytes, PackedTask, PackedTasks, PackedValue } from "../../channel/batch_format.ts";
+import { type Slots, StopRequest } from "../../channel/shared_task_status.ts";
+import type { TaskSettings } from "../../task_settings.ts";
+import { cancelledError, timeoutError } from "../../stopped_task_errors.ts";
+
+/** Promises that notify a task's clients when the task must stop, and when it has ended. */
+interface ClientEnd extends Readonly<Record<"stopped" | "ended", PromiseWithResolvers<void>>> {
+  /**
+   * Whether the task has received its cancellation or time-out error. It is then not interrupted again, so
+   * that it can clean up.
+   */
+  isSpared: boolean;
+}
+
+/** Data shared by the tasks of one batch. */
+export interface Batch {
+  /** The batch's frames. */
+  readonly bytes: PackedBytes;
+  /** The batch's payloads, by value index. */
+  readonly values: readonly PackedValue[];
+  /** Ids of the payloads that other tasks use too, by value index. */
+  readonly reused: PackedTasks["reused"];
+}
+
+const NO_BATCH: Batch = {
+  bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] },
+  values: [],
+  reused: [],
+};
+
+/** A stored result of which a task has views. */
+export interface ViewedInput {
+  /** Index of the result among the task's dependencies. */
+  readonly position: number;
+  /** Checksum of the result's memory before the task ran; 0 unless the worker's `validate` setting is on. */
+  readonly checksum: number;
+}
+
+/** A task that this thread has received. */
+export class Job {
+  /** Index of the task in the shared `Slots`. */
+  readonly slot: number;
+  /** Key of the task. */
+  readonly key: Key;
+  /** The task's function; undefined if the thread never received its body. */
+  readonly fn: LoadedFunction | undefined;
+  /** Hash of the function. */
+  readonly hash: FunctionHash;
+  /** The task in its packed form. */
+  readonly task: PackedTask;
+  /** The batch that the task arrived in. Cleared when the task ends. */
+  batch: Batch;
+  /** Start time, in milliseconds since the thread's time origin. */
+  start = 0;
+  /** Time at which the arguments were decoded and the function was called. */
+  called = 0;
+  /** Milliseconds spent awaiting the task's promise. */
+  waited = 0;
+  /** Whether the task's outcome is known. */
+  isEnded = false;
+  /** The stored results of which the task has views, by buffer. */
+  viewed: Map<ArrayBufferLike, ViewedInput> | undefined = undefined;
+  /** Whether a stop check has thrown in this task. */
+  wasInterrupted = false;
+  /** Promises for the task's stop and end. Set only if the task has a client, or has called an actor. */
+  clientEnd: ClientEnd | undefined = undefined;
+  /** Whether the task has seceded. */
+  hasSeceded = false;
+  /** The object that `currentTask()` returns, created on first use. */
+  info: TaskInfo | undefined = undefined;
+  #stopError: Error | undefined = undefined;
+
+  /** Creates the state for a task of a batch. */
+  constructor(task: PackedTask, hash: FunctionHash, fn: LoadedFunction | undefined, batch: Batch) {
+    this.slot = task[0];
+    this.key = task[1];
+    this.fn = fn;
+    this.hash = hash;
+    this.task = task;
+    this.batch = batch;
+  }
+
+  /**
+   * Marks the task as ended, and releases its inputs. A timer that the task has set may keep this object
+   * alive for a long time.
+   */
+  end(): void { // hot: per task
+    this.isEnded = true;
+    this.batch = NO_BATCH;
+    this.viewed = undefined;
+    this.clientEnd?.ended.resolve();
+  }
+
+  /**
+   * Whether the stop checks inserted into the task's loops may throw. A task with a client gets its
+   * cancellation or time-out error only once, from a wait or a stop check, and may then clean up undisturbed.
+   */
+  get isStoppable(): boolean { // hot: per task
+    return !this.isEnded && this.clientEnd?.isSpared !== true;
+  }
+
+  /** Whether the task must run alone, because it is suspected of a crash. */
+  get isAlone(): boolean {
+    return this.task[7]?.alone === true;
+  }
+
+  /** Key of the task that must run directly before this one; see `ExecutionRequest.after`. */
+  get after(): Key | undefined {
+    return this.task[7]?.after;
+  }
+
+  /** Time-out in milliseconds. */
+  get timeout(): number {
+    return this.task[7]?.timeout ?? Infinity;
+  }
+
+  /** Returns the error that stops this task. Every call returns the same object. */
+  stopError(order: number): Error {
+    return this.#stopError ??= (order & StopRequest.timeout) === 0
+      ? cancelledError(this.key)
+      : timeoutError(this.key, this.timeout);
+  }
+}
+
+/** The object that `currentTask()` returns to a task. */
+export class TaskInfo implements CurrentTask {
+  readonly #job: Job;
+  readonly #slots: Slots;
+  readonly #controller = new AbortController();
+  readonly #settings: TaskSettings;
+  readonly worker: Address;
+
+  /** `slots` has the task's stop request. */
+  constructor(job: Job, slots: Slots, settings: TaskSettings) {
+    this.#job = job;
+    this.#slots = slots;
+    this.#settings = settings;
+    this.worker = settings.worker;
+  }
+
+  get key(): Key {
+    return keyText(this.#job.key) as Key; // the key as the client program wrote it
+  }
+
+  get attempt(): number {
+    return this.#job.task[7]?.attempt ?? 1;
+  }
+
+  /** Polls for a stop request on each read, for functions that never yield to the event loop. */
+  get signal(): AbortSignal {
+    if (!this.#job.isEnded && !this.#settings.isIrreplaceable) this.#slots.setHasSignal(this.#job.slot);
+    this.pollStop();
+    return this.#controller.signal;
+  }
+
+  /** Aborts the signal if the task has a stop request. */
+  pollStop(): void {
+    if (this.#job.isEnded || this.#controller.signal.aborted) return;
+    const order = this.#slots.stopRequestFor(this.#job.slot);
+    if (order !== StopRequest.none) this.#controller.abort(this.#job.stopError(order));
+  }
+}

@@ -1,0 +1,588 @@
+/**
+ * The worker's I/O shell for one registration. It ties together the peer listener, the scheduler stream, the
+ * executor and heartbeats, and shuts them down in order. `worker/startup.ts` creates its resources, and
+ * `worker/state/` makes all decisions about tasks.
+ *
+ * @module
+ */
+
+import type { Comm, Listener } from "../comm/core/comm.ts";
+import type { CommOptions } from "../comm/core/connection_options.ts";
+import { CommClosed } from "../comm/core/errors.ts";
+import type { Platform } from "../comm/core/injected_dependencies.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import type { Deadline } from "../internal/async/deadline.ts";
+import { messageOf } from "../internal/errors.ts";
+import { AsyncTaskGroup } from "../internal/async/async_task_group.ts";
+import { sum } from "../internal/sum.ts";
+import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
+import type { Address, Key, WorkerStatus } from "../protocol/messages/types/field_validators.ts";
+import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { CONSOLE_TOPIC, RESTART } from "../protocol/messages/streams/scheduler_to_worker.ts";
+import {
+  type Run,
+  type RunReply,
+  WORKER_OPERATIONS,
+} from "../protocol/messages/requests/worker_operations.ts";
+import { keyText } from "../protocol/msgpack/canonical_keys.ts";
+import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
+import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
+import { sendClosingMessage } from "../comm/rpc/graceful_close.ts";
+import { describeConnections } from "../comm/rpc/connection_info.ts";
+import { ConnectionPool } from "../comm/rpc/pool.ts";
+import { SCHEDULER_TIMEOUT_FACTOR } from "../comm/rpc/liveness.ts";
+import type { Server } from "../comm/rpc/server.ts";
+import type { Credentials } from "../security/live/certificate_watcher.ts";
+import type { WorkerCredentials } from "./driver/credentials.ts";
+import { Commands } from "./driver/scheduler_commands.ts";
+import type {
+  ConsoleLine,
+  ExecutionOutcome,
+  Executor,
+  ProcessUsage,
+  StartExecutor,
+  Threads,
+} from "./executor/executor.ts";
+import { Diagnostics } from "./monitoring/diagnostics.ts";
+import { Heartbeats } from "./registration/heartbeats.ts";
+import { reasonToExit } from "./registration/exit_on_stuck_threads.ts";
+import { type LeaveOptions, moveResults } from "./registration/retirement.ts";
+import type { WorkerMemory } from "./memory/worker_memory.ts";
+import type { Store } from "./memory/store.ts";
+import { processUsage, usageWith } from "./monitoring/heartbeat_metrics.ts";
+import { ActorRoutes } from "./actors/actor_routes.ts";
+import { defaultActorThreads } from "./actors/actor_threads.ts";
+import { Actors } from "./actors/actors.ts";
+import type { ServedWorker } from "./operations.ts";
+import { RETIRE_TIMEOUT_MS, type WorkerOptions, type WorkerSettings } from "./driver/options.ts";
+import type { SystemMonitor } from "./driver/system_monitor.ts";
+import { WorkerDriver } from "./driver/driver.ts";
+import type { WorkerMetricSources } from "./monitoring/prometheus.ts";
+import { RunThreads } from "./actors/client_run_threads.ts";
+import { SchedulerStream } from "./registration/scheduler_stream.ts";
+import { WorkerInfoReporter } from "./registration/worker_info.ts";
+import type { DaskWorker } from "./python/dask_requests.ts";
+import { Status } from "./driver/pause_status.ts";
+import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";
+import { TaskSpans } from "./driver/task_spans.ts";
+import { WorkerPlugins } from "./worker_plugins.ts";
+import type { Transfers } from "./driver/outgoing_transfers.ts";
+
+const logger = getLogger("distributed.worker");
+
+/** Milliseconds to wait, after writing to a scheduler that may be gone, to see whether the stream breaks. */
+const STREAM_PROBE_MS = 1000;
+
+/** The reason for a disconnect when the scheduler restarts its workers and expects them to register again. */
+export class Restarted extends Error {
+  constructor() {
+    super("The scheduler asked this worker to restart");
+  }
+}
+
+/** Dependencies of a worker that its caller may supply, as nannies, tests and simulations do. */
+export interface WorkerParts {
+  /** Clock, ID generator and network. Default: the real ones. */
+  readonly platform?: Platform;
+  /** Starts the executor. Default: the one that the options select. */
+  readonly startExecutor?: StartExecutor;
+  /** Creates a result store, once per registration. A worker with a custom store has no memory limit. */
+  readonly makeStore?: () => Store;
+  /** Creates the state machine. */
+  readonly makeState?: (options: WorkerStateOptions) => WorkerState;
+  /** Returns the process's memory and CPU usage, for the metrics. */
+  readonly usage?: () => ProcessUsage;
+  /** Samples the process and its host. Default: no sampling. */
+  readonly monitor?: SystemMonitor;
+  /** HTTP ports, keyed by Dask's service names. Default: none. */
+  readonly services?: Readonly<Record<string, number>>;
+  /** Address of the nanny that supervises this process. Default: none. */
+  readonly nanny?: Address;
+}
+
+/** The resources that start-up creates and hands over to the {@linkcode WorkerShell}. */
+export interface WorkerResources {
+  /** Clock, ID generator and network. */
+  readonly platform: Platform;
+  /** The worker's options, with all defaults filled in. */
+  readonly settings: WorkerSettings;
+  /** Options for the worker's connections. */
+  readonly links: CommOptions;
+  /** The connection to the scheduler. */
+  readonly comm: Comm;
+  /** The RPC server for peers. */
+  readonly server: Server;
+  /** The server's listener. */
+  readonly listener: Listener;
+  /** The address that peers connect to. */
+  readonly contact: Address;
+  /** TLS credentials of the worker and its tasks. */
+  readonly credentials: WorkerCredentials;
+  /** Counts outgoing transfers. */
+  readonly transfers: Transfers;
+  /** Runs tasks. */
+  readonly executor: Executor;
+  /** Starts further executors, for actors and `Client.run`. */
+  readonly startThreads: StartExecutor;
+  /** The result store. */
+  readonly store: Store;
+  /** Enforces the memory limit; undefined with a custom store. */
+  readonly memory: WorkerMemory | undefined;
+}
+
+/** A running worker. */
+export class WorkerShell implements ServedWorker, AsyncDisposable {
+  /** Address that peers connect to. */
+  readonly address: Address;
+  /** Worker name, unique in the cluster. */
+  readonly name: string;
+  /** Number of threads. */
+  readonly nthreads: number;
+  /** The worker's plugins. */
+  readonly plugins: WorkerPlugins;
+  /** Call stacks, profiles, system samples and hardware benchmarks. */
+  readonly diagnostics: Diagnostics;
+  /** Drives the state machine. */
+  readonly driver: WorkerDriver;
+  /** Routes the actor calls that tasks make. */
+  readonly actorRoutes: ActorRoutes;
+  /** Resolves when the worker has closed, on request or after losing its scheduler; rejects if it failed. */
+  readonly finished: Promise<void>;
+  /** Why the scheduler connection was lost; undefined if the worker closed on request. */
+  lost: Error | undefined = undefined;
+  readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly #platform: Platform;
+  readonly #stream: SchedulerStream;
+  readonly #listener: Listener;
+  readonly #server: Server;
+  readonly #pool: ConnectionPool;
+  readonly #scope = new AsyncTaskGroup({ onError: (error) => this.#fail(error) });
+  readonly #executor: Executor;
+  readonly #store: Store;
+  readonly #memory: WorkerMemory | undefined;
+  readonly #state: WorkerState;
+  readonly #actors: Actors;
+  readonly #report: WorkerInfoReporter;
+  readonly #nanny: Address | null;
+  readonly #credentials: Credentials;
+  readonly #transfers: Transfers;
+  readonly #heartbeats: Heartbeats;
+  readonly #runThreads: RunThreads;
+  readonly #status = new Status((status) => this.#changeStatus(status));
+  #closing: Promise<void> | undefined;
+  /** Whether a client has subscribed to the console output of tasks. */
+  #isConsoleWanted = false;
+  /** Whether the worker is registered, and so must unregister when it closes. */
+  #isRegistered = false;
+  /**
+   * Set once the worker is retiring. From then on, it is not an error if the scheduler no longer knows it.
+   */
+  #leaving: LeaveOptions | undefined;
+  /** Number of threads that cannot be terminated. */
+  #lostThreads = 0;
+  /** The error that `finished` rejects with when the worker closes itself because it lost threads. */
+  #exitError: Error | undefined;
+
+  /** Takes ownership of `resources`. Use `startWorkerShell`, which also registers the worker. */
+  constructor(options: WorkerOptions, resources: WorkerResources, parts: WorkerParts) {
+    const { platform, links, comm, executor } = resources;
+    const { makeState = (given) => new WorkerState(given) } = parts;
+    this.finished = this.#finish.promise;
+    this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
+    this.#platform = platform;
+    this.#listener = resources.listener;
+    this.#server = resources.server;
+    this.#executor = executor;
+    this.#store = resources.store;
+    this.#memory = resources.memory;
+    this.#pool = new ConnectionPool({ ...links, expect: "worker", scheduler: comm.peerAddress, platform });
+    this.#stream = new SchedulerStream(comm, platform.clock, this.#pool.liveness.beatMs(comm));
+    this.#credentials = resources.credentials.own;
+    this.#transfers = resources.transfers;
+    this.#runThreads = new RunThreads(resources.startThreads, platform.clock, resources.memory?.limit);
+    this.#nanny = parts.nanny ?? null;
+    this.address = resources.contact;
+    this.name = options.name ?? this.address;
+    this.nthreads = executor.nthreads;
+    this.#state = makeState({
+      address: resources.contact,
+      nthreads: this.nthreads,
+      ...resources.settings.state,
+      ...resources.memory?.transferLimits(resources.settings.state.transferMessageBytesLimit),
+    });
+    this.#actors = new Actors({
+      clock: platform.clock,
+      start: resources.startThreads,
+      ownThreads: resources.settings.actorThreads ?? defaultActorThreads(executor, resources.memory?.limit),
+      onOutcome: (outcome) => this.driver.onOutcomes([outcome]),
+      onLost: (key) => this.driver.lose(key),
+      hasResult: (key) => this.#store.has(key),
+      onSecede: (key, seconds) => this.onSecede(key, seconds),
+    });
+    this.actorRoutes = new ActorRoutes({
+      platform,
+      scope: this.#scope,
+      contact: this.address,
+      actors: this.#actors,
+      blockedHandlers: resources.settings.blockedHandlers,
+      links,
+      taskLinks: resources.credentials.ofTasks,
+      scheduler: comm.peerAddress,
+      pool: this.#pool,
+    });
+    this.driver = new WorkerDriver({
+      clock: platform.clock,
+      state: this.#state,
+      store: this.#store,
+      scope: this.#scope,
+      executor,
+      actors: this.#actors,
+      peers: {
+        getData: (worker, keys, signal) =>
+          getDataInParts(keys, (some) => {
+            const request = { keys: some, who: this.address };
+            return this.#pool.call(worker, WORKER_OPERATIONS.get_data, request, signal);
+          }),
+      },
+      stream: this.#stream,
+      schedulerDelay: () => this.#heartbeats.delay,
+      readTask: this.#stream.taskDecoder(executor),
+      spans: TaskSpans.open(platform.clock, this.address),
+      settings: resources.settings,
+      onFailure: (error) => this.#fail(error),
+    });
+    this.#report = new WorkerInfoReporter(this, {
+      platform,
+      state: this.#state,
+      driver: this.driver,
+      store: this.#store,
+      credentials: this.#credentials,
+      usage: parts.usage ?? (() => usageWith(executor)),
+      tasksPerThread: resources.settings.tasksPerThread,
+      resources: resources.settings.state.resources ?? {},
+      nanny: this.#nanny,
+      services: parts.services ?? {},
+      monitor: parts.monitor,
+    });
+    this.diagnostics = new Diagnostics({
+      clock: platform.clock,
+      state: this.#state,
+      driver: this.driver,
+      pool: this.#pool,
+      directory: this.directory,
+      monitor: parts.monitor,
+    });
+    this.plugins = new WorkerPlugins(
+      this.#forPlugins(),
+      this.driver,
+      resources.settings.pluginRefusal,
+      platform.clock,
+    );
+    this.#heartbeats = new Heartbeats({
+      clock: platform.clock,
+      scope: this.#scope,
+      send: (signal) =>
+        this.#pool.call(
+          this.schedulerAddress,
+          SCHEDULER_OPERATIONS.heartbeat_worker,
+          this.#report.heartbeat(),
+          signal,
+        ),
+      onUnknown: (isLost) => this.#onUnknown(isLost),
+      maxIntervalMs: this.#pool.liveness.beatMs(comm),
+    });
+  }
+
+  /** Memory limit in bytes, or null for no limit. */
+  get memoryLimit(): number | null {
+    return this.#memory === undefined || this.#memory.limit === 0 ? null : this.#memory.limit;
+  }
+
+  /** Directory for spilled results; empty if there is none. */
+  get directory(): string {
+    return this.#memory?.directory ?? "";
+  }
+
+  /** Address of the scheduler, as it was given. */
+  get schedulerAddress(): Address {
+    return this.#stream.address;
+  }
+
+  /** Describes the worker's open connections. */
+  links(): LinkFacts[] {
+    return describeConnections(this.#server.comms(), [this.#stream.comm, ...this.#pool.openComms]);
+  }
+
+  /** See {@linkcode ServedWorker.heldThreads}. */
+  heldThreads(): Record<string, number> | undefined {
+    const held = this.#state.heldThreads(this.driver.now());
+    for (const _key in held) return held;
+    return undefined;
+  }
+
+  /** The reason why the worker is not accepting tasks; undefined if it is ready. */
+  get whyNotReady(): string | undefined {
+    if (this.#closing !== undefined) return this.lost === undefined ? "closing" : "looking for a scheduler";
+    return this.#isRegistered ? this.#status.pause : "registering";
+  }
+
+  /** The data sources for Prometheus metrics and the status page. */
+  get numbers(): WorkerMetricSources {
+    return {
+      state: this.#state,
+      store: this.#store,
+      transfers: this.#transfers,
+      driver: this.driver,
+      usage: usageWith(this.#executor),
+      lostThreads: this.#lostThreads,
+      latency: this.#heartbeats.latency,
+    };
+  }
+
+  /** See {@linkcode ServedWorker.dask}. */
+  get dask(): DaskWorker {
+    const [platform, pool, store, driver] = [this.#platform, this.#pool, this.#store, this.driver];
+    return { address: this.address, platform, pool, store, driver };
+  }
+
+  /** Moves the results of `workers` to other workers, then closes `workers`; see `Worker.closeGracefully`. */
+  static async closeGracefully(workers: readonly WorkerShell[], options?: LeaveOptions): Promise<void> {
+    const leaving = workers.filter((worker) => worker.#isRegistered && worker.#closing === undefined);
+    const [first] = leaving;
+    if (first !== undefined) await first.#askToRetire(leaving, options);
+    await Promise.all(workers.map((worker) => worker.close()));
+  }
+
+  /** See {@linkcode ServedWorker.security}. */
+  security(): SecurityFacts | undefined {
+    return this.#credentials.facts();
+  }
+
+  /** Leaves the cluster and closes the worker, without waiting for running tasks. Idempotent. */
+  close(): Promise<void> {
+    return this.#closing ??= this.#close();
+  }
+
+  /** Same as {@linkcode WorkerShell.close}. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** See {@linkcode ServedWorker.run}. */
+  run(request: Run, signal: AbortSignal): Promise<RunReply> {
+    return this.#runThreads.run(request, signal);
+  }
+
+  /** See {@linkcode ServedWorker.callActor}. */
+  callActor(request: ActorExecute, signal: AbortSignal): AsyncIterable<ActorReplies> {
+    return this.#actors.call(request.actor, request.calls, signal, request.result_bytes);
+  }
+
+  /**
+   * Starts closing the worker without waiting. Use it in code that `close` waits for, where awaiting `close`
+   * would deadlock.
+   */
+  closeSoon(): void {
+    this.close().catch((error) => logger.error(`Closing failed: ${messageOf(error)}`));
+  }
+
+  /**
+   * Registers with the scheduler and sets up plugins; called once, at start-up. `deadline` limits the wait
+   * for the scheduler, and `signal` aborts the plugin setup.
+   */
+  async register(deadline: Deadline, plugins: readonly WorkerPlugin[], signal?: AbortSignal): Promise<void> {
+    this.#watchScheduler();
+    const reply = await this.#stream.register(this.#report.registration(), this.#pool, deadline.signal);
+    this.#isRegistered = true;
+    logStart(this, String(this.#memory ?? "no limit"));
+    this.#scope.add(() => this.#read());
+    this.#heartbeats.start(reply);
+    await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
+    this.#sendStatus("running"); // the scheduler sends tasks from now on
+    this.#memory?.watch({
+      hasNanny: this.#nanny !== null,
+      used: () => processUsage().memory,
+      isBusy: () => Object.keys(this.driver.executing()).length > 0,
+      onLowMemory: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
+      onPause: (isPaused) => this.#status.setLowMemory(isPaused),
+    });
+  }
+
+  /** Returns the view of this worker that plugins get. */
+  #forPlugins(): PluginWorker {
+    const { address, name, nthreads, schedulerAddress } = this;
+    return {
+      address,
+      name,
+      nthreads,
+      schedulerAddress,
+      hasNanny: this.#nanny !== null,
+      logEvent: (topic, message) => this.#stream.send({ op: "log-event", topic: [topic], msg: message }),
+      close: () => this.closeSoon(),
+      closeGracefully: () => void WorkerShell.closeGracefully([this]),
+    };
+  }
+
+  /** Detects a scheduler that has stopped responding without closing its connections. */
+  #watchScheduler(): void {
+    const { comm, address } = this.#stream;
+    this.#pool.liveness.watch({
+      comm,
+      address,
+      // Expect traffic on the stream only during registration, which the scheduler answers immediately. Later
+      // the stream may be quiet, and the replies to heartbeats reveal whether it has died.
+      isRegular: () => !this.#isRegistered,
+      timeoutFactor: () => SCHEDULER_TIMEOUT_FACTOR,
+      signs: () => this.#heartbeats.answers + (comm.receivedBytes ?? 0),
+    });
+  }
+
+  #sendStatus(status: WorkerStatus): void {
+    const stimulus_id = `worker-status-change-${this.name}`;
+    this.#stream.send({ op: "worker-status-change", status, stimulus_id });
+  }
+
+  /** Pauses or resumes tasks, and reports the new status. */
+  #changeStatus(status: WorkerStatus): void {
+    const op = status === "running" ? "unpause" : "pause";
+    this.driver.handle([{ op, stimulus_id: this.driver.stimulusId(op) }]);
+    this.#sendStatus(status);
+  }
+
+  /** Forwards a line of a task's console output to the scheduler, if a client has subscribed. */
+  forwardConsole(line: ConsoleLine): void {
+    if (!this.#isConsoleWanted || this.#closing !== undefined) return;
+    this.#stream.send({ op: "log-event", topic: [CONSOLE_TOPIC], msg: { ...line, key: keyText(line.key) } });
+  }
+
+  async #read(): Promise<void> {
+    const commands = new Commands(this.driver, {
+      onClose: (reason) => {
+        this.#isRegistered = false;
+        if (this.#closing === undefined) logger.info(`Told to close: ${reason}`);
+        if (reason === RESTART) this.lost = new Restarted();
+        this.closeSoon();
+      },
+      onPeerGone: (peer) => {
+        this.#pool.remove(peer); // fails pending fetches, so that they try other holders
+        this.actorRoutes.remove(peer);
+      },
+      onStatus: (status) => this.#status.setRequested(status),
+      onConsole: (isWanted) => this.#isConsoleWanted = isWanted,
+    });
+    try {
+      const { error } = await this.#stream.read(commands.receive);
+      this.#isRegistered = false;
+      if (this.#closing === undefined) this.#onLost(error);
+    } catch (error) {
+      logger.error(`Closing: invalid message from the scheduler: ${messageOf(error)}`);
+      this.#finish.reject(error);
+    }
+    this.closeSoon();
+  }
+
+  #onLost(cause: unknown): void {
+    const why = cause === undefined ? "it closed the connection" : messageOf(cause);
+    this.lost = new Error(`Lost the scheduler at "${this.schedulerAddress}": ${why}`, { cause });
+    logger.error(`Connection to scheduler broken. Closing: ${why}`);
+  }
+
+  /**
+   * Handles a heartbeat reply saying that the scheduler does not know this worker. Usually a client has
+   * retired the worker without closing it, and the worker then closes itself. But the reply may also come
+   * from a new scheduler at the same address. To find out, the worker writes to its stream: if the old
+   * scheduler is gone, the stream breaks and the worker reconnects.
+   */
+  #onUnknown(isLost: boolean): void {
+    if (this.#leaving !== undefined) return;
+    const { comm, address } = this.#stream;
+    if (isLost) return comm.abort(new CommClosed(address, "it does not know this worker after an outage"));
+    this.#leaving = {};
+    this.#stream.send({ op: "keep-alive" });
+    this.#scope.add(async (signal) => {
+      await this.#platform.clock.sleep(STREAM_PROBE_MS, signal);
+      logger.warning("Closing: the scheduler does not know this worker, which was retired");
+      this.closeSoon();
+    });
+  }
+
+  /** Called by the executor with the outcomes of finished tasks. */
+  onOutcomes(batch: readonly ExecutionOutcome[]): void {
+    this.driver.onOutcomes(batch);
+    this.#memory?.noteResults(sum(batch, (one) => one.kind === "success" ? one.result.nbytes : 0));
+  }
+
+  /** Called when a task secedes to wait for other tasks. */
+  onSecede(key: Key, seconds: number): void {
+    this.driver.onSecede(key, seconds);
+  }
+
+  /** Called when the executor has lost threads, or replaced lost ones. */
+  onThreads(threads: Threads): void {
+    this.driver.onThreads(threads);
+    this.#lostThreads = threads.lostCount;
+    if (this.#exitError !== undefined) return;
+    this.#exitError = reasonToExit(threads, this.nthreads);
+    if (this.#exitError !== undefined) {
+      void WorkerShell.closeGracefully([this], { timeout: RETIRE_TIMEOUT_MS });
+    }
+  }
+
+  /** Handles a bug: closes the worker, because continuing could give wrong results. */
+  #fail(error: unknown): void {
+    logger.error(`Worker failed: ${error instanceof Error ? error.stack ?? error.message : String(error)}`);
+    this.#finish.reject(error);
+    this.closeSoon();
+  }
+
+  async #askToRetire(leaving: readonly WorkerShell[], options: LeaveOptions | undefined): Promise<void> {
+    for (const worker of leaving) worker.#leaving = options ?? {};
+    await moveResults({
+      workers: leaving.map(({ address }) => address),
+      ends: leaving.map((worker) => worker.#scope.signal),
+      ask: (operation, request, signal) => this.#pool.call(this.schedulerAddress, operation, request, signal),
+      clock: this.#platform.clock,
+      logger,
+    }, options);
+  }
+
+  async #close(): Promise<void> {
+    this.#heartbeats.stop();
+    logger.info(`Stopping worker at ${this.address}`);
+    this.driver.close();
+    if (!this.plugins.isEmpty) await this.plugins.close();
+    await this.#listener.close();
+    await this.#unregister();
+    this.#scope.abort();
+    this.#stream.abort();
+    await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close()]);
+    await this.#server.close();
+    await Promise.all([this.#pool.close(), this.actorRoutes.close()]);
+    await this.#scope.idle();
+    await this.#memory?.[Symbol.asyncDispose]();
+    if (this.#exitError === undefined) this.#finish.resolve();
+    else this.#finish.reject(this.#exitError);
+  }
+
+  /** Unregisters, so that the scheduler does not count the exit as a crash. */
+  async #unregister(): Promise<void> {
+    if (!this.#isRegistered || this.#stream.comm.closed || this.#leaving?.blamesTasks === true) return;
+    await sendClosingMessage(this.schedulerAddress, this.#platform.clock, async (signal) => {
+      const request = { address: this.address, stimulus_id: `worker-close-${this.name}` };
+      await this.#pool.call(this.schedulerAddress, SCHEDULER_OPERATIONS.unregister, request, signal);
+      await this.#stream.end(signal);
+    });
+  }
+}
+
+/** Logs the start-up banner, in the format of Dask's workers. `memory` is the formatted memory limit. */
+function logStart(worker: WorkerShell, memory: string): void {
+  const { address, name, nthreads, directory, schedulerAddress } = worker;
+  logger.info(`      Start worker at: ${address.padStart(26)}`);
+  logger.info(`          Worker name: ${name.padStart(26)}`);
+  logger.info(`              Threads: ${String(nthreads).padStart(26)}`);
+  logger.info(`               Memory: ${memory.padStart(26)}`);
+  if (directory !== "") logger.info(`      Local Directory: ${directory.padStart(26)}`);
+  logger.info(`        Registered to: ${schedulerAddress.padStart(26)}`);
+}
