@@ -13,7 +13,7 @@ import {
   findStaticProperties,
   type PropertyTest,
 } from "../../internal/syntax/function_properties.ts";
-import { findSharing } from "../../internal/syntax/read_only_analysis.ts";
+import { findSharing } from "../../internal/syntax/sharing_allow_list.ts";
 import type { Sharing } from "../../protocol/messages/types/input_access_mode.ts";
 import { findSelfAssignment } from "../../internal/syntax/assignment_targets.ts";
 import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";

@@ -156,7 +156,7 @@ Deno.test("Client.metadata stores plain data under a key path", async () => {
   await loss.set(0.5);
   assertEquals(await other.metadata("model").get(), { loss: 0.5 });
   const deeper = cluster.client.metadata("model", "loss", "deeper");
-  await assertRejects(() => deeper.get(), RpcError, "There is no deeper");
+  await assertRejects(() => deeper.get(), RpcError, "Cannot look up deeper");
   for (const [name, text] of [["status", "uncaught-error"], ["op", "keep-alive"]] as const) {
     await other.metadata(name).set({ [name]: text });
     assertEquals(await other.metadata(name).get(), { [name]: text });

@@ -127,7 +127,7 @@ Deno.test("client explain says that Dask's own scheduler can't explain tasks, an
   await assertRejects(
     () => fetchExplanation(asked, "x"),
     DistributedError,
-    "use client.story for its history",
+    "client story shows what happened",
   );
 });
 

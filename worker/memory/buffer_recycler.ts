@@ -7,7 +7,7 @@
  * - a disk write that has finished;
  * - a task that never started;
  * - a task that succeeded on its first attempt, if it was given a copy of the result, or if its function is
- *   on the allow-list of `internal/syntax/read_only_analysis.ts`.
+ *   on the allow-list of `internal/syntax/sharing_allow_list.ts`.
  *
  * Results whose count never reaches zero are left to the garbage collector.
  *

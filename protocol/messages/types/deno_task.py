@@ -1,4 +1,4 @@
-"""Finds JavaScript tasks in Dask graphs, and converts them for Deno workers (see packed_task.ts).
+"""Finds JavaScript tasks in Dask graphs, and converts them for Deno workers (see opaque_deno_task.ts).
 
 `deno_task` describes a task that calls `eval` with the source of a JavaScript function. It returns the source,
 the other arguments with None in place of the results of other tasks, and the paths of those results.

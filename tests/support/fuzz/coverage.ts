@@ -30,8 +30,8 @@ const PARTS: readonly (readonly [part: string, places: readonly string[]])[] = [
     "comm/core/stream_comm.ts",
     "protocol/framing/frames.ts",
   ]],
-  ["protocol", ["protocol/"]],
   ["messages", ["protocol/messages/"]],
+  ["protocol", ["protocol/"]],
   ["dispatch", [
     "comm/rpc/access_guard.ts",
     "comm/rpc/handlers.ts",

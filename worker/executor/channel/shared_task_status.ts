@@ -133,8 +133,8 @@ export class Slots {
   }
 
   /**
-   * Requests that the task in a slot stop. `processes/relay.ts` has a copy of this logic, because it can't
-   * import modules.
+   * Requests that the task in a slot stop. `processes/control_thread.ts` has a copy of this logic, because it
+   * can't import modules.
    */
   order(slot: number, order: number): void {
     Atomics.or(this.stops, FIRST_REQUEST + slot, order);

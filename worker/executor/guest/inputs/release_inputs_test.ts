@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { onCollected } from "../../../../internal/v8/garbage_collection.ts";
+import { collectGarbageSync, onCollected } from "../../../../internal/v8/garbage_collection.ts";
 import { freeDropped } from "../../../../internal/v8/shared_memory.ts";
 import { UsedInputs } from "./release_inputs.ts";
 
@@ -12,6 +12,7 @@ Deno.test({
   sanitizeOps: false,
   sanitizeResources: false,
   fn: async () => {
+    collectGarbageSync(); // resets the count of dropped bytes, which other tests in this isolate have raised
     let polls = 0;
     onCollected(() => polls++);
     const inputs = new UsedInputs(() => true);

@@ -3,7 +3,7 @@
  *
  * - A copy of its own. This is the default.
  * - A cached value that earlier tasks of this thread have used. For that, its function must be on the
- *   allow-list (`internal/syntax/read_only_analysis.ts`), or be marked with `readOnly`. Allow-listed and
+ *   allow-list (`internal/syntax/sharing_allow_list.ts`), or be marked with `readOnly`. Allow-listed and
  *   marked functions never get the same value, so a wrong mark can harm only other marked functions. A
  *   function that is both counts as allow-listed.
  * - Views of the stored typed arrays, with no copy at all. Only allow-listed functions get those.
@@ -105,7 +105,7 @@ export class SharedInputs {
 
   /**
    * Returns how a task may use its inputs now. The static analysis that proves a function read-only
-   * (`read_only_analysis.ts`) assumes that the function calls only unmodified built-in methods. So its
+   * (`sharing_allow_list.ts`) assumes that the function calls only unmodified built-in methods. So its
    * verdict is ignored if built-ins were changed, or if the task takes an actor, whose methods can have any
    * name.
    */

@@ -1,3 +1,6 @@
+// Runs alone: sandboxed processes of other tests recompile shared modules with other options, and
+// `deno coverage` then leaves those modules out.
+
 import { assert, assertEquals } from "@std/assert";
 import { runToEnd } from "../support/processes.ts";
 

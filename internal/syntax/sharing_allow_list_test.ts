@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { SyntaxNode } from "./ast_helpers.ts";
 import { parseFunction } from "./parse_function.ts";
-import { findSharing } from "./read_only_analysis.ts";
+import { findSharing } from "./sharing_allow_list.ts";
 
 function assertSharing(expected: string, sources: readonly string[]): void {
   const sharingOf = (source: string) => findSharing(parseFunction(source)?.node as SyntaxNode);
