@@ -592,8 +592,8 @@ export class Scatterer {
     { broadcast = false, workers: names }: ScatterOptions,
     signal: AbortSignal | undefined,
   ): Promise<Future<unknown>> {
-    // Let Dask's scheduler choose the workers unless the user named some: it fails if a listed worker has
-    // left.
+    // Dask's scheduler fails a scatter if a listed worker has left. So send it no list, unless the user named
+    // workers.
     const workers = this.#host.isPython && names === undefined ? null : candidates;
     try {
       await this.#request({ data: { [key]: payload }, workers, broadcast }, signal);

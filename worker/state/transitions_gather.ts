@@ -47,7 +47,7 @@ export function flightMemory(m: WorkerMachine, ts: TaskState): void {
   sendAddKeys(m, ts);
 }
 
-/** Fetches the result again. No effect until the current transfer ends. */
+/** Queues the result to be fetched again if its transfer has ended. Otherwise does nothing. */
 export function flightFetch(m: WorkerMachine, ts: TaskState): void {
   if (ts.done) toFetch(m, ts);
 }

@@ -29,8 +29,8 @@ export class GraphRow {
   /** Position in the order, -1 until it is known. */
   order: number = -1;
   /**
-   * Index, in the message, of the last root (a row without dependencies) that this row depends on. For a
-   * root, this is its own index.
+   * The highest index in the message among the roots that this row depends on. A root is a row without
+   * dependencies, and has its own index here.
    */
   last = 0;
   /** Whether the depth-first search has reached this row. */
