@@ -116,7 +116,7 @@ Deno.test("A LocalCluster ignores a contact address that was configured for anot
   const config = new Config().with({ "distributed.scheduler.contact-address": "tcp://192.0.2.1:8786" });
   await using cluster = await LocalCluster.start({ nWorkers: 0, security: false, config });
   assert(cluster.schedulerAddress.startsWith("tcp://127.0.0.1:"), cluster.schedulerAddress);
-  assertThrows(() => cluster.adapt({ minimum: 10_000 }), RangeError, 'give "maximum"');
+  assertThrows(() => cluster.adapt({ minimum: 10_000 }), RangeError, 'set "maximum"');
 });
 
 Deno.test("Cluster.scale honours its timeout and signal while queued behind another call, which is not affected", async () => {

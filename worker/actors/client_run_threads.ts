@@ -52,8 +52,8 @@ type QueueEnd = "oldest" | "latest";
 
 /**
  * A worker's thread pool for `Client.run`. Starting a thread is slow and costs about 20 MiB, so one idle
- * thread is kept. If none is idle, calls queue, and threads start one at a time until the queue is empty or
- * the memory limit allows no more. No thread is started while calls are finishing quickly.
+ * thread is kept. If none is idle, calls queue. Unless the running calls are finishing quickly, further
+ * threads then start one at a time, until the queue is empty or the memory limit allows no more.
  */
 export class RunThreads {
   readonly #startExecutor: StartExecutor;

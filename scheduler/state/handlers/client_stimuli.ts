@@ -112,7 +112,8 @@ export function reportKey(m: SchedulerMachine, cs: ClientState, key: Key): void 
 
 /**
  * Merges consecutive `cancel-keys` messages that have the same options. Each cancellation walks all
- * dependents, so cancelling a chain key by key would take quadratic time if another client keeps the chain.
+ * dependents of its keys. If another client still wants a chain of tasks, the chain is not released, and
+ * cancelling it key by key would walk it once for each key.
  */
 export function joinCancellations(messages: readonly ClientMessage[]): readonly ClientMessage[] {
   if (!messages.some(isCancellation)) return messages; // hot: per batch

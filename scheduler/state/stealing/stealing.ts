@@ -80,7 +80,7 @@ export function stealTasks(m: SchedulerMachine, now: number): void { // hot: per
     m.nextStealAt = Infinity;
     return;
   }
-  // The state has just changed, so schedule the next scan soon, even if it was planned for much later.
+  // The load is uneven now, so schedule the next scan soon, even if it was planned for much later.
   const soon = Math.max(
     now + Math.min(m.stealingInterval, FIRST_SCAN_SECONDS),
     m.lastStealAt + m.stealingPause,
