@@ -414,7 +414,7 @@ Deno.test("remoteModule: workers import WebAssembly with its dependencies, befor
     await Deno.writeTextFile(`${folder}/${name}.js`, module);
     const { f } = remoteModule<{ f: () => unknown }>(`file://${folder}/${name}.js`);
     const { message } = await assertRejects(() => client.submit(f).result(), TaskError);
-    assertEquals(message.match(/after a remoteModule.*?WebAssembly\.compile/g)?.length, 1, message);
+    assertEquals(message.match(/has loaded a remoteModule.*?WebAssembly\.compile/g)?.length, 1, message);
   }
   const compile = async (url: string) =>
     WebAssembly.Module.exports(await WebAssembly.compile(await Deno.readFile(new URL(url)))).length;

@@ -12,7 +12,7 @@ for (const how of ["close", "retire"]) {
     const { code, stderr } = await runToEnd({ command: [...command] });
     assertEquals(code, 0, stderr);
     // Either the close or the cancelled task gives up on the thread first.
-    assertMatch(stderr, /(did|does) not end.* a synchronous call, which Deno can't stop/);
+    assertMatch(stderr, /(did|does) not end.* a synchronous call.*Deno can't stop/);
   });
 }
 

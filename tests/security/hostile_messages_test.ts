@@ -36,7 +36,7 @@ Deno.test("A scheduler and a worker withstand messages that expand to far more t
     [encodeMessage({ op: "ncores", x: Array(9_900_000).fill({}) }), /more than \d+ values/],
     [
       encodeMessage({ op: "ncores", x: new Set(Array.from({ length: 100_000 }, (_, i) => i)) }),
-      /more than 1000 numbers/,
+      /more than 1000 numeric keys/,
     ],
     [
       encodeMessage({ op: "register-client", client: "x".repeat(15 * MIB), reply: true }),

@@ -45,7 +45,7 @@ async function loaded(security: Security): Promise<unknown> {
   return [TlsContext.material(context), context.trust.revocation.lists.map(({ serials }) => serials)];
 }
 
-const REASON = /: block \d+ \(.*, line \d+\) |holds no .*: it must be |does not belong/;
+const REASON = /: block \d+ \(.*, line \d+\) |holds no .*: it must (be|contain) |does not belong/;
 
 const folder = await Deno.makeTempDir({ prefix: "dask-pem-" });
 globalThis.addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));

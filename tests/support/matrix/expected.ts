@@ -10,7 +10,7 @@ import { isOurs, type Kind, type Party } from "./kind.ts";
 
 /** A dialler hears Deno's word for all that may be wrong with a certificate. */
 const UNVERIFIED =
-  /refused: its certificate can't be verified: it is not of .* key usage is not that of a server; "client\.ts check" with this address tells which$/;
+  /refused: its certificate can't be verified: it was not issued by .* key usage is not that of a server; "client\.ts check" with this address tells which$/;
 /** Which word it is depends on whether the listener sends its CA along. */
 const NOT_OUR_CA = new RegExp(
   `refused: its certificate does not lead to the CA in "tlsCaFile"$|${UNVERIFIED.source}`,

@@ -99,7 +99,7 @@ Deno.test("unpackPayload copies small frames, and shared ones if they are to be 
 
 Deno.test("unpackPayload rejects buffers and headers that the batch lacks", () => {
   const bytes = new Packer(shared).take();
-  assertThrows(() => unpackPayload(bytes, 0, [], 0, Copied.small), RangeError, "no header 0");
-  assertThrows(() => unpackPayload(bytes, -1, [-1, 5], 0, Copied.small), RangeError, "no buffer 0");
+  assertThrows(() => unpackPayload(bytes, 0, [], 0, Copied.small), RangeError, "header 0 is missing");
+  assertThrows(() => unpackPayload(bytes, -1, [-1, 5], 0, Copied.small), RangeError, "buffer 0 is missing");
   assertThrows(() => frameView(bytes, 0, 1), RangeError);
 });

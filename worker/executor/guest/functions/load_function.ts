@@ -272,7 +272,7 @@ async function loadWorkerClient(...args: readonly unknown[]): Promise<unknown> {
     throw new FunctionLoadError(
       `This task can't have a client, as its process could not load this package (${why}). ` +
         `Start the worker with --allow-read if tasks run in threads, ` +
-        `or with --task-permissions ${NEEDED} if they run in processes`,
+        `or, if they run in processes, with --task-permissions ${NEEDED}`,
       { cause },
     );
   }
