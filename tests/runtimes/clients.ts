@@ -71,7 +71,10 @@ for (const [withTls, tls] of [[true, "TLSv1.3"], [false, "none"]] as const) {
     const args = await cluster(stack, withTls);
     const copy = await Deno.makeTempDir({ prefix: "dask-program-" });
     stack.defer(() => Deno.remove(copy, { recursive: true }));
-    await Deno.writeTextFile(`${copy}/program.ts`, text.replace('"../../mod.ts"', '"jsr:@dask/distributed"'));
+    await Deno.writeTextFile(
+      `${copy}/program.ts`,
+      text.replace('"../../../mod.ts"', '"jsr:@dask/distributed"'),
+    );
     const config = ["--config", fileURLToPath(new URL("deno.json", root))];
     const onDeno = await runToEnd({
       command: [Deno.execPath(), "run", ...rolePermissions, ...config, `${copy}/program.ts`, ...args],
@@ -196,7 +199,7 @@ Deno.test("On Node, a client in a separate vm context, as under Jest, is rejecte
   const program = `import { readFileSync } from "node:fs";
   import { createContext, SourceTextModule, SyntheticModule } from "node:vm";
   const context = createContext({ console });
-  const url = new URL("node_modules/@dask/distributed/internal/runtime.js", import.meta.url);
+  const url = new URL("node_modules/@dask/distributed/internal/js_runtime_compat.js", import.meta.url);
   const runtime = new SourceTextModule(readFileSync(url, "utf8"), { context });
   await runtime.link(async (name) => {
     const all = await import(new URL(name, url));
