@@ -311,9 +311,9 @@ export class ConnectionPool implements AsyncDisposable {
    * Returns a monitor that enforces a minimum transfer rate, if the operation fetches task results. A slow
    * worker is not worth waiting for, because other workers can provide the results.
    */
-  #rateMonitorFor(comm: Comm, { hasMinimumRate }: Operation): MinRateMonitor | undefined { // hot: per request
+  #rateMonitorFor(comm: Comm, { isPaced }: Operation): MinRateMonitor | undefined { // hot: per request
     const { silenceTimeout = Infinity } = this.#options;
-    if (hasMinimumRate !== true || silenceTimeout === Infinity || comm.receivedBytes === undefined) {
+    if (isPaced !== true || silenceTimeout === Infinity || comm.receivedBytes === undefined) {
       return undefined;
     }
     return new MinRateMonitor(comm, silenceTimeout, this.#platform.clock, this.#rateMonitors);

@@ -227,7 +227,7 @@ export class Server implements AsyncDisposable {
       // Disposing by hand is faster than `using`, which has a cost even if the value is undefined.
       turn?.[Symbol.dispose]();
     }
-    return !(asked.isLast || operation?.closesConnection === true || size === "stream");
+    return !(asked.isLast || operation?.endsLink === true || size === "stream");
   }
 
   /** Reads the next request. If the message is not a request, returns whether the connection stays open. */

@@ -22,7 +22,7 @@ export const CLOSE = {
   answer: "small",
   request: plain("close"),
   reply: expecting("a string", isString),
-  closesConnection: true,
+  endsLink: true,
 } as const;
 
 /** The `echo` operation, which returns its data. */

@@ -142,7 +142,7 @@ export const WORKER_OPERATIONS = named({
     request: parseGetData,
     reply: converted("results", getDataReply),
     isConfirmed: ({ status }: GetDataReply): boolean => status === "OK",
-    hasMinimumRate: true,
+    isPaced: true,
     isRetried: true,
   },
   "update_data": {
@@ -150,7 +150,7 @@ export const WORKER_OPERATIONS = named({
     answer: "small",
     request: parseUpdateWorkerData,
     reply: converted("sizes of the values", updateWorkerDataReply),
-    hasMinimumRate: true,
+    isPaced: true,
   },
   "terminate": {
     access: { client: "administer", roles: ["scheduler"] },

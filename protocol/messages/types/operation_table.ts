@@ -100,11 +100,11 @@ export interface Operation<Request = unknown, Reply = unknown> {
    * Whether the caller gives up on a peer that accepts the request but responds below a minimum rate.
    * Default: false.
    */
-  readonly hasMinimumRate?: boolean;
+  readonly isPaced?: boolean;
   /** Whether the request is resent after a broken connection, if retries are configured. Default: false. */
   readonly isRetried?: boolean;
   /** Whether the connection is closed after the response. Default: false. */
-  readonly closesConnection?: boolean;
+  readonly endsLink?: boolean;
 }
 
 /** The operation that ends one direction of any stream. */

@@ -81,8 +81,8 @@ function treatment(table: OperationTable): Readonly<Record<string, readonly stri
     counted: those(({ answer }) => answer === "counted"),
     parts: those(({ answer }) => answer === "parts"),
     stream: those(({ answer }) => answer === "stream"),
-    closesConnection: those(({ closesConnection }) => closesConnection === true),
-    hasMinimumRate: those(({ hasMinimumRate }) => hasMinimumRate === true),
+    endsLink: those(({ endsLink }) => endsLink === true),
+    isPaced: those(({ isPaced }) => isPaced === true),
     mayWait: those(({ mayWait }) => mayWait === true),
   };
 }
@@ -123,8 +123,8 @@ Deno.test("SCHEDULER_OPERATIONS: responses are small and prompt, except these", 
       "register_nanny",
       "subscribe_worker_status",
     ],
-    closesConnection: ["close"],
-    hasMinimumRate: [],
+    endsLink: ["close"],
+    isPaced: [],
     mayWait: [
       "actor_execute",
       "broadcast",
@@ -159,8 +159,8 @@ Deno.test("WORKER_OPERATIONS: responses are small and prompt, except these", () 
     counted: ["get_data"],
     parts: ["actor_execute"],
     stream: [],
-    closesConnection: ["close"],
-    hasMinimumRate: ["get_data", "update_data"],
+    endsLink: ["close"],
+    isPaced: ["get_data", "update_data"],
     mayWait: [
       "actor_execute",
       "benchmark_disk",
@@ -181,8 +181,8 @@ Deno.test("NANNY_OPERATIONS: responses are small; those that wait for a worker m
     counted: [],
     parts: [],
     stream: [],
-    closesConnection: ["close"],
-    hasMinimumRate: [],
+    endsLink: ["close"],
+    isPaced: [],
     mayWait: ["instantiate", "kill", "plugin_add", "plugin_remove", "restart"],
   });
 });
