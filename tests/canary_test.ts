@@ -174,8 +174,8 @@ Deno.test("Canary: node:tls exposes the full certificate chain that a peer sent"
   });
 });
 
-// The second lock of decision 0018: without it, who finds a gap in `security/x509/strict_der.ts` needs no
-// key.
+// Deno skips the handshake's signature check for a server certificate that webpki can't parse. Without this
+// second check, a gap in `security/x509/strict_der.ts` would let a peer pose as a server without its key.
 Deno.test("Canary: Deno.createHttpClient reveals whether webpki can parse a certificate", () => {
   const others = { raw: unreadable };
   assertEquals([parsed, v1, others].map((one) => isReadable(one, parsed)), [true, false, false]);

@@ -143,9 +143,8 @@ these are not:
 |---|---|---|---|
 ${rows.join("\n")}
 
-A worker is believed to hold only what it was told to fetch
-([why](decisions/0032-what-workers-are-believed.md)), so the recordings \`add-keys\` and \`amm-reduce\` are
-replayed with somebody who asked for the copies.
+The scheduler accepts a worker's claim to a replica only if it told the worker to fetch it. So the recordings
+\`add-keys\` and \`amm-reduce\` are replayed with a request for those replicas added.
 
 ## A worker's decisions
 
