@@ -197,7 +197,7 @@ function report(results: readonly Result[], { name }: Suite, known: ReadonlyMap<
       "CI runs the older and smaller set of these tests that Debian packages (`tests/conformance/debian.txt`). " +
         "A run fails if that download or its checksum fails, if a test fails that " +
         `\`tests/conformance/failures.tsv\` does not list, or if it needs more than ${RETRY_BUDGET} retries in ` +
-        "total. It reports a listed test that passes.",
+        "total. Many tests depend on timing, so a failing one is retried up to three times.",
     ),
     "",
     `Tests: ${name}. Passed: ${results.filter(isPassed).length} of ${results.length}.`,

@@ -1,6 +1,9 @@
 /**
  * Spreads a large broadcast scatter as a tree, in which Python workers fetch the values from each other.
  *
+ * The scheduler plans the tree itself, because a Python worker can lose a value, or die, if it is given one
+ * that it is already fetching for `replicate`.
+ *
  * @module
  */
 

@@ -14,7 +14,7 @@ import { NPM_HOST } from "../guest/guards/missing_permission.ts";
 const PARSER = "npm:acorn@8.19.0";
 
 /**
- * The npm package that the vendored stand-in for `@std/yaml` depends on (`docs/dependencies.md`). The real
+ * The npm package that the vendored stand-in for `@std/yaml` depends on (`docs/design.md`). The real
  * `@std/yaml` has no dependencies.
  */
 const YAML_OF_STAND_IN = "npm:js-yaml@4.1.0";

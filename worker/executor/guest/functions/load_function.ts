@@ -2,6 +2,9 @@
  * Turns function bodies from the wire into callable functions. This is the only module of the package that
  * evaluates source received from peers.
  *
+ * Source is compiled with an indirect `eval`. A `data:` import takes 30 times as long and is never unloaded,
+ * and code in `node:vm` can't use `import()`.
+ *
  * @module
  */
 
