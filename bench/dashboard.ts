@@ -2,7 +2,7 @@
  * Measures what open dashboards cost a scheduler: its CPU time per task with 0, 1 and 10 open pages, while
  * 100 simulated workers run short tasks. The three cases alternate.
  *
- * `deno task bench dashboard [--workers N] [--rate N] [--seconds N] [--rounds N] [--write]`
+ * `deno task bench dashboard [--workers N] [--rate N] [--seconds N] [--rounds N]`
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { cpuSeconds } from "../tests/support/cpu.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { printLine } from "../tools/run.ts";
 import { makeCertificates } from "./clusters.ts";
-import { machine, quantile, replaceSection, today } from "./report.ts";
+import { machine, quantile, today } from "./report.ts";
 import { startSimulated } from "./simulated_cluster.ts";
 
 /** Numbers of open pages to measure. */
@@ -24,12 +24,11 @@ const PAUSE_MS = 50;
 /** Seconds to wait until the scheduler has noticed that no page is open, with a margin. */
 const FORGOTTEN_SECONDS = 12;
 
-const { text, on } = toolFlags(Deno.args, {
+const { text } = toolFlags(Deno.args, {
   workers: { type: "string", value: "N", help: "Simulated workers [100]" },
   rate: { type: "string", value: "N", help: "Tasks a second, if the machine can [10000]" },
   seconds: { type: "string", value: "N", help: "Seconds of each measurement [10]" },
   rounds: { type: "string", value: "N", help: "Rounds [5]" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [off]" },
 });
 const workers = wholeNumber("workers", text["workers"] ?? "100", 1, 1000);
 const rate = wholeNumber("rate", text["rate"] ?? "10000", 20, 100_000);
@@ -136,6 +135,3 @@ const result = [
   ...rows,
 ].join("\n");
 printLine(`\n${result}`);
-if (on["write"] === true) {
-  await replaceSection(new URL("../docs/performance.md", import.meta.url), "dashboard", result);
-}

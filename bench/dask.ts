@@ -25,10 +25,8 @@ import {
   startCluster,
 } from "./clusters.ts";
 import {
-  appendHistory,
   describeEnvironment,
   type Measured,
-  numbers,
   PAGE,
   replaceSection,
   type Runs,
@@ -122,18 +120,16 @@ async function compare(comparison: Comparison): Promise<Runs> {
   return runs;
 }
 
-/** Writes the results to `docs/performance.md` and `history.jsonl`. */
+/** Writes the results to `docs/performance.md`. */
 async function writeComparison(
   runs: Runs,
   { repeats, sizes, python }: Comparison,
   loadBefore: number,
 ): Promise<void> {
   const [tasks, leaves] = [sizes.python.tasks, sizes.python.leaves].map((n) => n.toLocaleString("en"));
-  const facts =
-    `${await describeEnvironment(python)} Clusters of each kind: ${repeats}, in turn; load before: ` +
-    `${loadBefore.toFixed(2)}. Dask's rates are those of ${tasks} tasks and of ${leaves} numbers.`;
+  const facts = `${await describeEnvironment(python)} Clusters of each kind: ${repeats}; load before: ` +
+    `${loadBefore.toFixed(2)}. Dask ran ${tasks} tasks per map and ${leaves} numbers per tree.`;
   await replaceSection(PAGE, "compare", `${facts}\n\n${table(runs, sizes.deno, sizes.python)}`);
-  await appendHistory("compare", facts, numbers(runs, sizes.deno, sizes.python));
 }
 
 async function main(): Promise<void> {

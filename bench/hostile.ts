@@ -5,7 +5,7 @@
  *
  * A second table covers attacks with malicious messages (`message_attacks.ts`).
  *
- * `deno task bench hostile [--seconds N] [--rounds N] [--messages] [--write]`
+ * `deno task bench hostile [--seconds N] [--rounds N] [--messages]`
  *
  * @module
  */
@@ -19,7 +19,7 @@ import { runToEnd } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
 import type { Attacked } from "./attackers.ts";
 import { measureMessageAttacks } from "./message_attacks.ts";
-import { machine, quantile, replaceSection, today } from "./report.ts";
+import { machine, quantile, today } from "./report.ts";
 
 const TASKS = 1000;
 /** Seconds of warm-up, until V8 has optimized the code. */
@@ -27,10 +27,10 @@ const WARM_UP = 8;
 
 /** Attacks, with their names in `attackers.ts`. */
 const ATTACKS: readonly (readonly [name: string, title: string])[] = [
-  ["half-open", "1,000 half-open links"],
-  ["slow-loris", "slow-loris on 1,000 links"],
+  ["half-open", "1,000 half-open connections"],
+  ["slow-loris", "slow-loris on 1,000 connections"],
   ["refused", "refused handshakes"],
-  ["flood", "as many handshakes as go"],
+  ["flood", "handshake flood"],
 ];
 
 /** Measurements from one period of legitimate work. */
@@ -165,19 +165,13 @@ async function main(): Promise<void> {
     seconds: { type: "string", value: "N", help: "Seconds per attack and per control [8]" },
     rounds: { type: "string", value: "N", help: "Rounds, of which the median counts [3]" },
     messages: { type: "boolean", help: "Only the attacks by messages" },
-    write: { type: "boolean", help: "Write the tables to docs/performance.md" },
   });
   const seconds = wholeNumber("seconds", text["seconds"] ?? "8", 1, 3600);
   const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 1000);
   setLogLevel("distributed", "error");
-  const document = new URL("../docs/performance.md", import.meta.url);
-  const show = async (section: string, table: string) => {
-    print(`${table}\n`);
-    if (on["write"] === true) await replaceSection(document, section, table);
-  };
-  if (on["messages"] !== true) await show("hostile", await linkAttacks(seconds, rounds));
+  if (on["messages"] !== true) print(`${await linkAttacks(seconds, rounds)}\n`);
   const facts = `${await machine()}; ${today()}. ${seconds} s each.`;
-  await show("hostile-messages", `${facts}\n\n${await measureMessageAttacks(seconds)}`);
+  print(`${facts}\n\n${await measureMessageAttacks(seconds)}`);
 }
 
 /** Measures the attacks on connections and handshakes. Returns a table. */
@@ -205,7 +199,7 @@ async function linkAttacks(seconds: number, rounds: number): Promise<string> {
   const base = median(undisturbed);
   const lines = [
     "| attack | tasks/s | of undisturbed | the same CPU, no attack | attack itself | attackers' cores | " +
-    "scheduler's cores | attempts/s | refused in TLS/s | kept out/s | open links |",
+    "scheduler's cores | attempts/s | refused in TLS/s | dropped before TLS/s | open connections |",
     "|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|",
     row("nobody", base, undefined, base.rate),
     ...ATTACKS.map(([name, title]) =>

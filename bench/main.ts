@@ -20,7 +20,7 @@ export const BENCHMARKS = {
   network: program("bench/network/main.ts", "A client with high latency to its cluster, compared with Dask"),
   scaling: program(
     "bench/scaling.ts",
-    "Plots of speed by number of tasks, bytes and workers, compared with Dask",
+    "Speed by number of tasks, bytes and workers, compared with Dask",
   ),
   schedulers: program("bench/schedulers.ts", "Python clients and workers, on this scheduler and on Dask's"),
   compare: program(

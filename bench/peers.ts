@@ -19,7 +19,7 @@ import { cacheFolder, pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { printLine, run } from "../tools/run.ts";
 import { type ClusterOptions, makeCertificates, startCluster } from "./clusters.ts";
-import { appendHistory, describeEnvironment, quantile, replaceSection } from "./report.ts";
+import { describeEnvironment, PAGE, quantile, replaceSection } from "./report.ts";
 
 type Command = readonly [string, ...string[]];
 
@@ -168,17 +168,8 @@ async function main(): Promise<void> {
   ];
   printLine(`\n${lines.join("\n")}`);
   if (only === undefined && on["write"] !== false) {
-    const starts = rounds === 1 ? "once" : `${rounds} times`;
-    const facts = `${await describeEnvironment(python)} Each was started ${starts}, in turn.`;
-    const page = new URL("../docs/performance.md", import.meta.url);
-    await replaceSection(page, "peers", `${facts}\n\n${lines.join("\n")}`);
-    const medians = Object.entries(results).map(([name, all]) => {
-      return [name, {
-        seconds: quantile(all.map((one) => quantile(one.single))),
-        rate: all.map(({ many }) => many),
-      }];
-    });
-    await appendHistory("peers", facts, Object.fromEntries(medians));
+    const facts = `${await describeEnvironment(python)} Rounds: ${rounds}.`;
+    await replaceSection(PAGE, "peers", `${facts}\n\n${lines.join("\n")}`);
     printLine("\nwritten to docs/performance.md");
   }
 }

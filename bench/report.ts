@@ -1,11 +1,10 @@
 /**
- * Computes medians and ratios from the measurements of `dask.ts`, and writes the tables of all benchmarks to
+ * Computes medians and ratios from the measurements of `dask.ts`, and writes benchmark tables to
  * `docs/performance.md`.
  *
  * @module
  */
 
-import { run } from "../tools/run.ts";
 import { wrapped } from "../tools/wrap_text.ts";
 import type { Kind, Protocol } from "./clusters.ts";
 
@@ -107,7 +106,7 @@ function rows(sizes: Sizes): Row[] {
       bare: (m) => mib / quantile(of(m, "bulk")),
     },
     {
-      name: `task that needs ${mib} MiB of another worker`,
+      name: `task that needs ${mib} MiB from another worker`,
       unit: "MiB/s",
       isRate: true,
       value: (m) => mib / quantile(of(m, "workerToWorker")),
@@ -116,23 +115,10 @@ function rows(sizes: Sizes): Row[] {
   ];
 }
 
-/** Returns the numbers of the table by row: medians over the clusters. */
-export function numbers(runs: Runs, sizes: Sizes, daskSizes: Sizes): Readonly<Record<string, number>> {
-  const cells: Record<string, number> = {};
-  for (const kind of ["python", "deno"] as const) {
-    for (const row of rows(kind === "python" ? daskSizes : sizes)) {
-      for (const protocol of ["tls", "tcp"] as const) {
-        cells[`${row.name}, ${kind}, ${protocol}, ${row.unit}`] = cell(runs[kind][protocol], row);
-      }
-    }
-  }
-  return cells;
-}
-
 /** Returns the table, with one line per workload and protocol: medians over the clusters. */
 export function table(runs: Runs, sizes: Sizes, daskSizes: Sizes = sizes): string {
   const lines = [
-    "| workload | link | Python Dask | here | better by | TLS costs here | a bare link |",
+    "| workload | protocol | Python Dask | this package | speed-up | TLS overhead | plain socket |",
     "|---|---|---:|---:|---:|---:|---:|",
   ];
   for (const [i, row] of rows(sizes).entries()) {
@@ -200,15 +186,6 @@ export async function replaceSection(file: URL, name: string, text: string): Pro
   const [before, , after] = await aroundSection(file, name);
   const lines = text.split("\n").map((line) => line.startsWith("|") ? line : wrapped(line)).join("\n");
   await Deno.writeTextFile(file, `${before}\n${lines}\n${after}`);
-}
-
-const HISTORY = new URL("history.jsonl", import.meta.url);
-
-/** Adds results to `bench/history.jsonl`: one line for each run that wrote its table. */
-export async function appendHistory(benchmark: string, facts: string, results: unknown): Promise<void> {
-  const { output } = await run(["git", "rev-parse", "--short", "HEAD"], { quiet: true });
-  const line = { date: new Date().toISOString(), revision: output.trim(), benchmark, facts, results };
-  await Deno.writeTextFile(HISTORY, `${JSON.stringify(line)}\n`, { append: true });
 }
 
 /** Describes the machine and the versions. */

@@ -1,6 +1,6 @@
 /**
  * Measures how speed scales with the number of tasks, bytes and workers, for this package and for Python's
- * Dask, over TLS. Writes three plots to `docs/pictures/`.
+ * Dask, over TLS.
  *
  * `deno task bench scaling [--rounds N]`
  *
@@ -14,11 +14,9 @@ import { printLine } from "../tools/run.ts";
 import { type Kind, makeCertificates } from "./clusters.ts";
 import { bytes, empty, type Graph } from "./graphs/graph.ts";
 import { GraphRunner, writeGraph } from "./graphs/runner.ts";
-import { type Line, type Plot, plotted } from "./plot.ts";
 import { quantile } from "./report.ts";
 
 const MIB = 2 ** 20;
-const PICTURES = new URL("../docs/pictures/", import.meta.url);
 
 /** Numbers of tasks and workers to measure. Dask skips the largest graph, which would take it minutes. */
 const SIZES: Readonly<
@@ -53,39 +51,24 @@ async function median(runner: GraphRunner, graph: Graph): Promise<number> {
   return quantile(all.slice(1));
 }
 
-const lines: Record<"tasks" | "bytes" | "workers", Line[]> = { tasks: [], bytes: [], workers: [] };
 for (const kind of ["python", "deno"] as const) {
-  const name = NAMES[kind];
-  const points: Record<keyof typeof lines, [number, number][]> = { tasks: [], bytes: [], workers: [] };
+  const show = (what: string, rate: number, unit: string) =>
+    printLine(`${NAMES[kind]}, ${what}: ${rate.toFixed(0)} ${unit}`);
   {
     await using runner = await start(kind, 2);
     for (const count of SIZES[kind].tasks) {
-      points.tasks.push([count, count / await median(runner, empty(count))]);
+      show(`${count} empty tasks`, count / await median(runner, empty(count)), "tasks/s");
     }
     for (const count of BYTES) {
-      points.bytes.push([count / MIB, count / MIB / await median(runner, bytes(count))]);
+      show(`a result of ${count / MIB} MiB`, count / MIB / await median(runner, bytes(count)), "MiB/s");
     }
   }
   for (const nworkers of SIZES[kind].workers) {
     await using runner = await start(kind, nworkers);
-    points.workers.push([nworkers, TASKS / await median(runner, empty(TASKS))]);
-  }
-  for (const [what, these] of Object.entries(points) as [keyof typeof lines, [number, number][]][]) {
-    lines[what].push({ name, points: these });
-    printLine(`${name}, ${what}: ${these.map(([x, y]) => `${x}: ${y.toFixed(0)}`).join(", ")}`);
+    show(
+      `${TASKS} empty tasks on ${nworkers} workers`,
+      TASKS / await median(runner, empty(TASKS)),
+      "tasks/s",
+    );
   }
 }
-
-const plots: Readonly<Record<keyof typeof lines, Omit<Plot, "lines">>> = {
-  tasks: { title: "Empty tasks over tls, two workers", x: "tasks", y: "tasks a second" },
-  bytes: { title: "One result to the client over tls", x: "MiB", y: "MiB a second" },
-  workers: { title: `${TASKS} empty tasks over tls, on this machine`, x: "workers", y: "tasks a second" },
-};
-await Deno.mkdir(PICTURES, { recursive: true });
-for (const [what, plot] of Object.entries(plots) as [keyof typeof lines, Omit<Plot, "lines">][]) {
-  await Deno.writeTextFile(
-    new URL(`scaling-${what}.svg`, PICTURES),
-    plotted({ ...plot, lines: lines[what] }),
-  );
-}
-printLine("written to docs/pictures/");

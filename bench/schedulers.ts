@@ -1,8 +1,8 @@
 /**
  * Compares this scheduler with Dask's own for Python programs: one Python client runs the same work
- * alternately on two clusters with Python workers. Prints a table, and writes it to `docs/performance.md`.
+ * alternately on two clusters with Python workers.
  *
- * `deno task bench schedulers [--rounds N] [--tasks N] [--no-write]`
+ * `deno task bench schedulers [--rounds N] [--tasks N]`
  *
  * @module
  */
@@ -19,7 +19,7 @@ import {
   type Protocol,
   startCluster,
 } from "./clusters.ts";
-import { machine, PAGE, quantile, replaceSection, today } from "./report.ts";
+import { machine, quantile, today } from "./report.ts";
 
 /** Seconds of each round, on Dask's scheduler and on this one. */
 export type Seconds = readonly [python: readonly number[], deno: readonly number[]];
@@ -79,10 +79,9 @@ async function schedulersTable(
 }
 
 async function main(): Promise<void> {
-  const { text, on } = toolFlags(Deno.args, {
+  const { text } = toolFlags(Deno.args, {
     rounds: { type: "string", value: "N", help: "Rounds of each workload [5]" },
     tasks: { type: "string", value: "N", help: "Tasks of a workload [10000]" },
-    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
   });
   const rounds = wholeNumber("rounds", text["rounds"] ?? "5", 1, 1000);
   const tasks = wholeNumber("tasks", text["tasks"] ?? "10000", 16, 1_000_000);
@@ -93,10 +92,6 @@ async function main(): Promise<void> {
   const trial = { names: WORKLOADS, tasks, rounds, protocol: "tls", certificates, python } as const;
   const result = await schedulersTable(await onBothSchedulers(trial), trial, loadBefore);
   printLine(`\n${result}`);
-  if (on["write"] !== false) {
-    await replaceSection(PAGE, "schedulers", result);
-    printLine("\nwritten to docs/performance.md");
-  }
 }
 
 if (import.meta.main) await main();

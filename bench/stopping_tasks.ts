@@ -2,7 +2,7 @@
  * Measures what happens when a running task is stopped: how soon its core is idle, and how much the worker's
  * other tasks slow down meanwhile. Also measures the rate of actor calls. Everything runs over TLS.
  *
- * `deno task bench stops [--seconds N] [--no-write]`. Needs Linux, to read the CPU time of processes.
+ * `deno task bench stops [--seconds N]`. Needs Linux, to read the CPU time of processes.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { ProcessCluster, startWorkerProcess } from "../tests/support/clusters/pr
 import { startRole } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { printLine } from "../tools/run.ts";
-import { machine, quantile, replaceSection, today } from "./report.ts";
+import { machine, quantile, today } from "./report.ts";
 
 /** Interval in milliseconds at which the CPU time is sampled. */
 const SAMPLE_MS = 100;
@@ -54,7 +54,7 @@ const CASES: readonly Endless[] = [
     begin: (client, x) => cancelled(client, loop, x),
   },
   {
-    name: "code of others, timed out",
+    name: "library code, timed out",
     executor: "threads",
     isBusy: true,
     begin: (client, x) => [client.with({ timeout: BEGIN_MS }).submit(evaluated, x), () => Promise.resolve()],
@@ -72,7 +72,7 @@ const CASES: readonly Endless[] = [
     begin: (client, x) => cancelled(client, loop, x),
   },
   {
-    name: "code of others, cancelled",
+    name: "library code, cancelled",
     executor: "processes",
     isBusy: true,
     begin: (client, x) => cancelled(client, evaluated, x),
@@ -209,9 +209,8 @@ async function actorCalls(cluster: ProcessCluster, seconds: number): Promise<rea
   return [rates[0] ?? NaN, rates[1] ?? NaN];
 }
 
-const { text, on } = toolFlags(Deno.args, {
+const { text } = toolFlags(Deno.args, {
   seconds: { type: "string", value: "N", help: "Seconds of each measurement [3]" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
 });
 const seconds = wholeNumber("seconds", text["seconds"] ?? "3", 1, 600);
 const [loadBefore = 0] = Deno.loadavg();
@@ -228,10 +227,6 @@ for (const one of CASES) {
 const facts = `${await machine()}; ${today()}. ${seconds} s each; load before: ${loadBefore.toFixed(2)}.`;
 const rate = (calls: number) => Math.round(calls).toLocaleString("en");
 const calls = `An actor answers ${rate(single)} calls/s over \`tls\` if each waits for the one before,\n` +
-  `and ${rate(many)} calls/s if a hundred are under way.`;
+  `and ${rate(many)} calls/s with a hundred concurrent calls.`;
 const result = `${facts}\n\n${rows.join("\n")}\n\n${calls}`;
 printLine(`\n${result}`);
-if (on["write"] !== false) {
-  await replaceSection(new URL("../docs/performance.md", import.meta.url), "stops", result);
-  printLine("\nwritten to docs/performance.md");
-}

@@ -1,9 +1,8 @@
 /**
  * Measures the overhead of TLS. A cluster over `tls` and one over `tcp` alternately run the same map and
- * gather, so that other load on the machine affects both. Prints a table, and writes it to
- * `docs/performance.md`.
+ * gather, so that other load on the machine affects both.
  *
- * `deno task bench tls [--clusters N] [--rounds N] [--tasks N] [--no-write]`
+ * `deno task bench tls [--clusters N] [--rounds N] [--tasks N]`
  *
  * @module
  */
@@ -12,7 +11,7 @@ import { wholeNumber } from "../cli/flags.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { printLine } from "../tools/run.ts";
 import { makeCertificates, type Protocol } from "./clusters.ts";
-import { machine, PAGE, quantile, replaceSection, today } from "./report.ts";
+import { machine, quantile, today } from "./report.ts";
 import { WorkloadRunner } from "./workload_runner.ts";
 import { full } from "./workloads.ts";
 
@@ -52,11 +51,10 @@ async function tlsTable(
 }
 
 async function main(): Promise<void> {
-  const { text, on } = toolFlags(Deno.args, {
+  const { text } = toolFlags(Deno.args, {
     clusters: { type: "string", value: "N", help: "Pairs of clusters [4]" },
     rounds: { type: "string", value: "N", help: "Rounds of each pair [20]" },
     tasks: { type: "string", value: "N", help: "Tasks of a round [10000]" },
-    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
   });
   const clusters = wholeNumber("clusters", text["clusters"] ?? "4", 1, 100);
   const rounds = wholeNumber("rounds", text["rounds"] ?? "20", 1, 1000);
@@ -83,10 +81,6 @@ async function main(): Promise<void> {
   }
   const result = await tlsTable(seconds, tasks, clusters, loadBefore);
   printLine(`\n${result}`);
-  if (on["write"] !== false) {
-    await replaceSection(PAGE, "tls", result);
-    printLine("\nwritten to docs/performance.md");
-  }
 }
 
 if (import.meta.main) await main();

@@ -142,7 +142,7 @@ export function graphsTable(timings: readonly Timing[]): string {
     return `| ${cells.join(" | ")} |`;
   });
   return [
-    "| graph | tasks | link | Python Dask | here | better by | here, of the ideal |",
+    "| graph | tasks | protocol | Python Dask | this package | speed-up | efficiency |",
     "|---|--:|---|--:|--:|--:|--:|",
     ...lines,
   ].join("\n");

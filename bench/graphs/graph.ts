@@ -190,7 +190,11 @@ export const workloads: Readonly<Record<string, Workload>> = {
   "bag-20": sized("bag of 10,000 records in 20 partitions", 20, (parts) => bag(500 * parts, parts), 2),
   "groupby-30": sized("means by group over 30 days", 30, groupby),
   "shuffle-60": sized("shuffle of 60 partitions", 60, shuffle, 2),
-  "wordbag-20": sized("words of 4,000 texts in 20 partitions", 20, (parts) => wordbag(200 * parts, parts)),
+  "wordbag-20": sized(
+    "word counts of 4,000 documents in 20 partitions",
+    20,
+    (parts) => wordbag(200 * parts, parts),
+  ),
   "empty-100k": sized("100,000 empty tasks", 100_000, empty),
   "merge-100k": sized("merge of 100,000 tasks", 100_000, merge),
   "shuffle-150": sized("shuffle of 150 partitions", 150, shuffle, 2),

@@ -1,9 +1,9 @@
 /**
  * Runs graphs of many shapes alternately on clusters of this package and of Python's Dask, and compares their
- * results and times. Prints a table, and writes it to `docs/performance.md`.
+ * results and times.
  *
- * `deno task bench graphs [NAME…] [--rounds N] [--protocol tls|tcp] [--json FILE] [--no-write]`; the names
- * are those of `graph.ts`.
+ * `deno task bench graphs [NAME…] [--rounds N] [--protocol tls|tcp] [--json FILE]`; the names are those of
+ * `graph.ts`.
  *
  * @module
  */
@@ -15,16 +15,15 @@ import { printLine } from "../../tools/run.ts";
 import { makeCertificates, type Protocol } from "../clusters.ts";
 import { GraphComparison, graphsTable, type Timing } from "./comparison.ts";
 import { workloads } from "./graph.ts";
-import { appendHistory, describeEnvironment, PAGE, replaceSection } from "../report.ts";
+import { describeEnvironment } from "../report.ts";
 
 /** Maximum number of tasks in a graph that also runs on Dask. Larger graphs would take it minutes. */
 const DASK_TASKS = 20_000;
 
-const { text, on, positional } = toolFlags(Deno.args, {
+const { text, positional } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "How often each graph runs [3]" },
   protocol: { type: "string", value: "tls|tcp", help: "Only over this scheme" },
   json: { type: "string", value: "FILE", help: "Write all times to this file" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on, if all graphs ran]" },
 }, true);
 const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
 const protocols: readonly Protocol[] = text["protocol"] === undefined
@@ -57,15 +56,10 @@ for (const name of names) {
 }
 
 const table = graphsTable(timings);
-const facts = `${await describeEnvironment(python)} Medians of ${rounds}, in turn; load before: ${
+const facts = `${await describeEnvironment(python)} Medians of ${rounds} alternating rounds; load before: ${
   loadBefore.toFixed(2)
 }.`;
-printLine(`\n${table}`);
+printLine(`\n${facts}\n\n${table}`);
 if (text["json"] !== undefined) {
   await Deno.writeTextFile(text["json"], `${JSON.stringify({ facts, seconds }, null, 2)}\n`);
-}
-if (on["write"] ?? positional.length === 0) {
-  await replaceSection(PAGE, "graphs", `${facts}\n\n${table}`);
-  await appendHistory("full", facts, seconds);
-  printLine("\nwritten to docs/performance.md");
 }

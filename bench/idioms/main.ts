@@ -22,39 +22,39 @@ type Idiom = readonly [name: string, count: number, what: string, memoryLimit?: 
 
 /** The idioms to measure. An idiom with a memory limit gets its own clusters. */
 const IDIOMS: readonly Idiom[] = [
-  ["results", 500, "results of 20 kB, each asked for by itself, at once"],
-  ["limited", 2000, "such results, each with a time-out of its own"],
-  ["scatter", 300, "numbers, each scattered by itself, at once"],
-  ["queue", 500, "items put into a queue at once, and taken at once"],
-  ["lock", 100, "callers who wait for one lock"],
-  ["cancel", 1000, "Futures, each cancelled by itself"],
-  ["table", 1000, "tasks that look something up in a scattered table of 20,000 entries"],
-  ["columns", 200, "tasks that each add up a part of a scattered table with four columns of 20 MB"],
-  ["join", 200, "tasks that each join 1,000 rows with a scattered table of 50,000"],
-  ["chunks", 200, "tasks that each have an argument of 1 MiB"],
+  ["results", 500, "concurrent `result()` calls of 20 kB"],
+  ["limited", 2000, "such calls, each with a timeout"],
+  ["scatter", 300, "concurrent scatters of a number"],
+  ["queue", 500, "concurrent queue puts, then gets"],
+  ["lock", 100, "callers that wait for one lock"],
+  ["cancel", 1000, "separate cancellations"],
+  ["table", 1000, "look-up tasks on a scattered table of 20,000 entries"],
+  ["columns", 200, "partial sums over four scattered columns of 20 MB"],
+  ["join", 200, "joins of 1,000 rows with a scattered table of 50,000"],
+  ["chunks", 200, "tasks with an argument of 1 MiB"],
   ["errors", 500, "tasks that fail"],
   ["records", 250_000, "records in one result"],
-  ["rows", 20, "tables of 5,000 rows with 24 fields and a date, each made, extended and added up"],
-  ["nested", 200, "tasks that each submit a task, and wait for it"],
-  ["callers", 5000, "tasks of 100 callers, who each submit one, await it and release it"],
-  ["urgent", 30, "steps of a chain with a high priority, beside a batch of tasks of 0.1 s"],
-  ["actors", 10, "actors, made at once"],
-  ["crowd", 1000, "actors, made at once and kept"],
-  ["actor", 500, "calls of an actor, one after the other"],
-  ["weights", 100, "tasks that each fetch 1 MB from an actor, and send it as much"],
-  ["run", 100, "calls of `client.run`, one after the other, after the first"],
-  ["arrays", 100, "arrays of 8 MB, each made, increased three times and added up", "4GiB"],
-  ["uneven", 100, "such arrays, whose lengths differ by up to 1 %", "4GiB"],
-  ["callbacks", 100, "such arrays of one length, here by `map` and `reduce` in place of loops", "4GiB"],
-  ["texts", 100, "texts of 8 MB, each made, put in capitals and measured", "4GiB"],
-  ["lines", 20, "such texts, each split into 100,000 lines, which are trimmed and counted", "4GiB"],
-  ["rows-fused", 20, "tables of rows as above, with chains fused on both sides"],
-  ["arrays-fused", 100, "arrays as above, fused", "4GiB"],
-  ["callbacks-fused", 100, "arrays by `map` and `reduce`, fused", "4GiB"],
-  ["texts-fused", 100, "texts as above, fused", "4GiB"],
-  ["lines-fused", 20, "texts that are split into lines, fused", "4GiB"],
-  ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
-  ["passes", 100, "arrays of 8 MB, too many for memory, all made, added up, increased and added up again"],
+  ["rows", 20, "table pipelines (5,000 rows of 25 fields: create, extend, sum)"],
+  ["nested", 200, "tasks that submit and await a task"],
+  ["callers", 5000, "tasks from 100 loops that submit, await and release"],
+  ["urgent", 30, "steps of a high-priority chain, beside a batch of 0.1 s tasks"],
+  ["actors", 10, "actors, created concurrently"],
+  ["crowd", 1000, "actors, created concurrently and kept"],
+  ["actor", 500, "sequential actor calls"],
+  ["weights", 100, "tasks that exchange 1 MB each way with an actor"],
+  ["run", 100, "sequential `client.run` calls, after the first"],
+  ["arrays", 100, "array pipelines (8 MB: create, increment three times, sum)", "4GiB"],
+  ["uneven", 100, "array pipelines, lengths varying by 1 %", "4GiB"],
+  ["callbacks", 100, "array pipelines, with `map` and `reduce` instead of loops", "4GiB"],
+  ["texts", 100, "string pipelines (8 MB: create, upper-case, length)", "4GiB"],
+  ["lines", 20, "line pipelines (8 MB: split into 100,000 lines, trim, count)", "4GiB"],
+  ["rows-fused", 20, "table pipelines, fused"],
+  ["arrays-fused", 100, "array pipelines, fused", "4GiB"],
+  ["callbacks-fused", 100, "array pipelines with `map` and `reduce`, fused", "4GiB"],
+  ["texts-fused", 100, "string pipelines, fused", "4GiB"],
+  ["lines-fused", 20, "line pipelines, fused", "4GiB"],
+  ["spill", 1200, "results of 1 MiB, mostly spilled and read back"],
+  ["passes", 100, "arrays of 8 MB that exceed memory (create, sum, increment, sum)"],
 ];
 
 const { text, on } = toolFlags(Deno.args, {
@@ -79,7 +79,7 @@ async function startBoth(stack: AsyncDisposableStack, limit: string): Promise<[C
 await using forAll = new AsyncDisposableStack();
 const small = await startBoth(forAll, "500MiB");
 
-const lines = ["| what | Python Dask | here | better by |", "|---|--:|--:|--:|"];
+const lines = ["| workload | Python Dask | this package | speed-up |", "|---|--:|--:|--:|"];
 for (const [name, count, what, limit] of IDIOMS) {
   if (text["only"] !== undefined && text["only"] !== name) continue;
   await using forOne = new AsyncDisposableStack();
@@ -99,9 +99,7 @@ for (const [name, count, what, limit] of IDIOMS) {
   printLine(lines.at(-1) ?? "");
 }
 if (text["only"] === undefined && on["write"] !== false) {
-  const head = `${await machine()}; ${today()}. Medians of ${rounds}, in turn; load before: ${
-    loadBefore.toFixed(2)
-  }.`;
+  const head = `${await machine()}; ${today()}. Rounds: ${rounds}; load before: ${loadBefore.toFixed(2)}.`;
   await replaceSection(PAGE, "idioms", [head, "", ...lines].join("\n"));
   printLine("\nwritten to docs/performance.md");
 }

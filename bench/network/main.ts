@@ -1,8 +1,8 @@
 /**
  * Compares with Dask how many round trips common operations take when the client has a high latency to its
- * cluster. Prints a table, and writes it to `docs/performance.md`.
+ * cluster.
  *
- * `deno task bench network [--rounds N] [--ms N] [--cluster-ms N] [--no-write]`
+ * `deno task bench network [--rounds N] [--ms N] [--cluster-ms N]`
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { toolFlags } from "../../tools/flags.ts";
 import { pythonWithDask } from "../../tools/interop.ts";
 import { printLine } from "../../tools/run.ts";
 import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
-import { appendHistory, describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";
+import { describeEnvironment, quantile } from "../report.ts";
 import { startNetwork } from "./network.ts";
 
 /** Steps by their names in `client.ts` and `client.py`. */
@@ -27,22 +27,21 @@ const STEPS: Readonly<Record<string, string>> = {
   "large scatter": "scatter of 30 MB",
   "broadcast": "broadcast of 10 MB",
   "puts": "100 items put into a queue at once",
-  "puts again": "the same again, with the links of that",
+  "puts again": "the same again, on open connections",
   "calls": "100 calls of an actor at once",
 };
 
 /** Dask's client dials no workers by default, so a firewall makes no difference to it. */
 const COLUMNS = [
   { title: "Python Dask", kind: "python", machine: "client", program: "client.py" },
-  { title: "here", kind: "deno", machine: "client", program: "client.ts" },
-  { title: "here, if workers are out of reach", kind: "deno", machine: "firewalled", program: "client.ts" },
+  { title: "this package", kind: "deno", machine: "client", program: "client.ts" },
+  { title: "this package, workers unreachable", kind: "deno", machine: "firewalled", program: "client.ts" },
 ] as const;
 
-const { text, on } = toolFlags(Deno.args, {
+const { text } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "Clusters of each kind [3]" },
   ms: { type: "string", value: "N", help: "Milliseconds of the client's round trip [50]" },
   "cluster-ms": { type: "string", value: "N", help: "Those of a round trip within the cluster [0]" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
 });
 const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
 const ms = wholeNumber("ms", text["ms"] ?? "50", 1, 300);
@@ -74,12 +73,5 @@ const table = [
     row(what, ...COLUMNS.map(({ title }) => quantile(trips[title]?.[step] ?? []).toFixed(1)))
   ),
 ].join("\n");
-printLine(`\n${table}`);
-if (on["write"] !== false) {
-  const facts = `${await describeEnvironment(
-    python,
-  )} Medians of ${rounds}, in turn; ${clusterMs} ms in the cluster.`;
-  await replaceSection(PAGE, "network", `${facts}\n\n${table}`);
-  await appendHistory("network", facts, { ms, clusterMs, trips });
-  printLine("\nwritten to docs/performance.md");
-}
+const facts = `Medians of ${rounds} alternating rounds; ${clusterMs} ms within the cluster.`;
+printLine(`\n${await describeEnvironment(python)} ${facts}\n\n${table}`);
