@@ -1,9 +1,10 @@
 /**
  * Runs Dask's own tests, with Python's clients and workers, on a scheduler of this package.
  *
- * `deno task test conformance [--tests FOLDER] [--only TEXT] [--write]`. `--tests` names a checkout of Dask's
- * repository, which contains `distributed/tests`. The default is the older and smaller set of tests that
- * Debian packages. `--write` writes `docs/conformance.md`.
+ * `deno task test conformance [--tests FOLDER] [--only TEXT] [--one-in N] [--write]`. `--tests` names a
+ * checkout of Dask's repository, which contains `distributed/tests`. The default is the older and smaller set
+ * of tests that Debian packages. `--one-in` runs a sample, which differs from commit to commit. `--write`
+ * writes `docs/conformance.md`.
  *
  * The run fails if the tests cannot be downloaded, if a test fails that `failures.tsv` does not list, or if
  * it exceeds its retry budget.
@@ -12,6 +13,7 @@
  */
 
 import { fileURLToPath } from "node:url";
+import { wholeNumber } from "../cli/flags.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";
 import { pythonWithDask, QUICK_PYTHON } from "./interop.ts";
 import { root } from "./package.ts";
@@ -19,6 +21,7 @@ import { toolFlags } from "./flags.ts";
 import { printLine, run } from "./run.ts";
 import { wrapped } from "./wrap_text.ts";
 import { judge, type Result, type Results, RETRY_BUDGET, runWithRetries } from "./conformance_results.ts";
+import { commitSeed, sampleOf } from "./commit_sample.ts";
 import { download } from "./download.ts";
 import { exitWithCounts } from "./suite_runner.ts";
 import type { Counts } from "./summary.ts";
@@ -43,14 +46,14 @@ interface Suite {
   readonly name: string;
 }
 
-async function lines(file: URL): Promise<string[]> {
+async function readLines(file: URL): Promise<string[]> {
   return (await Deno.readTextFile(file)).split("\n").filter((line) => line !== "");
 }
 
 /** Returns the reasons of the expected failures, by test id. */
 async function knownFailures(): Promise<Map<string, string>> {
   return new Map(
-    (await lines(new URL("failures.tsv", FOLDER))).map((line) => line.split("\t") as [string, string]),
+    (await readLines(new URL("failures.tsv", FOLDER))).map((line) => line.split("\t") as [string, string]),
   );
 }
 
@@ -162,9 +165,8 @@ async function runAll(
   suite: Suite,
   python: string,
   known: ReadonlyMap<string, string>,
-  only: string,
+  ids: readonly string[],
 ): Promise<Results> {
-  const ids = (await lines(suite.list)).filter((id) => id.includes(only));
   await writeCertificates(`${suite.folder}/certificates`);
   return await runWithRetries(ids, known, async (some, isRetry) => {
     if (isRetry) return await runLane(some, suite, python, "again");
@@ -216,10 +218,12 @@ async function main(args: readonly string[]): Promise<Counts> {
   const { text, on } = toolFlags(args, {
     tests: { type: "string", value: "FOLDER", help: "Checkout of Dask's repository" },
     only: { type: "string", value: "TEXT", help: "Run only the tests with this in their names" },
+    "one-in": { type: "string", value: "N", help: "Run every Nth test; the commit decides which [1]" },
     write: { type: "boolean", help: "Write docs/conformance.md" },
   });
-  if (on["write"] === true && text["only"] !== undefined) {
-    throw new Error("--write needs the results of all tests: leave out --only");
+  const oneIn = wholeNumber("one-in", text["one-in"] ?? "1", 1, 1000);
+  if (on["write"] === true && (text["only"] !== undefined || oneIn > 1)) {
+    throw new Error("--write needs the results of all tests: leave out --only and --one-in");
   }
   const work = await Deno.makeTempDir({ prefix: "conformance-" });
   try {
@@ -227,7 +231,9 @@ async function main(args: readonly string[]): Promise<Counts> {
       ? await fromDebian(work)
       : await fromRepository(text["tests"], work);
     const known = await knownFailures();
-    const ran = await runAll(suite, await pythonWithDask(), known, text["only"] ?? "");
+    const named = (await readLines(suite.list)).filter((id) => id.includes(text["only"] ?? ""));
+    const ids = oneIn === 1 ? named : sampleOf(named, oneIn, await commitSeed());
+    const ran = await runAll(suite, await pythonWithDask(), known, ids);
     const { counts, lines } = judge(ran, known);
     for (const line of lines) printLine(line);
     if (on["write"] === true) {

@@ -11,19 +11,13 @@ import { wholeNumber } from "../cli/flags.ts";
 import { SimulationFailure } from "../testing/world/simulation_loop.ts";
 import { SERIES, type Series, USUAL } from "../tests/support/simulation/seeds.ts";
 import { repeatCommand, runSimulation } from "../tests/support/simulation/simulation.ts";
+import { commitSeed } from "./commit_sample.ts";
 import { toolFlags } from "./flags.ts";
-import { root } from "./package.ts";
-import { printLine, run } from "./run.ts";
+import { printLine } from "./run.ts";
 import { closingLine, type Counts, none, skipLine } from "./summary.ts";
 
 /** Number of seeds of each series that are derived from the commit. */
 const COMMIT_SEEDS = 3;
-
-/** Returns the seeds of a commit: consecutive numbers that begin at the first 7 digits of its hash. */
-export function seedsOfCommit(hash: string): number[] {
-  const first = Number.parseInt(hash.slice(0, 7), 16);
-  return Array.from({ length: COMMIT_SEEDS }, (_, i) => first + i);
-}
 
 /** Runs one seed of a series. Returns the message of its failure, or undefined if it passes. */
 async function failureOf({ options }: Series, seed: number): Promise<string | undefined> {
@@ -34,13 +28,6 @@ async function failureOf({ options }: Series, seed: number): Promise<string | un
     if (error instanceof SimulationFailure) return error.message;
     throw error;
   }
-}
-
-async function currentCommit(): Promise<string> {
-  const { output } = await run(["git", "rev-parse", "HEAD"], { cwd: root, quiet: true });
-  const [hash] = /^[0-9a-f]{40,}$/m.exec(output) ?? [];
-  if (hash === undefined) throw new Error(`The seeds need a git checkout, but git says: ${output.trim()}`);
-  return hash;
 }
 
 /** Runs the extra seeds of a series while `hasTime` returns true. Returns the result and a message. */
@@ -74,7 +61,8 @@ if (import.meta.main) {
     if (result === "failed") failures.push(...why.split("\nLast events:", 1));
   };
   const all = [...SERIES, USUAL];
-  for (const seed of seedsOfCommit(await currentCommit())) {
+  const first = await commitSeed();
+  for (let seed = first; seed < first + COMMIT_SEEDS; seed++) {
     for (const series of all) {
       const failure = await failureOf(series, seed);
       const why = failure ?? repeatCommand({ ...series.options, seed });

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { Parts } from "../tests/support/simulation/setting.ts";
-import { runRest, seedsOfCommit } from "./seeds.ts";
+import { runRest } from "./seeds.ts";
 
 const series = { what: "", options: { steps: 5 }, tested: 5, last: 7 };
 
@@ -15,9 +15,4 @@ Deno.test("runRest names the seed that fails", async () => {
   const [result, why] = await runRest({ ...series, options: { parts } }, () => true);
   assertEquals(result, "failed");
   assertMatch(why, /^Seed \d fails/);
-});
-
-Deno.test("seedsOfCommit derives the seeds from the hash, within the range of --seed", () => {
-  assertEquals(seedsOfCommit("0001000" + "a".repeat(33)), [4096, 4097, 4098]);
-  assertEquals(seedsOfCommit("f".repeat(40)).filter((seed) => seed <= 2 ** 31).length, 3);
 });
