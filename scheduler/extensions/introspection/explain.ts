@@ -15,7 +15,7 @@ import { RequestError } from "../../state/model/extension_requests.ts";
 import { reasonOf } from "../../state/model/unrunnable_tasks.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
-import { hasResources } from "../../state/placement/constraints.ts";
+import { hasResources, isNamed, obstacleOf } from "../../state/placement/constraints.ts";
 
 /** Maximum number of blocking tasks in an explanation. */
 const BLOCKERS_MAX = 10;
@@ -122,12 +122,10 @@ function processingReason(m: SchedulerMachine, ts: TaskState, ws: WorkerState | 
 
 /** Describes whether a worker could run a ready task now, or lists all reasons why not. */
 function conditionsOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): string {
-  const { pool, restrictions, looseRestrictions, resources } = ts;
+  const { pool, resources } = ts;
   if (ws.pool !== pool) return `can't run ${pool?.runtime === "python" ? "Python" : "TypeScript"} tasks`;
   const found: string[] = [];
-  const isNamed = restrictions === null || looseRestrictions ||
-    restrictions.some((name) => m.workersByName.get(name)?.has(ws));
-  if (!isNamed) found.push("is excluded by the task's worker restrictions");
+  if (!isNamed(m, ts, ws)) found.push("is excluded by the task's worker restrictions");
   if (resources !== null && !hasResources(ws, resources)) {
     found.push(
       `lacks resources: it has ${JSON.stringify(ws.resources)}, but the task needs ${
@@ -138,6 +136,10 @@ function conditionsOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): stri
   if (ws.status !== "running") found.push(`accepts no tasks while it is ${ws.status}`);
   if (ws.nthreads === 0) found.push("has all its threads blocked by cancelled tasks");
   else if (isWorkerFull(m, ws)) found.push(`is saturated, with ${count(ws.busy, "task")}`);
+  const obstacle = obstacleOf(m, ts, ws);
+  if (obstacle === "memory") found.push("has too little memory for the task's inputs");
+  else if (obstacle === "unreachable") found.push("can't fetch the task's inputs");
+  else if (obstacle !== null && found.length === 0) found.push(`is excluded by the constraint "${obstacle}"`);
   return found.length === 0 ? "can run it" : found.join("; ");
 }
 

@@ -14,8 +14,9 @@ import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { addToProcessing } from "./worker_accounting.ts";
 import { sendTask } from "./task_messages.ts";
-import { inputBytes, mustNotBeBatched, State, type TaskState, tickOf } from "../model/task_state.ts";
+import { mustNotBeBatched, State, type TaskState, tickOf } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { mayRun, validatePlacement } from "../placement/constraints.ts";
 import { isUnconstrained } from "../model/task_classification.ts";
 
 /**
@@ -48,15 +49,13 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   const { busy, nthreads, urgencyCounts } = ws;
   if (busy > nthreads && urgencyCounts.countUpTo(ts.urgency, nthreads + 1) > nthreads) return;
   if (!m.reach.isFullyConnected(m.now)) return;
-  // A worker has already died while running this task. Send nothing along with it, so that the cause is clear
-  // if another worker dies.
-  if (ts.suspicious > 0) return;
   let last = ts;
   for (let i = 0; i < SHORT_FACTOR * m.followersMax; i++) {
     const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
     if (next === undefined || (i >= m.followersMax && next.group.prefix.duration >= SHORT_SECONDS)) return;
     if (next.sentAheadTo === null) {
       if ((busy > nthreads && next.urgency !== ts.urgency) || !mayFollow(m, next, ws)) return;
+      validatePlacement(m, next, ws);
       next.sentAheadTo = ws;
       m.followerCount++;
       if (next.dependencies.size > 1) ws.fetchingFollowers.add(next);
@@ -69,7 +68,7 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
 /** Whether a task may be sent ahead to the worker that is computing its only missing input. */
 function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ts.state !== State.WAITING || ts.waitingOn.size !== 1) return false;
-  if (ts.pool !== ws.pool || mustNotBeBatched(ts)) return false;
+  if (!mayRun(m, ts, ws) || mustNotBeBatched(ts)) return false;
   if (!isUnconstrained(ts) || m.pauses.has(ts)) return false;
   return ts.dependencies.size === 1 || hasLittleToFetch(ts, ws);
 }
@@ -90,8 +89,7 @@ function hasLittleToFetch(ts: TaskState, ws: WorkerState): boolean {
 export function promoteFollower(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
   const ws = ts.sentAheadTo;
   if (ws === null) return false;
-  const isTooLarge = ws.memoryLimit > 0 && inputBytes(ts) > ws.memoryLimit;
-  if (isTooLarge || !ws.pool.running.has(ws)) {
+  if (!mayRun(m, ts, ws)) {
     takeBack(m, ts);
     return false;
   }

@@ -27,8 +27,8 @@ export function poolOf(ts: TaskState): Pool {
 }
 
 /**
- * Whether a task has no placement constraint, not even a loose one. Only such tasks may take the paths that
- * pick a worker without consulting `placement/constraints.ts`, such as the queue and chain pipelining.
+ * Whether a task declares no resources and names no workers, not even loosely. Only such tasks are queued, or
+ * sent ahead of their inputs.
  */
 export function isUnconstrained(ts: TaskState): boolean { // hot: per task
   return ts.restrictions === null && ts.resources === null;

@@ -18,6 +18,7 @@ import type { WorkerInfo, WorkerState } from "./worker_state.ts";
 export class WorkerNames extends StringMap<string, Set<WorkerState>> {
   /** Adds a worker that joins. */
   add(ws: WorkerState): void {
+    ws.aliases = [...namesOf(ws)].flatMap((name) => name.startsWith(MARK) ? [name, name.slice(1)] : name);
     for (const name of namesOf(ws)) {
       const named = super.get(name);
       assert(named?.has(ws) !== true, "A worker is indexed twice under one name");

@@ -117,6 +117,8 @@ export class WorkerState {
   readonly name: string;
   /** Host part of the address. */
   readonly host: string;
+  /** The strings that can match this worker in a task's restrictions. Owned by `WorkerNames`. */
+  aliases: readonly string[] = [];
   /** Pool of workers with the same runtime. */
   readonly pool: Pool;
   /** Number of tasks that the worker can currently run at once; 0 while cancelled tasks hold all threads. */

@@ -1,24 +1,118 @@
 /**
- * Placement constraints: which workers may run a task (`distributed/scheduler.py`, `valid_workers`). A task
- * can be restricted to named workers, and can require abstract resources.
+ * Answers "may this task run on that worker?" (`distributed/scheduler.py`, `valid_workers`). Every path that
+ * gives a task to a worker asks {@linkcode mayRun}, and `validate` checks the answer at every placement.
  *
- * To add a constraint:
+ * To add a constraint, add it to {@linkcode obstacleOf}. A task that no worker may run stays in the queue, or
+ * in the state `no-worker`. The queue is tried after every stimulus, but `no-worker` tasks only when a worker
+ * joins, resumes or gets resources. So if your constraint can end at another time, call `scheduleUnrunnable`
+ * then.
  *
- * 1. Add its field to `TaskDetails`, and set it in `detailsOf`, for both native and Python graphs.
- * 2. Test the field in `isUnconstrained` (`model/task_traits.ts`), so that no shortcut ignores it.
- * 3. Apply it in this file: in {@linkcode validWorkers}, {@linkcode possibleWorkers} and
- *    {@linkcode isPossibleWorker}, and in the comparisons of {@linkcode hasHardConstraints},
- *    {@linkcode haveSameConstraints} and {@linkcode ConstraintCache}.
+ * The other functions here narrow down the candidates by what a task declares: worker names and resources.
  *
  * @module
  */
 
+import { assertTask } from "../../../internal/assert.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { Pool } from "../model/worker_pool.ts";
-import type { TaskState } from "../model/task_state.ts";
-import { poolOf } from "../model/task_classification.ts";
+import { inputBytes, type TaskState } from "../model/task_state.ts";
+import { isRootish, poolOf } from "../model/task_classification.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+
+/** A reason why a task may not be sent to a worker. */
+export type Obstacle =
+  /** The worker runs tasks of another language. */
+  | "runtime"
+  /** The worker is starting, paused or leaving. */
+  | "status"
+  /** The task names other workers. */
+  | "restrictions"
+  /** The worker does not declare the task's abstract resources. */
+  | "resources"
+  /** The task's inputs exceed the worker's memory limit. */
+  | "memory"
+  /** A task that may have crashed a worker would endanger other tasks. */
+  | "suspect"
+  /** The worker can't fetch one of the task's inputs. */
+  | "unreachable";
+
+/** Whether a task may be sent to a worker now. The task may still be waiting for an input. */
+export function mayRun(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  return obstacleOf(m, ts, ws) === null;
+}
+
+/** Returns the first reason why a task may not be sent to a worker now; null if there is none. */
+// hot: per task
+export function obstacleOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): Obstacle | null {
+  if (ws.pool !== ts.pool) return "runtime";
+  if (ws.status !== "running") return "status";
+  if (!isNamed(m, ts, ws)) return "restrictions";
+  if (ts.resources !== null && !hasResources(ws, ts.resources)) return "resources";
+  if (!fitsInMemory(ts, ws)) return "memory";
+  if (endangersOthers(m, ts, ws)) return "suspect";
+  if (!canFetchInputs(m, ts, ws)) return "unreachable";
+  return null;
+}
+
+/**
+ * If validation is on, checks that a task may be sent to a worker.
+ *
+ * @throws {AssertionError} If it may not, which is a bug in the code that chose the worker.
+ */
+// hot: per task
+export function validatePlacement(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  if (!m.validate) return;
+  const obstacle = obstacleOf(m, ts, ws);
+  assertTask(obstacle === null, ts, `is placed on ${ws.address}, against the constraint "${obstacle}"`);
+}
+
+/** Whether a task's hard restrictions, if it has any, match a worker. */
+export function isNamed(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  const restrictions = hardRestrictions(ts);
+  if (restrictions === null) return true;
+  const names = nameSet(restrictions);
+  return ws.aliases.some((name) => names.has(name) && m.workersByName.get(name)?.has(ws) === true);
+}
+
+/** Whether a task's inputs fit within a worker's memory limit. */
+function fitsInMemory(ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  return ws.memoryLimit === 0 || inputBytes(ts) <= ws.memoryLimit;
+}
+
+/**
+ * If a task is too large for all its possible workers, paused ones included, returns the running one with
+ * the highest memory limit. Otherwise returns null.
+ */
+export function largestIfTooSmall(m: SchedulerMachine, ts: TaskState): WorkerState | null {
+  const { workers } = poolOf(ts);
+  // Usually the task fits on a worker that is known to be possible, and no search is needed.
+  const likely = hasHardConstraints(ts) ? possibleWorkers(m, ts)?.values().next().value : workers[0];
+  if (likely === undefined || fitsInMemory(ts, likely)) return null;
+  let largest: WorkerState | null = null;
+  for (const ws of workers) {
+    if (!isPossibleWorker(m, ts, ws)) continue;
+    if (fitsInMemory(ts, ws)) return null;
+    if (ws.status === "running" && ws.memoryLimit > (largest?.memoryLimit ?? 0)) largest = ws;
+  }
+  return largest;
+}
+
+/**
+ * Whether a suspect (a task that was on a worker when it died) would be sent together with other tasks. If it
+ * crashed this worker too, they would all become suspects, and eventually fail with it. So a suspect is not
+ * sent beyond `worker-saturation`, and no part of its chain is sent ahead.
+ */
+function endangersOthers(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  if (ts.waitingOn.size > 0) return ts.suspicious > 0 || ts.waitingOn.list.some((dts) => dts.suspicious > 0);
+  return ts.suspicious > 0 && isRootish(ts) && ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads);
+}
+
+/** Whether a worker holds or can fetch each finished input of a task, as far as known. */
+function canFetchInputs(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  return m.reach.isFullyConnected(m.now) ||
+    ts.dependencies.list.every((dts) => dts.whoHas.size === 0 || m.reach.canHave(ws, dts));
+}
 
 /** Returns the running workers that meet all constraints of a task, loose ones included; `null` for all. */
 export function validWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet<WorkerState> | null {
@@ -57,13 +151,7 @@ export function possibleWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet
 
 /** Whether a worker is among the {@linkcode possibleWorkers} of a task, whatever the worker's status. */
 export function isPossibleWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
-  const { restrictions, resources } = ts;
-  if (resources !== null && !hasResources(ws, resources)) return false;
-  if (restrictions === null || ts.looseRestrictions) return true;
-  for (const name of matchableNames(m, restrictions)) {
-    for (const named of m.workersByName.get(name) ?? []) if (named === ws) return true;
-  }
-  return false;
+  return isNamed(m, ts, ws) && (ts.resources === null || hasResources(ws, ts.resources));
 }
 
 function namedWorkers(m: SchedulerMachine, ts: TaskState, restrictions: readonly string[]): Set<WorkerState> {
@@ -88,10 +176,14 @@ export function hasResources(ws: WorkerState, needed: Readonly<Record<string, nu
   return true;
 }
 
-/**
- * Cache of restriction lists with more names than the cluster has workers. The tasks of a graph share a list.
- */
-const longLists = new WeakMap<readonly string[], ReadonlySet<string>>();
+/** Restriction lists as sets. The tasks of a graph share a list. */
+const nameSets = new WeakMap<readonly string[], ReadonlySet<string>>();
+
+function nameSet(names: readonly string[]): ReadonlySet<string> {
+  let found = nameSets.get(names);
+  if (found === undefined) nameSets.set(names, found = new StringSet(names));
+  return found;
+}
 
 /**
  * Returns the names in a restriction list that can match a worker. The cost per task is bounded by the number
@@ -99,8 +191,7 @@ const longLists = new WeakMap<readonly string[], ReadonlySet<string>>();
  */
 function matchableNames(m: SchedulerMachine, names: readonly string[]): Iterable<string> {
   if (names.length <= m.workersByName.size) return names;
-  let wanted = longLists.get(names);
-  if (wanted === undefined) longLists.set(names, wanted = new StringSet(names));
+  const wanted = nameSet(names);
   const found: string[] = [];
   for (const name of m.workersByName.keys()) if (wanted.has(name)) found.push(name);
   return found;

@@ -13,11 +13,11 @@ import { mayMoveTasks, rotatingWorkers } from "./move_candidates.ts";
 import { noteRecall, RECALL_SECONDS_MIN, secondsToFetch } from "../model/stealing_costs.ts";
 import { MANY_WORKERS, secondsForResources } from "./placement.ts";
 import type { Pool } from "../model/worker_pool.ts";
-import { inputBytes, type TaskState } from "../model/task_state.ts";
+import type { TaskState } from "../model/task_state.ts";
 import { Thief } from "./thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isMovable, isMovableAnywhere, isUnconstrained } from "../model/task_classification.ts";
-import { isPossibleWorker } from "./constraints.ts";
+import { mayRun } from "./constraints.ts";
 
 /** Fixed latency of a fetch, in seconds. */
 const LATENCY_SECONDS = 0.001;
@@ -65,7 +65,7 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
   const mayWaitElsewhere = hasLearned && !isPython;
   let [found, earliest] = [holder, startOn(m, ts, holder) - LATENCY_SECONDS];
   for (const ws of candidates(holder.pool)) {
-    if (!isPossibleWorker(m, ts, ws)) continue;
+    if (!mayRun(m, ts, ws)) continue;
     if (!mayWaitElsewhere && !canBegin(m, ts, ws)) continue;
     const start = startOn(m, ts, ws) + secondsBehindOthers(m, ts, ws);
     if (start < earliest && isWorthFetching(m, ts, ws, duration)) [found, earliest] = [ws, start];
@@ -165,7 +165,7 @@ export function isWorthFetching(
 ): boolean {
   const most = ts.group.prefix.hasLearned ? FETCH_SECONDS_MAX : GUESSED_FETCH_SECONDS_MAX;
   if (secondsToFetch(m, ts, ws) + secondsBehindOthers(m, ts, ws) > most) return false;
-  if (ws.memoryLimit > 0 && inputBytes(ts) > ws.memoryLimit) return false;
+  if (!mayRun(m, ts, ws)) return false;
   let share = 0;
   for (const dts of ts.dependencies.list) {
     if (!ws.hasWhat.has(dts)) share += (LATENCY_SECONDS + dts.size / m.bandwidth) / dts.waiters.size;

@@ -12,6 +12,7 @@
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { mayMoveTasks, rotatingWorkers } from "./move_candidates.ts";
 import { noteRecall, secondsToFetch } from "../model/stealing_costs.ts";
+import { mayRun } from "./constraints.ts";
 import { MANY_WORKERS } from "./placement.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { hasFreeThread, isWorthFetching, spread, SPREAD_SECONDS_MIN } from "./eager_load_balancing.ts";
@@ -143,7 +144,9 @@ function recall(
 /** Returns the worker for which an urgent task was recalled from `ws`, if it can still go there. */
 export function promisedWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): WorkerState | null {
   const to = m.urgentWaits.has(ts) ? ws.recalled.get(ts)?.to ?? null : null;
-  return to !== null && takesTasks(to) && mayMoveTasks(m) && isMovableAnywhere(ts) ? to : null;
+  return to !== null && takesTasks(to) && mayRun(m, ts, to) && mayMoveTasks(m) && isMovableAnywhere(ts)
+    ? to
+    : null;
 }
 
 function takesTasks(ws: WorkerState): boolean {

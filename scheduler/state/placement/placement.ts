@@ -17,7 +17,7 @@ import { mustNotBeBatched, State, type TaskState } from "../model/task_state.ts"
 import { warmWorker } from "./warm_worker.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
-import { possibleWorkers, validWorkers } from "./constraints.ts";
+import { mayRun, possibleWorkers, validWorkers } from "./constraints.ts";
 
 /** Maximum number of workers that are compared for a task. In larger pools the candidates rotate. */
 export const MANY_WORKERS = 20;
@@ -105,9 +105,6 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
   const next = candidate ?? ws.pool.queued.peek();
   if (busy >= nthreads && next !== undefined && delaysFold(next, ws)) return true;
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
-  // When a worker dies, all its tasks are suspected of having caused that. Spread them out, or one bad task
-  // would keep crashing the worker that has them all, until they all fail.
-  if (candidate !== undefined && candidate.suspicious > 0) return true;
   const most = ws.pool.runtime === "python" ? pythonTasksPerThread(m, ws, next) : MAX_SHORT_TASKS_PER_THREAD;
   if (busy >= nthreads * most) return true;
   if (
@@ -228,7 +225,7 @@ function decideWorkerOvertaking(m: SchedulerMachine, ts: TaskState): WorkerState
     pool.leastUrgent = Math.max(pool.leastUrgent, ws.urgencyCounts.least);
     const count = ws.urgencyCounts.countUpTo(urgency, Math.ceil(load) * ws.nthreads);
     const hasWaiting = ws.busy > ws.nthreads && ws.nthreads > 0;
-    if (!hasWaiting || count / ws.nthreads >= load) continue;
+    if (!hasWaiting || count / ws.nthreads >= load || !mayRun(m, ts, ws)) continue;
     best = ws;
     load = count / ws.nthreads;
   }
@@ -242,13 +239,14 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
   if (m.workerSaturation === Infinity) return decideWorkerBySiblings(m, ts);
   const pool = poolOf(ts);
   const near = joinPartner(m, ts, pool) ?? joinSiblings(m, ts) ?? warmWorker(m, ts, pool);
-  if (near !== null) return near;
+  if (near !== null && mayRun(m, ts, near)) return near;
   const { notFull } = pool;
   let best: WorkerState | null = null;
   let load = Infinity;
   let compared = 0;
   for (const ws of notFull) {
     if (compared === MANY_WORKERS || load === 0) break;
+    if (!mayRun(m, ts, ws)) continue;
     const own = ws.processing.size / ws.nthreads;
     // Check again whether the worker is full, because expected task durations may have grown since.
     if (own < load && isWorkerFull(m, ws, ts)) {
@@ -264,7 +262,7 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
     notFull.delete(best); // move to the end, so that the others are tried first next time
     notFull.add(best);
   }
-  if (best === null) return decideWorkerOvertaking(m, ts) ?? takeOwedTurn(ts, pool);
+  if (best === null) return decideWorkerOvertaking(m, ts) ?? takeOwedTurn(m, ts, pool);
   assert(pool.running.has(best), "The worker chosen for a task is not running");
   leadSiblings(m, ts, best);
   return best;
@@ -301,8 +299,8 @@ function decideWorkerBySiblings(m: SchedulerMachine, ts: TaskState): WorkerState
   const candidates = pool.idle.size > 0 ? pool.idle : pool.running;
   const { group } = ts;
   let ws = group.lastWorker;
-  if (ws === null || group.lastWorkerTasksLeft === 0 || !pool.running.has(ws) || ws.nthreads === 0) {
-    ws = best(m, ts, candidates);
+  if (ws === null || group.lastWorkerTasksLeft === 0 || !mayRun(m, ts, ws) || ws.nthreads === 0) {
+    ws = best(m, ts, candidates) ?? best(m, ts, pool.running);
     if (ws === null) return null;
     group.lastWorkerTasksLeft = Math.floor(group.size / Math.max(pool.nthreads, 1) * ws.nthreads);
   }
@@ -320,6 +318,12 @@ export function decideWorkerNonRootish(m: SchedulerMachine, ts: TaskState): Work
   let valid = validWorkers(m, ts);
   if (valid === null && pool.running.size < pool.workers.length) valid = pool.running;
   if (ts.dependencies.size > 0 || valid !== null || ts.isActor) return decideWorker(m, ts, valid);
+  const next = nextInTurn(m, ts, pool);
+  return next !== null && mayRun(m, ts, next) ? next : decideWorker(m, ts, null);
+}
+
+/** Proposes a worker for a task without inputs. */
+function nextInTurn(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
   const warm = warmWorker(m, ts, pool);
   if (warm !== null) return warm;
   if (pool.workers.length < MANY_WORKERS) return leastOccupied(m, pool);
@@ -373,7 +377,9 @@ export function decideWorker(
 ): WorkerState | null {
   const { running, placements } = poolOf(ts);
   // Actors never move after creation, so spread them regardless of where their inputs are.
-  if (ts.isActor && valid?.size !== 0) return fewestActors(valid ?? running);
+  if (ts.isActor && valid?.size !== 0) {
+    return fewestActors((valid ?? running).values().filter((ws) => mayRun(m, ts, ws)));
+  }
   let only: WorkerState | null = null;
   let several: Set<WorkerState> | null = null;
   for (const dts of ts.dependencies.list) {
@@ -382,7 +388,7 @@ export function decideWorker(
     const begin = list.length > MANY_WORKERS ? placements : 0;
     for (let i = 0; i < Math.min(list.length, MANY_WORKERS); i++) {
       const ws = list[(begin + i) % list.length] as WorkerState;
-      if (ws === only || !running.has(ws) || (valid !== null && !valid.has(ws))) continue;
+      if (ws === only || !mayRun(m, ts, ws) || (valid !== null && !valid.has(ws))) continue;
       if (only === null) only = ws;
       else (several ??= new Set([only])).add(ws);
     }
@@ -390,10 +396,10 @@ export function decideWorker(
   if (several !== null) return best(m, ts, several);
   if (only !== null) return only;
   if (valid === null) return best(m, ts, running);
-  if (valid.size > 0) return best(m, ts, valid);
-  if (!ts.looseRestrictions) return null;
+  const found = best(m, ts, valid);
+  if (found !== null || !ts.looseRestrictions) return found;
   const others = possibleWorkers(m, ts);
-  return others?.size === 0 ? null : decideWorker(m, ts, others);
+  return others === valid ? null : decideWorker(m, ts, others);
 }
 
 /** Returns the worker with the fewest actors, preferring those with threads. Ties go to the least busy. */
@@ -414,6 +420,7 @@ function best(m: SchedulerMachine, ts: TaskState, candidates: ReadonlySet<Worker
   let found: WorkerState | null = null;
   let foundStart = Infinity;
   for (const ws of candidates) {
+    if (!mayRun(m, ts, ws)) continue;
     const start = candidates.size === 1
       ? 0
       : Math.max(delayOf(m, ws), secondsForResources(m, ts, ws)) + communicationCost(m, ts, ws);

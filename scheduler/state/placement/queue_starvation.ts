@@ -7,6 +7,8 @@
  * @module
  */
 
+import { mayRun } from "./constraints.ts";
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { runsBefore, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -28,12 +30,9 @@ export function noteMissedTurn(ts: TaskState, ws: WorkerState): void { // hot: p
  * Removes and returns a worker from `owingTurns` (full workers that must take a queued task anyway) that may
  * get `ts`; null if there is none.
  */
-export function takeOwedTurn(ts: TaskState, { owingTurns, running }: Pool): WorkerState | null {
-  // Don't send a task that may have crashed a worker to a full worker. If it crashed that one too, all tasks
-  // there would be suspected.
-  if (ts.suspicious > 0) return null;
+export function takeOwedTurn(m: SchedulerMachine, ts: TaskState, { owingTurns }: Pool): WorkerState | null {
   for (let ws = owingTurns.pop(); ws !== undefined; ws = owingTurns.pop()) {
-    if (running.has(ws) && hasRoomFor(ts, ws)) return ws;
+    if (mayRun(m, ts, ws) && hasRoomFor(ts, ws)) return ws;
   }
   return null;
 }

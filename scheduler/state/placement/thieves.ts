@@ -14,7 +14,13 @@ import { Demand } from "../model/load/resource_demand.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { Move, WorkerState } from "../model/worker_state.ts";
 import { poolOf } from "../model/task_classification.ts";
-import { ConstraintCache, hardRestrictions, hasHardConstraints, possibleWorkers } from "./constraints.ts";
+import {
+  ConstraintCache,
+  hardRestrictions,
+  hasHardConstraints,
+  mayRun,
+  possibleWorkers,
+} from "./constraints.ts";
 
 /** Shared empty set for thieves that fetch nothing. */
 const NOTHING: Set<TaskState> = new Set();
@@ -257,8 +263,8 @@ function othersFor(m: SchedulerMachine, ts: TaskState, ws: WorkerState): Set<Wor
   const add = (workers: Iterable<WorkerState>, most: number): void => {
     for (const other of workers) {
       if (found.size >= most) return;
-      if (other === ws || !running.has(other) || allowed?.has(other) === false) continue;
-      if (isFullyConnected || canHaveInputs(m, ts, other)) found.add(other);
+      if (other === ws || !mayRun(m, ts, other)) continue;
+      if (isFullyConnected || ts.unreachableHolders?.has(other.address) !== true) found.add(other);
     }
   };
   const idlers = allowed?.intersection(idle) ?? idle;
@@ -272,11 +278,4 @@ function othersFor(m: SchedulerMachine, ts: TaskState, ws: WorkerState): Set<Wor
   const most = found.size + MANY_WORKERS;
   for (const dts of ts.dependencies.list) add(dts.whoHas.list, most);
   return found;
-}
-
-/** Whether a worker can fetch all inputs of a task, and others could fetch its result, as far as known. */
-function canHaveInputs(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
-  if (ts.unreachableHolders?.has(ws.address) === true) return false;
-  for (const dts of ts.dependencies.list) if (!m.reach.canHave(ws, dts)) return false;
-  return true;
 }

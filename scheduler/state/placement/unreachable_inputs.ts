@@ -52,7 +52,7 @@ export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
   // Guess whether this task is running from the order of the tasks on its worker. The guess can be wrong,
   // because later tasks may have started while this one waited for an input. Only an attempt to recall the
   // task shows for certain.
-  const seemsToRun = ts.processingOn !== null && mayRun(ts, ts.processingOn);
+  const seemsToRun = ts.processingOn !== null && mayHaveStarted(ts, ts.processingOn);
   if (again !== null && (seemsToRun || !again.some(isInUse))) return { again };
   if (able.length > 0) return { workers: new Set(others.length > 0 ? others : able) };
   return again === null ? { worker: first, error: errorOf(m, ts, first) } : { again };
@@ -87,13 +87,15 @@ function inputsToComputeAgain(
  */
 function isInUse({ whoHas, waiters }: TaskState): boolean {
   for (const ts of waiters) {
-    if (ts.processingOn !== null && whoHas.has(ts.processingOn) && mayRun(ts, ts.processingOn)) return true;
+    if (ts.processingOn !== null && whoHas.has(ts.processingOn) && mayHaveStarted(ts, ts.processingOn)) {
+      return true;
+    }
   }
   return false;
 }
 
 /** Whether a worker may have started an assigned task, given that it starts ready tasks in order. */
-function mayRun(ts: TaskState, { processing, longRunning, nthreads }: WorkerState): boolean {
+function mayHaveStarted(ts: TaskState, { processing, longRunning, nthreads }: WorkerState): boolean {
   assert(processing.has(ts), "The task is not assigned to this worker");
   if (longRunning.has(ts)) return true;
   let ahead = 0;

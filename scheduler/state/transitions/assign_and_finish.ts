@@ -12,6 +12,7 @@ import { InputsTooLarge } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { computeAgain, findDetour } from "../placement/unreachable_inputs.ts";
 import { notePlaced, promoteFollower } from "../dispatch/chain_pipelining.ts";
+import { largestIfTooSmall, validatePlacement } from "../placement/constraints.ts";
 import { noteMissedTurn } from "../placement/queue_starvation.ts";
 import { noteOvertaking, overtakes, spreadUrgent } from "../placement/high_priority_tasks.ts";
 import { decideWorker, decideWorkerNonRootish, decideWorkerRootish } from "../placement/placement.ts";
@@ -35,7 +36,7 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
   if (m.pauses.size > 0 && m.pauses.has(ts)) return;
   if (promoteFollower(m, ts)) return;
   ts.readyAt = tickOf(m.now);
-  if (takesDetour(m, ts)) return;
+  if (failsForSize(m, ts) || takesDetour(m, ts)) return;
   if (isRootish(ts)) {
     // If a queued task has a higher priority, queue this task too, even if a worker has room: that room may
     // not have been offered to the queued tasks yet.
@@ -74,7 +75,7 @@ export function waitingNoWorker(m: SchedulerMachine, ts: TaskState): void {
 
 /** Sends a queued task if a worker has room. */
 export function queuedProcessing(m: SchedulerMachine, ts: TaskState): void {
-  if (takesDetour(m, ts)) return;
+  if (failsForSize(m, ts) || takesDetour(m, ts)) return;
   const ws = decideWorkerRootish(m, ts);
   if (ws === null) return;
   assert(poolOf(ts).queued.remove(ts), "A queued task is not in the queue");
@@ -83,11 +84,29 @@ export function queuedProcessing(m: SchedulerMachine, ts: TaskState): void {
 
 /** Sends a task if a worker may run it now. */
 export function noWorkerProcessing(m: SchedulerMachine, ts: TaskState): void {
-  if (takesDetour(m, ts)) return;
+  if (failsForSize(m, ts) || takesDetour(m, ts)) return;
   const ws = decideWorkerNonRootish(m, ts);
   if (ws === null) return;
   assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
   place(m, ts, ws);
+}
+
+/** Fails a task whose inputs are too large for all workers that could run it. Returns whether it did. */
+function failsForSize(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+  const ws = ts.dependencies.size === 0 || ts.waitingOn.size > 0 ? null : largestIfTooSmall(m, ts);
+  if (ws === null) return false;
+  stopWaitingForWorker(ts);
+  ws.pool.placements++;
+  refuse(m, ts, ws, new InputsTooLarge(ts.key, inputBytes(ts), ws.address, ws.memoryLimit));
+  return true;
+}
+
+/** Takes a task out of the queue or the unrunnable set, if it is in one of them. */
+function stopWaitingForWorker(ts: TaskState): void {
+  if (ts.state === State.QUEUED) assert(poolOf(ts).queued.remove(ts), "A queued task is not in the queue");
+  else if (ts.state === State.NO_WORKER) {
+    assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
+  }
 }
 
 /**
@@ -104,11 +123,8 @@ function takesDetour(m: SchedulerMachine, ts: TaskState): boolean { // hot: per 
     return true;
   }
   const ws = "workers" in detour ? decideWorker(m, ts, detour.workers) : detour.worker;
-  assertTask(ws !== null, ts, "was rerouted, but no worker was chosen");
-  if (ts.state === State.QUEUED) assert(poolOf(ts).queued.remove(ts), "A queued task is not in the queue");
-  else if (ts.state === State.NO_WORKER) {
-    assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
-  }
+  if (ws === null) return false;
+  stopWaitingForWorker(ts);
   if ("error" in detour) refuse(m, ts, ws, detour.error);
   else place(m, ts, ws);
   return true;
@@ -127,14 +143,9 @@ function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Erro
 export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   assert(ws.pool.running.has(ws), "A task is placed on a worker that is not running");
   assert(ts.waitingOn.size === 0, "A task is placed before its inputs are ready");
+  validatePlacement(m, ts, ws);
   ws.pool.placements++;
   ws.pool.warm = null;
-  if (ws.memoryLimit > 0) {
-    const nbytes = inputBytes(ts);
-    if (nbytes > ws.memoryLimit) {
-      return refuse(m, ts, ws, new InputsTooLarge(ts.key, nbytes, ws.address, ws.memoryLimit));
-    }
-  }
   ts.setState(State.PROCESSING);
   noteOvertaking(m, ts, ws);
   addToProcessing(m, ts, ws);

@@ -13,7 +13,7 @@ import type { Pool } from "../model/worker_pool.ts";
 import type { TaskGroup } from "../model/task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
-import { hasResources } from "../placement/constraints.ts";
+import { hasResources, mayRun } from "../placement/constraints.ts";
 
 /**
  * Checks a task and its references to other records. Throws `AssertionError` with its story if an invariant
@@ -325,9 +325,10 @@ function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
       `task "${ts.key}" is in the unrunnable set, but its state is not no-worker`,
     );
   }
-  if (queued.size > 0) {
+  const next = queued.peek();
+  if (next !== undefined) {
     for (const ws of running) {
-      if (ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads)) continue;
+      if (ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads) || !mayRun(m, next, ws)) continue;
       // The worker may have been left without a queued task so that a chain of accumulating tasks can catch
       // up with its inputs (`lagging_reductions.ts`). The worker is checked again when one of its tasks ends.
       const mayFold = ws.busy >= ws.nthreads && [...ws.processing].some((ts) => ts.dependencies.size > 0);
