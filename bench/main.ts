@@ -31,6 +31,7 @@ export const BENCHMARKS = {
   core: program("bench/scheduler_state.ts", "The scheduler's state machine, without I/O", [
     "--v8-flags=--expose-gc",
   ]),
+  placement: program("bench/placement/main.ts", "Makespan, bytes moved and peak memory, in virtual time"),
   profile: program("bench/profile.ts", "CPU and allocation profiles of scheduler, worker and client"),
   leak: program("bench/leak.ts", "Memory that is retained after a million tasks"),
   tls: program("bench/tls_cost.ts", "The overhead of TLS for map and gather"),
