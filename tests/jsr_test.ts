@@ -4,6 +4,7 @@
 
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
+import { readPage } from "../tools/manual_pages.ts";
 import { runToEnd, TestProcess } from "./support/processes.ts";
 import { checkoutPackages, startRegistry } from "./support/registry/registry.ts";
 
@@ -116,33 +117,32 @@ Deno.test("Nannies, processes and the test kit start from a registry", async () 
   }
 });
 
-Deno.test("README.md's single-process programs run from a registry and an empty cache", async () => {
+Deno.test("README.md's first program runs from a registry and an empty cache", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
     await using registry = await startRegistry(await checkoutPackages());
-    for (const program of [block("ts", "// local.ts"), block("ts", "import { Client, Scheduler")]) {
-      await Deno.writeTextFile(`${folder}/main.ts`, program);
-      const { code, stdout, stderr } = await runToEnd({
-        command: [Deno.execPath(), "run", "--no-prompt", "--allow-net", "--allow-read", "main.ts"],
-        cwd: folder,
-        env: { JSR_URL: registry.url, DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" },
-      });
-      const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
-      assertEquals(stdout, `${printed}\n`, stderr);
-      assertEquals(code, 0, stderr);
-    }
+    const program = block("ts", "// local.ts");
+    await Deno.writeTextFile(`${folder}/local.ts`, program);
+    const { code, stdout, stderr } = await runToEnd({
+      command: words(/^\/\/ local\.ts: (.*)$/m.exec(program)?.[1] ?? ""),
+      cwd: folder,
+      env: { JSR_URL: registry.url, DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" },
+    });
+    const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
+    assertEquals([code, stdout], [0, `${printed}\n`], stderr);
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
 });
 
-Deno.test("README.md's command for a git clone runs a program in another folder, and reads only the paths that it allows", async () => {
+Deno.test("The documented command for a git clone runs a program in another folder, and reads only the paths that it allows", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
-    const program = block("ts", "import { Client, Scheduler");
+    const program = block("ts", "// local.ts");
     await Deno.writeTextFile(`${folder}/main.ts`, program);
+    const [documented = ""] = /^deno run --config CLONE.*$/m.exec(await readPage("platforms.md")) ?? [];
     const clone = fileURLToPath(new URL("..", import.meta.url)).replace(/[/\\]$/, "");
-    const command = words(block("sh", "deno run --config CLONE").replaceAll("CLONE", clone));
+    const command = words(documented.replaceAll("CLONE", clone));
     const { code, stdout, stderr } = await runToEnd({ command, cwd: folder });
     const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
     assertEquals([code, stdout], [0, `${printed}\n`], stderr);

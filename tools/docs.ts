@@ -13,7 +13,7 @@ export const GENERATORS = {
     "docs/metrics.md: Dask's Prometheus metrics and their equivalents here",
   ),
   parity: program("tools/parity.ts", "docs/parity.md: Dask's public names and their equivalents here"),
-  pictures: program("tools/pictures.ts", "The screenshots in docs/guides/dashboard.md"),
+  pictures: program("tools/pictures.ts", "The screenshots in docs/monitoring.md"),
 } as const;
 
 if (import.meta.main) {

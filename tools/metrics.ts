@@ -104,7 +104,7 @@ export function metricsPage(version: string, dask: Shapes, here: Shapes): [page:
 
 What \`/metrics\` of a scheduler and a worker have in \`distributed\` ${version}, and here.
 \`deno task docs metrics\` starts both and writes this page.
-[How to read them](guides/monitoring.md#with-prometheus).
+[How to read them](monitoring.md#metrics).
 
 | Dask | here | |
 |---|---|---|

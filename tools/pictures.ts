@@ -1,5 +1,5 @@
 /**
- * Takes the screenshots of `docs/guides/dashboard.md`: the dashboard in Chromium, while simulated workers run
+ * Takes the screenshots of `docs/monitoring.md`: the dashboard in Chromium, while simulated workers run
  * an example workload.
  *
  * Run with `deno task docs pictures`; `--workers 100 --folder /tmp/pictures` shows a larger cluster.
@@ -29,8 +29,8 @@ interface PictureOptions {
   readonly folder: string;
 }
 
-/** Folder of the pictures in the guide. */
-const GUIDE_PICTURES: string = new URL("docs/guides/pictures", root).pathname;
+/** Folder of the pictures in the manual. */
+const MANUAL_PICTURES: string = new URL("docs/pictures", root).pathname;
 
 /** Duration in seconds and result size in bytes of the workload's tasks, by function name. */
 const COSTS: Readonly<Record<string, readonly [seconds: number, bytes: number]>> = {
@@ -81,7 +81,7 @@ const smaller = `async (png) => {
 
 const sleep = (time: number) => new Promise((resolve) => setTimeout(resolve, time * 1000));
 
-/** Takes all screenshots of the guide. */
+/** Takes all screenshots of the manual. */
 async function takePictures({ workers, seconds, folder }: PictureOptions): Promise<void> {
   await Deno.mkdir(folder, { recursive: true });
   await using scheduler = await Scheduler.start({
@@ -145,13 +145,13 @@ if (import.meta.main) {
   const { text } = toolFlags(Deno.args, {
     workers: { type: "string", value: "N", help: "Simulated workers [10]" },
     seconds: { type: "string", value: "N", help: "Seconds of work before the pictures [58]" },
-    folder: { type: "string", value: "PATH", help: "Where they go [docs/guides/pictures]" },
+    folder: { type: "string", value: "PATH", help: "Where they go [docs/pictures]" },
   });
   setLogLevel("distributed", "error");
   await findChromium();
   await takePictures({
     workers: wholeNumber("workers", text["workers"] ?? "10", 1, 1000),
     seconds: wholeNumber("seconds", text["seconds"] ?? "58", 1, 1000),
-    folder: text["folder"] ?? GUIDE_PICTURES,
+    folder: text["folder"] ?? MANUAL_PICTURES,
   });
 }

@@ -8,6 +8,7 @@
 import { delimiter, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../cli/flags.ts";
+import { MANUAL_PAGES } from "./manual_pages.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
 import { printLine, run, TIME_LIMIT } from "./run.ts";
@@ -48,13 +49,13 @@ async function documentation(): Promise<Counts> {
 }
 
 /**
- * Type-checks the examples in README.md, the guides and the docstrings of published modules. The tests in
+ * Type-checks the examples in README.md, the manual and the docstrings of published modules. The tests in
  * `tests/docs/` run them.
  */
 async function examples(): Promise<Counts> {
-  const guides = (await checkoutFiles()).filter((path) => /^docs\/guides\/.*\.md$/.test(path));
+  const pages = MANUAL_PAGES.map((name) => `docs/${name}`);
   const modules = (await publishedFiles(await readManifest())).filter((path) => path.endsWith(".ts"));
-  return await deno("check", "--no-lock", "--doc-only", "README.md", ...guides, ...modules);
+  return await deno("check", "--no-lock", "--doc-only", "README.md", ...pages, ...modules);
 }
 
 async function publish(): Promise<Counts> {
@@ -154,7 +155,7 @@ function dashboardTypes(): Promise<Counts> {
 /** The static checks, by name. The slow ones come first, so that both lanes finish at about the same time. */
 const CHECKS = {
   types: { help: "Types of all modules", run: () => deno("check") },
-  examples: { help: "Types of the examples in README.md, the guides and docstrings", run: examples },
+  examples: { help: "Types of the examples in README.md, the manual and docstrings", run: examples },
   publish: { help: "A dry run of publishing", run: publish },
   arch: { help: "Import layers, purity and line width", run: () => deno("run", "-A", "tools/arch.ts") },
   lint: { help: "deno lint", run: () => deno("lint") },

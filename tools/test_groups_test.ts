@@ -19,7 +19,13 @@ Deno.test("groupsOf isolates modules that register test hooks", () => {
 });
 
 Deno.test("testModules chooses the tests below given folders, and refuses a folder without tests", () => {
-  const files = ["comm/a.ts", "comm/a_test.ts", "comm/limits/b_test.ts", "commands/c_test.ts", "docs/d.md"];
+  const files = [
+    "comm/a.ts",
+    "comm/a_test.ts",
+    "comm/limits/b_test.ts",
+    "commands/c_test.ts",
+    "docs/tasks.md",
+  ];
   assertEquals(testModules(files).length, 3);
   assertEquals(testModules(files, ["comm", "comm/limits/"]), ["comm/a_test.ts", "comm/limits/b_test.ts"]);
   assertThrows(() => testModules(files, ["comm", "docs"]), Error, '"docs" has no tests');

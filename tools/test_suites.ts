@@ -19,7 +19,7 @@ export const MODULE_SUITES = {
     folders: ["tests/api", "tests/compat", "tests/http", "tests/support"],
   },
   integration: {
-    help: "Slow tests: clusters, executors, failures, TLS, simulation, fuzzing, guides",
+    help: "Slow tests: clusters, executors, failures, TLS, simulation, fuzzing, the manual",
     folders: ["tests", "deploy", "worker/executor"],
   },
 } as const;

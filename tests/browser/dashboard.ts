@@ -208,7 +208,7 @@ test("The dashboard shows the scheduler's state", async (t) => {
     assert(await page.getByRole("cell", { name: "peer" }).count() >= 2);
   });
   await t.step(
-    "each view that the guide has a screenshot of, in light mode, in dark mode and on a phone",
+    "each view that the manual has a screenshot of, in light mode, in dark mode and on a phone",
     async () => {
       const views = [
         {

@@ -6,6 +6,7 @@ import { get } from "node:https";
 import { fileURLToPath } from "node:url";
 import { Scheduler, Security, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
+import { MANUAL_PAGES, readPage } from "../../tools/manual_pages.ts";
 
 const folder = new URL("../../docs/deploy/monitoring/", import.meta.url);
 const read = (name: string) => Deno.readTextFile(new URL(name, folder));
@@ -31,13 +32,10 @@ async function expressions(): Promise<{ alerts: string[]; board: string[] }> {
   };
 }
 
-/** Names of metrics in the guides, but for that of OpenTelemetry, which has some of its own. */
-async function inGuides(): Promise<string[]> {
-  const guides = new URL("../../docs/guides/", import.meta.url);
-  const names = Array.from(Deno.readDirSync(guides), ({ name }) => name)
-    .filter((name) => name.endsWith(".md") && name !== "opentelemetry.md");
-  const texts = await Promise.all(names.map((name) => Deno.readTextFile(new URL(name, guides))));
-  return texts.flatMap((text) => text.match(/\bdask_(scheduler|worker)_\w+\b(?!…)/g) ?? []);
+/** Names of the metrics that the manual mentions. */
+async function inManual(): Promise<string[]> {
+  const texts = await Promise.all(MANUAL_PAGES.map(readPage));
+  return texts.flatMap((text) => text.match(/\bdask_(scheduler|worker)_\w+\b/g) ?? []);
 }
 
 /** Names of the metrics that a role serves. */
@@ -57,7 +55,7 @@ async function served(port: unknown, security: Security): Promise<string[]> {
   return [...(await promise).matchAll(/^# TYPE (\S+)/gm)].map(([, name = ""]) => name);
 }
 
-Deno.test("Alerts, the Grafana dashboard and the guides use only metrics that /metrics serves", async () => {
+Deno.test("Alerts, the Grafana dashboard and the manual use only metrics that /metrics serves", async () => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
   const options = { security, dashboardAddress: "127.0.0.1:0" };
@@ -71,7 +69,7 @@ Deno.test("Alerts, the Grafana dashboard and the guides use only metrics that /m
   ];
   const { alerts, board } = await expressions();
   const inFiles = [...alerts, ...board].flatMap((expression) => expression.match(/\bdask_\w+/g) ?? []);
-  const used = [...inFiles, ...await inGuides()];
+  const used = [...inFiles, ...await inManual()];
   assertEquals(used.filter((name) => !names.includes(name)), []);
   assert(new Set(inFiles).size > 15);
 });

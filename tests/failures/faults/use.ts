@@ -6,7 +6,7 @@ export const USE: Faults = {
     what: "How to run programs from a clone was not documented, and the narrow permissions failed there.",
     tests: [[
       "tests/jsr_test.ts",
-      "README.md's command for a git clone runs a program in another folder, and reads only the paths that it allows",
+      "The documented command for a git clone runs a program in another folder, and reads only the paths that it allows",
     ]],
   },
   U2: {

@@ -40,10 +40,13 @@ const WRITTEN_PORTS = [
 /** Address in the text for the scheduler that the reader starts. */
 const WRITTEN_ADDRESS = /\b(tcp|tls):\/\/127\.0\.0\.1:8786\b/g;
 
+/** First line of a program that is saved: its file name, then its command or its purpose. */
+const FILE_NAME = /^\/\/ (\S+\.ts): (.*)$/m;
+
 /** A reader at a terminal: one folder, and roles that go on running. */
 export class Reader implements AsyncDisposable {
   readonly #cwd: string;
-  readonly #env: Readonly<Record<string, string>>;
+  readonly #env: Record<string, string>;
   readonly #roles = new AsyncDisposableStack();
   #address: string | undefined;
   /** Real ports by those in the text; none is fixed, since other programs may have it. */
@@ -53,10 +56,16 @@ export class Reader implements AsyncDisposable {
   /** The last command, if it looks at a cluster and can be given again. */
   #look: string | undefined;
 
-  /** Works in `cwd`, with `env` added to the environment. */
-  constructor(cwd: string, env: Readonly<Record<string, string>>) {
+  /** Works in `cwd`, with `env` added to the environment. `address` is that of a scheduler that runs. */
+  constructor(cwd: string, env: Readonly<Record<string, string>>, address?: string) {
     this.#cwd = cwd;
-    this.#env = env;
+    this.#env = { ...env };
+    this.#address = address;
+  }
+
+  /** Address of the scheduler that was started last. */
+  get address(): string | undefined {
+    return this.#address;
   }
 
   /**
@@ -74,8 +83,8 @@ export class Reader implements AsyncDisposable {
 
   /** A program; `// name: deno run …` says how it is started; `// name: …` that it is a module of another. */
   async #runProgram(text: string): Promise<void> {
-    const [, name = "main.ts", said = `deno run --allow-net --allow-read ${name}`] =
-      /^\/\/ (\S+\.ts): (.*)$/m.exec(text) ?? [];
+    const [, name = "main.ts", said = `deno run --allow-net --allow-read ${name}`] = FILE_NAME.exec(text) ??
+      [];
     await Deno.writeTextFile(`${this.#cwd}/${name}`, this.#here(text));
     if (!/^deno (run|test) /.test(said)) return; // a module of the next one
     const command = denoCommand(said);
@@ -94,6 +103,8 @@ export class Reader implements AsyncDisposable {
   }
 
   async #runCommand(text: string): Promise<void> {
+    const [, name, value = ""] = /^export (\w+)=(\S+)\n$/.exec(text) ?? [];
+    if (name !== undefined) return void (this.#env[name] = value);
     const python = /^dask (scheduler|worker) /.exec(text)?.[1];
     if (python !== undefined) return await this.#startPythonRole(python, this.#here(text));
     const role = /^deno run .*@dask\/distributed\/(scheduler|worker)\b/s.exec(text)?.[1];
@@ -179,6 +190,11 @@ function isAsWanted(printed: string, wanted: string): boolean {
   const pattern = squeezed(wanted).replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&").replaceAll(/^…$/gm, "[^]*")
     .replaceAll("…", ".*");
   return new RegExp(`^${pattern}$`).test(squeezed(printed));
+}
+
+/** Whether a block is a program that needs no file, command or other block. It has no `// name.ts:` line. */
+export function isSelfContained({ language, text }: Block): boolean {
+  return language === "ts" && !FILE_NAME.test(text);
 }
 
 /** Whether a reader needs Python. */

@@ -49,7 +49,7 @@ export function mayUseNpm(permissions: Permissions): boolean {
   return excessOf({ import: [`${NPM_HOST}:443`] }, permissions) === undefined;
 }
 
-/** Whether tasks can read more files than these permissions allow (`docs/guides/executors.md`). */
+/** Whether tasks can read more files than these permissions allow (`docs/executors.md`). */
 export function leaksFiles(permissions: Permissions): boolean {
   return permissions.read !== true && (mayUseNpm(permissions) || HIDING_FLAGS === undefined);
 }
