@@ -196,7 +196,7 @@ function report(results: readonly Result[], { name }: Suite, known: ReadonlyMap<
     ),
     "",
     wrapped(
-      "CI runs the older and smaller set of these tests that Debian packages (`tests/conformance/debian.txt`). " +
+      "CI runs a sample of the older and smaller set of tests that Debian packages (`tests/conformance/debian.txt`). " +
         "A run fails if that download or its checksum fails, if a test fails that " +
         `\`tests/conformance/failures.tsv\` does not list, or if it needs more than ${RETRY_BUDGET} retries in ` +
         "total. Many tests depend on timing, so a failing one is retried up to three times.",
