@@ -11,6 +11,7 @@ import { EVENT_KEYS_MAX, type Extension } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { unrunnableTasks } from "../../state/model/unrunnable_tasks.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
+import { waitsForIsolation } from "../../state/placement/suspects.ts";
 import { transition } from "../../state/transitions/transitions.ts";
 import { poolOf } from "../../state/model/task_classification.ts";
 
@@ -37,6 +38,7 @@ export class NoWorkers implements Extension {
     const since = new Map<TaskState, number>();
     const failed: Key[] = [];
     for (const ts of [...unrunnableTasks(m)]) {
+      if (waitsForIsolation(m, ts)) continue;
       const begin = this.#since.get(ts) ?? m.now;
       if (m.now < begin + this.#timeout) since.set(ts, begin);
       else {

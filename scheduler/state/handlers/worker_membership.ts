@@ -22,6 +22,7 @@ import { transition } from "../transitions/transitions.ts";
 import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
 import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
 import { haveSameConstraints, isPossibleWorker } from "../placement/constraints.ts";
+import { mustRunAlone } from "../placement/suspects.ts";
 
 /**
  * Range of bandwidths that are accepted from workers' reports, in bytes per second. A bandwidth near zero
@@ -86,7 +87,9 @@ export function scheduleUnrunnable(m: SchedulerMachine, ws: WorkerState): void {
     if (isPossible) runnable.push(ts);
     last = ts;
   }
-  m.recommendAll(runnable, State.PROCESSING);
+  // Recommendations are a stack, so suspects are placed first, while the worker is still empty.
+  m.recommendAll(runnable.filter((ts) => !mustRunAlone(m, ts)), State.PROCESSING);
+  m.recommendAll(runnable.filter((ts) => mustRunAlone(m, ts)), State.PROCESSING);
 }
 
 /** Removes a worker. Its tasks are placed again, and results that only it held are computed again. */

@@ -102,9 +102,11 @@ Deno.test("Removing a worker reports the results, values and tasks that were los
   assertEquals(["x", "kept", "busy", "v"].map((key) => fixture.stateOf(key)).includes("unknown"), true);
   assertEquals([fixture.stateOf("kept"), fixture.stateOf("v")], ["memory", "unknown"]);
   assertEquals(fixture.state.tasks.get("busy" as Key)?.suspicious, 1);
+  fixture.now = 5001;
+  fixture.addWorker(A); // an empty worker, because the task must now run alone
   const holder = fixture.state.tasks.get("busy" as Key)?.processingOn?.address ?? A;
   fixture.state.takeOutbox();
-  const { givenUp } = fixture.state.removeWorker(holder, { now: 5001 }) ?? { givenUp: [] };
+  const { givenUp } = fixture.state.removeWorker(holder, { now: 5002 }) ?? { givenUp: [] };
   assertEquals(givenUp.filter(({ key }) => key === "busy"), [{ key: "busy" as Key, deaths: 2 }]);
 });
 

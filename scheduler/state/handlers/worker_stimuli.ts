@@ -55,6 +55,7 @@ import { mayRetry } from "../model/retries.ts";
 import type { Unsendable } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { transition } from "../transitions/transitions.ts";
+import { mayShare } from "../placement/suspects.ts";
 import { place } from "../transitions/assign_and_finish.ts";
 import { heartbeatInterval, scheduleUnrunnable } from "./worker_membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -289,7 +290,7 @@ function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): 
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
   const other = isRecalled ? promisedWorker(m, ts, ws) ?? decideOtherWorker(m, ts, ws) : null;
-  if (other === null) {
+  if (other === null || !mayShare(m, ts, other)) {
     m.recommendations.add(ts, State.RELEASED);
     return;
   }

@@ -7,6 +7,7 @@
 import { assert } from "../../../internal/assert.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
+import { Isolation } from "./isolation.ts";
 import { TaskQueue } from "./task_queue.ts";
 import type { TaskState } from "./task_state.ts";
 import { WorkerSet } from "./worker_set.ts";
@@ -47,6 +48,8 @@ export class Pool {
   readonly queued: TaskQueue = new TaskQueue();
   /** Ready tasks that no worker may run. */
   readonly unrunnable: Set<TaskState> = new Set();
+  /** Tasks that must run alone, and tasks that wait because of them. */
+  readonly isolation: Isolation = new Isolation();
   /** Number of tasks that workers are processing, by prefix, without long-running tasks. */
   readonly prefixCounts: Workload = new Workload();
   /**

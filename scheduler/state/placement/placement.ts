@@ -97,6 +97,7 @@ export function totalOccupancy(m: SchedulerMachine, pool: Pool): number {
  * @param candidate The task that the worker would get, if known.
  */
 export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: TaskState): boolean {
+  if (ws.pool.isolation.isIsolated(ws) && (candidate !== undefined || ws.pool.queued.size > 0)) return true;
   if (m.workerSaturation === Infinity) return false;
   const { nthreads } = ws;
   const busy = ws.claims === null ? ws.busy : ws.busy - countBehindSeceded(ws);
@@ -176,7 +177,9 @@ export function checkIdleSaturated(m: SchedulerMachine, ws: WorkerState): void {
     return;
   }
   const tasks = ws.processing.size;
-  if (tasks < ws.nthreads) {
+  if (pool.isolation.isIsolated(ws)) {
+    pool.idle.delete(ws);
+  } else if (tasks < ws.nthreads) {
     pool.idle.add(ws);
   } else {
     compareWithOthers(m, ws, tasks);

@@ -27,6 +27,7 @@ import {
   type TaskState,
   tickOf,
 } from "../model/task_state.ts";
+import { mayShare, mustRunAlone, workersToShare } from "../placement/suspects.ts";
 import { noteWarm } from "../placement/warm_worker.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
@@ -62,6 +63,7 @@ export function waitingQueued(m: SchedulerMachine, ts: TaskState): void {
   ts.setState(State.QUEUED);
   const { queued, workers } = poolOf(ts);
   queued.push(ts);
+  if (mustRunAlone(m, ts)) poolOf(ts).isolation.suspects.add(ts);
   if (workers.length === 0) m.stranded.hasChanged = true;
 }
 
@@ -71,6 +73,7 @@ export function waitingNoWorker(m: SchedulerMachine, ts: TaskState): void {
   ts.setState(State.NO_WORKER);
   m.stranded.hasChanged = true;
   poolOf(ts).unrunnable.add(ts);
+  if (mustRunAlone(m, ts)) poolOf(ts).isolation.suspects.add(ts);
 }
 
 /** Sends a queued task if a worker has room. */
@@ -139,10 +142,21 @@ function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Erro
   m.recommendations.add(ts, State.ERRED);
 }
 
-/** Assigns a task to a worker, and sends it. */
+/** Places a task that may not share the worker chosen for it on another worker, or sets it aside. */
+function placeElsewhere(m: SchedulerMachine, ts: TaskState): void {
+  const others = workersToShare(m, ts);
+  const ws = others.size === 0 ? null : decideWorker(m, ts, others);
+  if (ws !== null) return place(m, ts, ws);
+  waitingNoWorker(m, ts);
+  if (!mustRunAlone(m, ts)) poolOf(ts).isolation.heldBack.add(ts);
+}
+
+/** Assigns a task to a worker, and sends it. The rule of `suspects.ts` overrides the choice of worker. */
 export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   assert(ws.pool.running.has(ws), "A task is placed on a worker that is not running");
   assert(ts.waitingOn.size === 0, "A task is placed before its inputs are ready");
+  if (!mayShare(m, ts, ws)) return placeElsewhere(m, ts);
+  if (mustRunAlone(m, ts)) ws.pool.isolation.workers.set(ws, ts);
   validatePlacement(m, ts, ws);
   ws.pool.placements++;
   ws.pool.warm = null;

@@ -211,7 +211,10 @@ function checkWorker(check: Check, ws: WorkerState): void {
     check(ws.processing.has(ts), `long-running task "${ts.key}" is not assigned to its worker ${name}`);
   }
   if (pool.running.has(ws) && ws.processing.size < ws.nthreads) {
-    check(pool.idle.has(ws), `worker ${name} has a free thread, but is not in the idle set`);
+    check(
+      pool.idle.has(ws) || ws.pool.isolation.isIsolated(ws),
+      `worker ${name} has a free thread, but is not in the idle set`,
+    );
   }
   for (const ts of ws.claims?.tasks.keys() ?? []) {
     check(
