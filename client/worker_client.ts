@@ -10,7 +10,8 @@ import type { ConnectOptions } from "../comm/core/connect.ts";
 import { CommClosed } from "../comm/core/errors.ts";
 import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
 import { encodedHandshake, openStreamComm } from "../comm/core/stream_comm.ts";
-import { Config } from "../runtime/config/config.ts";
+import type { Config } from "../runtime/config/config.ts";
+import { taskClientConfig } from "../runtime/config/task_client_settings.ts";
 import { orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { BOOLEAN } from "../internal/options/validators.ts";
@@ -55,8 +56,8 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
  * https://distributed.dask.org/en/stable/task-launch.html
  *
  * Functions that are sent to workers can call it like a global. The client connects through the worker, with
- * the worker's certificate. It is closed when the task ends, at the latest. A client that is opened while an
- * actor is being constructed lasts as long as the actor.
+ * the worker's certificate and configuration. It is closed when the task ends, at the latest. A client that is
+ * opened while an actor is being constructed lasts as long as the actor.
  *
  * ```ts
  * import { Client, workerClient } from "jsr:@dask/distributed";
@@ -86,8 +87,7 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   const { stopped, ended, spare, secede } = place.noteClient();
   const { platform, config } = shared ??= {
     platform: { ...systemPlatform, network: new WorkerNetwork(place) },
-    // Use a default configuration, because the worker's own would refer to the worker's private keys.
-    config: new Config(),
+    config: taskClientConfig(place.clientSettings),
   };
   const over = new AbortController();
   void Promise.race([stopped, ended]).then(() =>

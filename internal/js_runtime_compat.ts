@@ -105,8 +105,8 @@ export interface Runtime {
   namesIn(folder: string): string[];
   /** Returns the metadata of a file. */
   look(path: string): Promise<FileInfo>;
-  /** Whether there is a folder at `path`. */
-  isFolder(path: string): boolean;
+  /** Returns the type of a file synchronously. */
+  lookSync(path: string): Pick<FileInfo, "isFile" | "isDirectory">;
   /**
    * Transpiles TypeScript as the runtime does, with an inline source map. Absent on runtimes that have no
    * public API for it.
@@ -179,7 +179,7 @@ const DENO: Runtime = {
     const { isFile, isDirectory, size, mtime, ino, dev } = await Deno.stat(path);
     return { isFile, isDirectory, size, stamp: `${mtime?.getTime()} ${size} ${ino} ${dev}` };
   },
-  isFolder: (path) => Deno.statSync(path).isDirectory,
+  lookSync: (path) => Deno.statSync(path),
   compile: (text) => modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true }),
   connect: ({ hostname, port }, signal) =>
     Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),
@@ -279,7 +279,10 @@ const NODE: Runtime = {
       stamp: `${mtimeMs} ${size} ${ino} ${dev}`,
     };
   },
-  isFolder: (path) => fs().statSync(path).isDirectory(),
+  lookSync(path) {
+    const stats = fs().statSync(path);
+    return { isFile: stats.isFile(), isDirectory: stats.isDirectory() };
+  },
   connect: connectNode,
   mayStartThreads: () => nodePermissions()?.has("worker") ?? true,
   startThread(module, onError, onAnswer) {

@@ -35,6 +35,8 @@ export type ExpectedPeer = "scheduler" | "worker" | "machine";
 export interface TaskServices {
   /** Address of the worker's scheduler. */
   readonly scheduler: string;
+  /** The worker's settings for clients, by dotted name. Absent if the worker runs version 0.1. */
+  readonly clientSettings?: Readonly<Record<string, unknown>>;
   /** Returns an object that stands for the calling task; undefined if there is none. */
   task(): { readonly key: string } | undefined;
   /** Opens a connection through the worker. `first` is sent without waiting for the worker's confirmation. */

@@ -8,7 +8,9 @@
 import { stripVTControlCharacters } from "node:util";
 import { orAborted } from "../internal/async/deadline.ts";
 import { DistributedError } from "../internal/errors.ts";
+import { packageModule } from "../internal/modules/package_files.ts";
 import { Child, type ChildOptions, passOn } from "../runtime/processes/child.ts";
+import type {} from "./remote_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import { type RemoteAnswer, remoteTask, type RemoteTaskOptions } from "./remote_messages.ts";
 import type { ClusterRole } from "./spec.ts";
 import { checkMayRun } from "./ssh.ts";
@@ -66,7 +68,7 @@ export class RemoteRole implements ClusterRole {
     let running: RemoteRole | undefined;
     const lines: string[] = [];
     const child = Child.start({
-      module: new URL(ENTRY, folder).href,
+      module: packageModule(ENTRY, folder),
       flags,
       through,
       task,

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { isPemText, readBytes, readPems, textOf } from "./material/pem.ts";
+import { decodeTextFile } from "../internal/user_files.ts";
+import { isPemText, readBytes, readPems } from "./material/pem.ts";
 import type { TlsRole } from "./roles.ts";
 import type { Security } from "./security.ts";
 import { pem } from "./x509/pem.ts";
@@ -40,7 +41,7 @@ async function contentOf(field: string, value: unknown): Promise<unknown> {
   const isFile = /(?:File|Cert|Key)$/.test(field);
   if (!isFile || typeof value !== "string" || isPemText(value)) return value;
   const bytes = await readBytes(`"${field}" file "${value}"`, value, MAX_BYTES);
-  if (bytes[0] !== DER) return textOf(bytes);
+  if (bytes[0] !== DER) return decodeTextFile(bytes);
   if (field !== "tlsCrlFile") await readPems(field, value); // throws, with instructions for converting to PEM
   return pem("X509 CRL", bytes);
 }

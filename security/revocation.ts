@@ -7,12 +7,14 @@
 
 import { createHash } from "node:crypto";
 import { getLogger } from "../runtime/config/logging.ts";
+import { toBase64 } from "../internal/bytes.ts";
 import { messageOf } from "../internal/errors.ts";
 import { described } from "../internal/options/options.ts";
+import { decodeTextFile } from "../internal/user_files.ts";
 import { hexOf } from "./x509/certificate.ts";
 import { DerReader, Tag } from "./x509/der.ts";
 import { SecurityError } from "./material/errors.ts";
-import { blockError, isPemText, readBytes, sourceOf, textOf } from "./material/pem.ts";
+import { blockError, isPemText, readBytes, sourceOf } from "./material/pem.ts";
 import { isSignedBy } from "./x509/signatures.ts";
 import { hexFingerprints } from "./x509/malleable_signatures.ts";
 import {
@@ -25,7 +27,7 @@ import {
   readTime,
   serialText,
 } from "./x509/certificate.ts";
-import { extensionList } from "./x509/extensions.ts";
+import { type Extension, extensionList } from "./x509/extensions.ts";
 
 const logger = getLogger("distributed.security");
 
@@ -39,12 +41,22 @@ export interface RevocationList {
   readonly nextUpdate: Date | undefined;
   /** Serial numbers of the revoked certificates, upper-case hexadecimal. */
   readonly serials: ReadonlySet<string>;
+  /** Identifies the part of the CA's certificates that the list covers; empty if it covers all. */
+  readonly scope: string;
   /** The whole list, DER. */
   readonly raw: Uint8Array;
 }
 
 /** Extensions that are safe to ignore: CRL number, authority key id, reason code and invalidity date. */
 const HARMLESS = new Set(["2.5.29.20", "2.5.29.35", "2.5.29.21", "2.5.29.24"]);
+/** The Issuing Distribution Point (RFC 5280, 5.2.5), which limits a list's scope. step-ca always adds it. */
+const DISTRIBUTION_POINT = "2.5.29.28";
+/** The fields of that extension that can't be honoured, by tag. */
+const UNSUPPORTED_SCOPES: Readonly<Record<number, string>> = {
+  0x83: "covers only some reasons for revocation",
+  0x84: "is indirect: it covers certificates of other CAs",
+  0x85: "covers only attribute certificates",
+};
 /**
  * Matches a SHA-1 fingerprint as `openssl x509 -fingerprint` prints it. A serial number does not match,
  * because OpenSSL prints those either without colons or in lower case.
@@ -60,7 +72,7 @@ const MAX_BYTES = 64 * 1024 * 1024;
  */
 export function parseLists(bytes: Uint8Array, label: string): RevocationList[] {
   if (bytes[0] === Tag.sequence) return parseDerLists(bytes, label);
-  const { blocks, hint } = sourceOf(label, textOf(bytes));
+  const { blocks, hint } = sourceOf(label, decodeTextFile(bytes));
   const lists: RevocationList[] = [];
   for (const block of blocks) {
     if (block.fault !== undefined) throw blockError(label, block, block.fault);
@@ -104,16 +116,28 @@ function parseList(raw: Uint8Array): RevocationList {
       const entry = entries.enter(Tag.sequence);
       serials.add(serialText(entry.next(Tag.integer).content));
       entry.next(); // revocation date
-      if (!entry.done) refuseUnknown(entry.enter(Tag.sequence));
+      if (!entry.done) refuseUnknown(extensionList(entry.enter(Tag.sequence)));
     }
   }
-  if (list.peek() === Tag.context) refuseUnknown(list.enter(Tag.context).enter(Tag.sequence));
-  return { issuer, thisUpdate, nextUpdate, serials, raw };
+  const extensions = list.peek() === Tag.context
+    ? extensionList(list.enter(Tag.context).enter(Tag.sequence))
+    : [];
+  refuseUnknown(extensions.filter(({ oid }) => oid !== DISTRIBUTION_POINT));
+  const scope = extensions.filter(({ oid }) => oid === DISTRIBUTION_POINT).map(scopeOf).join();
+  return { issuer, thisUpdate, nextUpdate, serials, scope, raw };
 }
 
-/** Rejects unknown critical extensions, which may mark the list as partial or as a delta CRL. */
-function refuseUnknown(extensions: DerReader): void {
-  for (const { oid, critical } of extensionList(extensions)) {
+function scopeOf({ value }: Extension): string {
+  for (const fields = new DerReader(value).enter(Tag.sequence); !fields.done;) {
+    const unsupported = UNSUPPORTED_SCOPES[fields.next().tag];
+    if (unsupported !== undefined) throw new SyntaxError(`X.509 CRL: the list ${unsupported}`);
+  }
+  return toBase64(value);
+}
+
+/** Rejects unknown critical extensions, such as the one that marks a delta CRL. */
+function refuseUnknown(extensions: readonly Extension[]): void {
+  for (const { oid, critical } of extensions) {
     if (critical && !HARMLESS.has(oid)) {
       throw new SyntaxError(`X.509 CRL: critical extension ${oid} is not known`);
     }
@@ -268,9 +292,9 @@ export class Revocation {
   /** Returns a reason to refuse new peers if the revocation list for a certificate of `path` has expired. */
   staleness(path: readonly Certificate[], now: Date): string | undefined {
     for (const [at, { issuer }] of path.entries()) {
-      const own = this.#listsOf(path, at);
-      const dated = own.flatMap(({ nextUpdate }) => nextUpdate === undefined ? [] : [nextUpdate]);
-      if (own.length === 0 || dated.length < own.length || dated.some((until) => until >= now)) continue;
+      // A current list replaces an expired one only if both cover the same certificates.
+      const scopes = Map.groupBy(this.#listsOf(path, at), ({ scope }) => scope).values();
+      if (scopes.every((lists) => lists.some(({ nextUpdate = now }) => nextUpdate >= now))) continue;
       return `can't be checked: the revocation list of "${
         nameText(issuer)
       }" has expired; fetch the current one`;

@@ -1,6 +1,7 @@
 import { assertEquals, assertRejects, assertStrictEquals, assertThrows } from "@std/assert";
 import { TestCa } from "../tests/support/pki/pki.ts";
 import { SecurityError } from "./material/errors.ts";
+import { der, Tag } from "./x509/der.ts";
 import { pem } from "./x509/pem.ts";
 import { checkLists, checkRevoked, parseLists, readLists, Revocation } from "./revocation.ts";
 import { type Certificate, fingerprint256, parseCertificate } from "./x509/certificate.ts";
@@ -138,4 +139,40 @@ Deno.test("readLists parses a file again only if it has changed", async () => {
   } finally {
     await Deno.remove(file);
   }
+});
+
+/** A critical extension with the OID 2.5.29.`number`. */
+function critical(number: number, value: Uint8Array): Uint8Array {
+  const [oid, yes] = [Uint8Array.of(0x55, 0x1d, number), Uint8Array.of(0xff)];
+  return der(Tag.sequence, der(Tag.oid, oid), der(Tag.boolean, yes), der(Tag.octetString, value));
+}
+
+/** An Issuing Distribution Point with a URL and one flag. That of step-ca is 0x81, "only user certificates". */
+function distributionPoint(url: string, flag = 0x81): Uint8Array {
+  const name = der(Tag.context, der(Tag.context, der(0x86, new TextEncoder().encode(url))));
+  return critical(28, der(Tag.sequence, name, der(flag, Uint8Array.of(0xff))));
+}
+
+Deno.test("Revocation honours a list in the form of step-ca, and refuses indirect and delta lists", async () => {
+  const ca = await TestCa.make();
+  const victim = await ca.issue("victim");
+  const path = [parseCertificate(victim.cert), parseCertificate(ca.pem)];
+  const listWith = async (extension: Uint8Array, nextUpdate = later(1)) =>
+    parseLists(await ca.crl([victim.cert], { extensions: [extension], nextUpdate }), "x");
+  const current = await listWith(distributionPoint("https://ca.example/1.0/crl"));
+  assertEquals(new Revocation(current, []).refusal(path)?.certificate, path[0]);
+
+  const isStale = async (url: string) => {
+    const expired = await listWith(distributionPoint(url), later(-1));
+    return new Revocation([...current, ...expired], []).staleness(path, new Date()) !== undefined;
+  };
+  assertEquals([await isStale("https://ca.example/1.0/crl"), await isStale("https://ca.example/2")], [
+    false,
+    true,
+  ]);
+
+  await assertRejects(() => listWith(distributionPoint("x", 0x83)), SecurityError, "only some reasons");
+  await assertRejects(() => listWith(distributionPoint("x", 0x84)), SecurityError, "is indirect");
+  const delta = critical(27, der(Tag.integer, Uint8Array.of(1)));
+  await assertRejects(() => listWith(delta), SecurityError, "2.5.29.27 is not known");
 });

@@ -166,6 +166,7 @@ export class TaskRunner implements Executor {
       const run = new TaskRun(request, this.#role, this.#setting, {
         worker: this.#options.address,
         scheduler: this.#options.scheduler,
+        clientSettings: this.#options.clientSettings,
         actors: this.#actor,
         waits: this.#waits,
         onSecede: (seconds) => {

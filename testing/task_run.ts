@@ -7,7 +7,7 @@
 import { type Client, clientOf } from "../client/client.ts";
 import { Session } from "../client/session/session.ts";
 import { closeAfterTask, STOPPED } from "../client/worker_client.ts";
-import { Config } from "../runtime/config/config.ts";
+import { taskClientConfig, type TaskClientSettings } from "../runtime/config/task_client_settings.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Random } from "../internal/random.ts";
 import { findTaskServices, registerTaskServices } from "../internal/task_client_interface.ts";
@@ -37,6 +37,8 @@ export interface RunPlace {
   readonly worker: Address | undefined;
   /** The scheduler's address. */
   readonly scheduler: Address | undefined;
+  /** The worker's settings for the task's clients. */
+  readonly clientSettings: TaskClientSettings | undefined;
   /** The actors on the task's thread. */
   readonly actors: ActorHost;
   /**
@@ -161,8 +163,9 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
 
   /** Connects a client for the task, as `workerClient` does. */
   async connect(options: object, secedes: boolean): Promise<Client> {
-    const { scheduler } = this.#place;
-    const own = { ...options, config: new Config(), task: this.key, hasHeartbeatThread: false, reconnect: 0 };
+    const { scheduler, clientSettings } = this.#place;
+    const config = taskClientConfig(clientSettings);
+    const own = { ...options, config, task: this.key, hasHeartbeatThread: false, reconnect: 0 };
     const endOfActor = this.#place.actors.endOfActorMadeBy(this);
     if (endOfActor !== undefined) this.#place.waits.add(this.#waitsForClient);
     this.#connecting++;

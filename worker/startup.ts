@@ -18,6 +18,7 @@ import type { Key } from "../protocol/messages/types/field_validators.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { PluginWorker } from "../runtime/plugins/plugins.ts";
+import { taskClientSettings } from "../runtime/config/task_client_settings.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
@@ -96,6 +97,7 @@ export async function startWorkerShell(
       ...executorSettings(settings),
       memoryBytes: memory?.limit ?? 0,
       scheduler: comm.peerAddress,
+      clientSettings: taskClientSettings(config),
       startProxy: (answer, permissions) =>
         new TaskConnectionProxy(() => credentials.ofTasks.options(), answer, permissions),
       callActor: (...args) => self.shell?.actorRoutes.call(...args),

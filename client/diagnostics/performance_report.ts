@@ -107,7 +107,7 @@ function checkFolder(file: string): void {
   if (!runtime.may({ name: "read", path: folder })) return;
   let cause: unknown;
   try {
-    if (runtime.isFolder(folder)) return;
+    if (runtime.lookSync(folder).isDirectory) return;
   } catch (error) {
     // Ignore errors other than a missing folder, because writing may still succeed.
     if (runtime.faultOf(error) !== "absent") return;

@@ -8,6 +8,7 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { mayLoadPackage } from "../../internal/modules/package_files.ts";
+import { pipeContents } from "../../internal/user_files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
@@ -66,7 +67,10 @@ export class BackgroundHeartbeats {
     });
     const context = this.#context;
     // Send a plain copy, because the `Security` object may have methods.
-    const send = () => thread.send({ ...this.#task, security: { ...context && TlsContext.record(context) } });
+    const send = () => {
+      const security = { ...context && TlsContext.record(context) };
+      thread.send({ ...this.#task, security, pipes: pipeContents(context?.files ?? []) });
+    };
     const unwatch = context?.onChange(send);
     this.#stop = () => {
       unwatch?.();

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { PACKAGE } from "../../internal/modules/package_files.ts";
+import { packageModule } from "../../internal/modules/package_files.ts";
 import { runtime, type Thread } from "../../internal/js_runtime_compat.ts";
 import type { HeartbeatCommand, HeartbeatFailure, HeartbeatSettings } from "./thread.ts";
 
@@ -27,13 +27,8 @@ export class HeartbeatThread {
   #lastId = 0;
 
   private constructor() {
-    // Use this module's own file extension, because the package for Node and Bun is compiled to JavaScript.
-    const entry = new URL(
-      `client/heartbeat/thread.${import.meta.url.endsWith(".js") ? "js" : "ts"}`,
-      PACKAGE,
-    );
     this.#thread = runtime.startThread(
-      entry.href,
+      packageModule("client/heartbeat/thread.ts"),
       (reason) => this.#users.keys().forEach((id) => this.#fail({ id, reason })),
       (failure) => this.#fail(failure as HeartbeatFailure),
     );

@@ -13,6 +13,7 @@ import { setLogLevel } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { adoptPipes, type PipeContents } from "../../internal/user_files.ts";
 import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
@@ -33,6 +34,8 @@ export interface HeartbeatSettings {
   readonly intervalMs: number;
   /** Certificates and policy. */
   readonly security: Security;
+  /** Contents of the certificate files that are pipes, which the main thread has already read. */
+  readonly pipes?: PipeContents;
 }
 
 /** A message from the main thread to the heartbeat thread. */
@@ -91,6 +94,7 @@ async function beat(served: Served): Promise<void> {
 
 function handle({ id, task }: HeartbeatCommand): void {
   const known = clients.get(id);
+  adoptPipes(task?.pipes ?? {});
   if (task === null) {
     clients.delete(id);
     known?.end.abort();

@@ -6,8 +6,8 @@
 
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
-import { currentConfig, filesOf, freshConfig, logOnce, reloadConfig } from "../../runtime/config/load.ts";
-import { getLogger } from "../../runtime/config/logging.ts";
+import { currentConfig, filesOf, freshConfig, reloadConfig } from "../../runtime/config/load.ts";
+import { getLogger, logOnce } from "../../runtime/config/logging.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
 import { SHARD_BYTES } from "../../protocol/framing/payload_shards.ts";
 import { loadTlsContext, type SecuritySource } from "../../security/live/tls_context.ts";

@@ -8,7 +8,7 @@
 import { timingSafeEqual } from "node:crypto";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { decodeTextFile, readUserFile } from "../../internal/user_files.ts";
 
 const logger = getLogger("distributed.http");
 
@@ -69,7 +69,7 @@ async function tokenIn(path: string): Promise<Uint8Array> {
   };
   let text = "";
   try {
-    text = new TextDecoder().decode(await runtime.readFile(path)).trim();
+    text = decodeTextFile(await readUserFile(path)).trim();
   } catch (error) {
     refuse(messageOf(error), error);
   }

@@ -27,6 +27,21 @@ export const PACKAGE: URL = new URL("../../", HERE);
  */
 export const IS_BUNDLED: boolean = !/\/internal\/modules\/package_files\.[jt]s$/.test(new URL(HERE).pathname);
 
+/** Whether this copy of the package is compiled to JavaScript, as it is in `node_modules`. */
+export const IS_COMPILED: boolean = HERE.endsWith(".js");
+
+/**
+ * Returns the URL of one of this package's modules. Compilers rewrite the file endings only in import
+ * statements, so every module that is loaded by URL is located here.
+ *
+ * @param path Path of the TypeScript source from the package's root, such as `"worker/nanny/launch.ts"`.
+ * @param folder URL of another copy of the package, ending with a slash. Default: this copy.
+ */
+export function packageModule(path: string, folder: string = PACKAGE.href): string {
+  const isCompiled = folder === PACKAGE.href ? IS_COMPILED : folder.includes("/node_modules/");
+  return new URL(isCompiled ? path.replace(/\.ts$/, ".js") : path, folder).href;
+}
+
 /** Whether a thread may load this package. */
 export function mayLoadPackage(): boolean {
   return !IS_BUNDLED && (PACKAGE.protocol !== "file:" || runtime.may({ name: "read", path: PACKAGE }));

@@ -8,6 +8,7 @@ import { instanceOf, RECORD, STRING, type Validator } from "../../internal/optio
 import { checkArgument, described } from "../../internal/options/options.ts";
 import { bytesText, parseBytes, parseTimedelta } from "../../internal/units.ts";
 import { DEFAULTS } from "./defaults.ts";
+import { withNestedKeys } from "./dotted_keys.ts";
 import { ConfigError } from "./errors.ts";
 import type { ConfigValue } from "./python_literal.ts";
 import { canonicalName, type ConfigSection, emptySection, isSection, leaves, Tree } from "./settings_tree.ts";
@@ -51,10 +52,10 @@ export class Config {
 
   /** Combines `layers` with the built-in settings; later layers take precedence. */
   constructor(layers: readonly ConfigLayer[] = [], unread: readonly UnreadPlace[] = []) {
-    this.#layers = layers;
+    this.#layers = layers.map(({ source, settings }) => ({ source, settings: withNestedKeys(settings) }));
     this.unread = unread;
     this.#tree.merge(DEFAULTS, BUILT_IN);
-    for (const { source, settings } of layers) this.#tree.merge(settings, source);
+    for (const { source, settings } of this.#layers) this.#tree.merge(settings, source);
   }
 
   /** Layers on top of the built-in settings, the one with the highest precedence last. */

@@ -1,11 +1,14 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { Buffer } from "node:buffer";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { captureLog } from "../../tests/support/logs.ts";
 import { ineffectiveSettings } from "./unknown_settings.ts";
 import { Config, type ConfigLayer } from "./config.ts";
 import { DEFAULTS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
 import { configBy, freshConfig, loadConfig, recipeOf, reloadConfig } from "./load.ts";
 import { leaves } from "./settings_tree.ts";
+import { taskClientConfig, taskClientSettings } from "./task_client_settings.ts";
 
 /** A folder of files, gone at the end. */
 class Files implements Disposable {
@@ -179,8 +182,8 @@ Deno.test("loadConfig refuses an unknown limit, naming the source and the neares
     loadConfig({ env: { DASK_DISTRIBUTED__COMM__LIMITS: "None" } }).get("distributed.x"),
     undefined,
   );
-  using files = new Files({ "dotted.yaml": "distributed:\n  comm:\n    limits.links: 5\n" });
-  assertThrows(() => loadConfig({ env: {}, path: files.root }), ConfigError, "is written with dots");
+  using files = new Files({ "dotted.yaml": "distributed:\n  comm:\n    limits.link: 5\n" });
+  assertThrows(() => loadConfig({ env: {}, path: files.root }), ConfigError, "did you mean");
 });
 
 Deno.test("loadConfig refuses an unknown TLS setting in a file, naming file and path", () => {
@@ -428,13 +431,13 @@ Deno.test("freshConfig adds new revocations to those of a file that is gone", ()
 
 /** Has reads of a file fail; also for root. */
 function failing(path: string, error: Error): Disposable {
-  const { readTextSync } = runtime;
+  const { readFileSync } = runtime;
   const read = (file: string | URL) => {
     if (file === path) throw error;
-    return readTextSync(file);
+    return readFileSync(file);
   };
-  Object.assign(runtime, { readTextSync: read });
-  return { [Symbol.dispose]: () => void Object.assign(runtime, { readTextSync }) };
+  Object.assign(runtime, { readFileSync: read });
+  return { [Symbol.dispose]: () => void Object.assign(runtime, { readFileSync }) };
 }
 
 Deno.test("loadConfig reads the other files of a folder if one is gone, or can't be read", () => {
@@ -476,4 +479,94 @@ Deno.test("reloadConfig does not leave out a file that only an earlier reload ha
   assertEquals(reloadConfig(config).get(KEY), 12);
   using _now = failing(files.path("new.yaml"), new Deno.errors.PermissionDenied("denied"));
   assertThrows(() => reloadConfig(config), ConfigError, `"${files.path("new.yaml")}": denied`);
+});
+
+Deno.test("loadConfig expands dotted keys, except in sections of names and in those of other packages", () => {
+  using files = new Files({
+    "a.yaml": [
+      "distributed.admin.log-format: json",
+      "distributed.comm: {tls.ca_file: ca.pem, require-encryption: yes}",
+      "distributed.worker.resources.nvidia.com/gpu: 1",
+      "distributed:",
+      "  scheduler.work-stealing: off",
+      "  logging: {distributed: info, distributed.worker: debug}",
+      "kubernetes: {app.kubernetes.io/name: dask}",
+    ].join("\n"),
+  });
+  const config = loadConfig({ env: {}, path: files.root });
+  assertEquals(config.text("distributed.admin.log-format"), "json");
+  assertEquals(config.text("distributed.comm.tls.ca-file"), "ca.pem");
+  assertEquals(config.get("distributed.comm.require-encryption"), true);
+  assertEquals(config.get("distributed.scheduler.work-stealing"), false);
+  assertEquals({ ...config.section("distributed.worker.resources") }, { "nvidia.com/gpu": 1 });
+  assertEquals(config.flat("distributed.logging"), [["distributed", "info"], [
+    "distributed.worker",
+    "debug",
+  ]]);
+  assertEquals(Object.keys(config.section("kubernetes")), ["app.kubernetes.io/name"]);
+  assertEquals(new Config().with({ distributed: { "scheduler.allowed-failures": 9 } }).get(KEY), 9);
+  assertEquals(loadConfig({ env: { DASK_DISTRIBUTED: "{'scheduler.allowed-failures': 8}" } }).get(KEY), 8);
+});
+
+Deno.test("loadConfig takes the last value of a repeated key, and warns once", () => {
+  using files = new Files({
+    "a.yaml":
+      "distributed:\n  scheduler:\n    allowed-failures: 1\n    allowed-failures: 2\n    validate: on\n",
+  });
+  const log = captureLog(() => {
+    const config = reloadConfig(loadConfig({ env: {}, path: files.root }));
+    assertEquals([config.get(KEY), config.get("distributed.scheduler.validate")], [2, true]);
+  });
+  assertEquals(log.length, 1);
+  assertMatch(
+    log[0] ?? "",
+    /WARNING - Configuration ".*a\.yaml" repeats a key at line 4: only its last value/,
+  );
+});
+
+Deno.test("loadConfig reads UTF-16, and refuses a value that another encoding has garbled", () => {
+  using files = new Files({});
+  const read = (bytes: Uint8Array) => {
+    Deno.writeFileSync(files.path("a.yaml"), bytes);
+    return loadConfig({ env: {}, path: files.root }).get("temporary-directory");
+  };
+  const text = "temporary-directory: /home/zoë\r\n";
+  for (const marked of [text, `\ufeff${text}`]) {
+    assertEquals(read(Buffer.from(marked, "utf8")), "/home/zoë");
+    assertEquals(read(Buffer.from(marked, "utf16le")), "/home/zoë");
+    assertEquals(read(Buffer.from(marked, "utf16le").swap16()), "/home/zoë");
+  }
+  assertEquals(read(Buffer.from("# zoë\ntemporary-directory: /x", "latin1")), "/x");
+  assertThrows(
+    () => read(Buffer.from(text, "latin1")),
+    ConfigError,
+    '"temporary-directory" is not valid UTF-8',
+  );
+});
+
+Deno.test("loadConfig reads Python's Infinity, and does not take inherited defaults for consent", () => {
+  const json = `{"temporary-directory": "/Infinity\\"NaN", "distributed": {"version": 2,
+    "adaptive": {"maximum": Infinity}, "comm": {"default-scheme": "tcp"},
+    "scheduler": {"worker-saturation": Infinity,
+      "dashboard": {"bokeh-application": {"allow_websocket_origin": ["*"]}}}}}`;
+  const config = loadConfig({ env: { DASK_INTERNAL_INHERIT_CONFIG: btoa(json) } });
+  assertEquals(config.layers.flatMap(({ settings }) => leaves(settings)), [
+    ["temporary-directory", '/Infinity"NaN'],
+    ["distributed.scheduler.worker-saturation", Infinity],
+  ]);
+});
+
+Deno.test("taskClientSettings passes the settings of clients through JSON, and no secrets", () => {
+  const lease = "distributed.scheduler.locks.lease-timeout";
+  const worker = new Config().with({
+    [lease]: "4s",
+    "distributed.comm.timeouts.connect": Infinity,
+    "distributed.comm.tls.worker.key": "secret",
+    "distributed.client.preload-argv": ["secret"],
+    "distributed.nanny.environ.TOKEN": "secret",
+  });
+  const sent = JSON.stringify(taskClientSettings(worker));
+  assertEquals(sent.includes("secret"), false);
+  const config = taskClientConfig(JSON.parse(sent));
+  assertEquals([config.seconds(lease), config.get("distributed.comm.timeouts.connect")], [4, Infinity]);
 });

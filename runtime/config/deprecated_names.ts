@@ -5,7 +5,7 @@
  * @module
  */
 
-import { getLogger } from "./logging.ts";
+import { getLogger, logOnce } from "./logging.ts";
 import type { ConfigLayer } from "./config.ts";
 import type { ConfigValue } from "./python_literal.ts";
 import { canonicalName, type ConfigSection, emptySection, isSection } from "./settings_tree.ts";
@@ -52,8 +52,9 @@ export function withNewNames({ source, settings }: ConfigLayer): ConfigLayer {
   for (const [old, name] of Object.entries(RENAMED)) {
     const value = take(settings, old.split("."));
     if (value === undefined) continue;
-    logger.warning(
+    logOnce(
       `Configuration key "${old}" has been deprecated. Please use "${name}" instead (${source})`,
+      (line) => logger.warning(line),
     );
     renamed = put(without(renamed, old.split(".")), name.split("."), value);
   }

@@ -11,7 +11,7 @@ import { ConfigError } from "./errors.ts";
 import { PATH, RECORD, type Validator } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { getLogger } from "./logging.ts";
+import { getLogger, logOnce } from "./logging.ts";
 import { withNewNames } from "./deprecated_names.ts";
 import { applyLogFormat, applyLogLength, applyLogLevels } from "./logging_settings.ts";
 import {
@@ -178,7 +178,6 @@ export function filesOf(config: Config): string[] {
 
 let current: Config | undefined;
 const applied = new WeakSet<Config>();
-const logged = new Set<string>();
 
 /** Returns this process's configuration, which is loaded on first use. */
 export function currentConfig(): Config {
@@ -222,11 +221,4 @@ function flagsFor({ unread }: Config): string {
   return Array.from(lists, ([name, list]) => list.size === 0 ? name : `${name}=${[...list].join(",")}`).join(
     " ",
   );
-}
-
-/** Calls `tell` with `text`, at most once per process for the same message. */
-export function logOnce(text: string, tell: (text: string) => void): void {
-  if (logged.has(text)) return;
-  logged.add(text);
-  tell(text);
 }

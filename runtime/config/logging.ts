@@ -5,7 +5,7 @@
  * @module
  */
 
-import { printableLines } from "../../internal/escape_for_display.ts";
+import { printable, printableLines } from "../../internal/escape_for_display.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { exportLine } from "../telemetry/log_lines.ts";
 
@@ -160,7 +160,7 @@ function jsonLine(time: Date, logger: string, level: LogLevel, text: string, fie
 /** Formats a child process's log line for printing here, tagged with its worker's name. */
 export function relayedLine(text: string, worker: string): string {
   // Never rewrite a task's output.
-  if (!isJson) return `[${worker}] ${text.includes(` - ${TASK_LOG} - `) ? text : rewrite(text)}`;
+  if (!isJson) return `[${printable(worker)}] ${text.includes(` - ${TASK_LOG} - `) ? text : rewrite(text)}`;
   try {
     const entry: unknown = JSON.parse(text);
     if (typeof entry === "object" && entry !== null && "logger" in entry) {
@@ -195,4 +195,13 @@ function timestamp(date: Date): string {
   return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ` +
     `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())},` +
     String(date.getMilliseconds()).padStart(3, "0");
+}
+
+const loggedOnce = new Set<string>();
+
+/** Calls `tell` with `text`, at most once per process for the same message. */
+export function logOnce(text: string, tell: (text: string) => void): void {
+  if (loggedOnce.has(text)) return;
+  loggedOnce.add(text);
+  tell(text);
 }

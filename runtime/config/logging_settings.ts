@@ -50,10 +50,14 @@ export function applyLogLevels(config: Config): void {
   }
 }
 
-/** Sets the configured log format. A Python format string is ignored with a warning. */
+/** Dask's default format string, which describes the text format. */
+const DASK_FORMAT = "%(asctime)s - %(name)s - %(levelname)s - %(message)s";
+
+/** Sets the configured log format. Any other Python format string is ignored with a warning. */
 export function applyLogFormat(config: Config): void {
   const key = "distributed.admin.log-format";
   const format = config.text(key) ?? "text";
+  if (format === DASK_FORMAT) return setLogFormat("text");
   if (format === "text" || format === "json") return setLogFormat(format);
   getLogger("distributed.config").warning(
     `"${key}" must be "text" or "json", so "${format}" is ignored (${config.origin(key)})`,

@@ -5,13 +5,16 @@
  * @module
  */
 
-import { parse as parseYaml } from "@std/yaml/parse";
 import { HOME, runtime } from "../../internal/js_runtime_compat.ts";
-import { type ConfigLayer, shown, type UnreadPlace } from "./config.ts";
+import { isKnownPipe } from "../../internal/user_files.ts";
+import type { ConfigLayer, UnreadPlace } from "./config.ts";
 import { DEFAULTS } from "./defaults.ts";
+import { withNestedKeys } from "./dotted_keys.ts";
 import { ConfigError } from "./errors.ts";
+import { INHERITED, inheritedSettings } from "./inherited_settings.ts";
 import { type ConfigValue, interpretValue } from "./python_literal.ts";
-import { canonicalName, type ConfigSection, emptySection, isSection, leaves } from "./settings_tree.ts";
+import { readSettingsFile } from "./settings_file.ts";
+import { type ConfigSection, emptySection, isSection } from "./settings_tree.ts";
 
 /** Environment variables by name. */
 export type ConfigEnvironment = Readonly<Record<string, string>>;
@@ -24,8 +27,6 @@ export interface Found {
   readonly unread: readonly UnreadPlace[];
 }
 
-/** Environment variable in which Dask passes a parent's settings to a child process. */
-const INHERITED = "DASK_INTERNAL_INHERIT_CONFIG";
 const PREFIXES = ["VIRTUAL_ENV", "CONDA_PREFIX"];
 /** Dask's environment variables that hold paths of configuration files, not settings. */
 const PLACES = ["DASK_CONFIG", "DASK_ROOT_CONFIG"];
@@ -121,7 +122,7 @@ export function readPlace(place: string, isNamed = false, before?: Found): Found
       return [];
     }
   };
-  return { layers: attempt(place, filesAt).flatMap((path) => attempt(path, readFile)), unread };
+  return { layers: attempt(place, filesAt).flatMap((path) => attempt(path, readSettingsFile)), unread };
 }
 
 /**
@@ -136,76 +137,12 @@ function isRequired(path: string, cause: unknown, before: Found | undefined): bo
 }
 
 function filesAt(place: string): string[] {
-  if (!runtime.isFolder(place)) return [place];
+  if (isKnownPipe(place) || !runtime.lookSync(place).isDirectory) return [place];
   const folder = place.replace(/[/\\]$/, "");
   return runtime.namesIn(place)
     .filter((name) => /\.(json|ya?ml)$/i.test(name))
     .sort()
     .map((name) => `${folder}/${name}`);
-}
-
-function readFile(path: string): ConfigLayer[] {
-  const text = runtime.readTextSync(path);
-  let value: unknown;
-  try {
-    value = parseYaml(text); // JSON is YAML, too
-  } catch (cause) {
-    const why = cause instanceof Error ? cause.message.split("\n", 1)[0] : String(cause);
-    throw new ConfigError(`Configuration "${path}" is malformed: ${why}`, { cause });
-  }
-  if (value === null) return [];
-  if (!isSection(value)) {
-    throw new ConfigError(
-      `Configuration "${path}" is malformed: its top level must be sections such as "distributed:", not ${
-        shown(value)
-      }`,
-    );
-  }
-  for (const setting of BOOLEANS) readBoolean(value, setting.split("."), text);
-  return [{ source: path, settings: value }];
-}
-
-/** Paths of the settings that accept true or false, including those whose default is not a boolean. */
-const BOOLEANS: readonly string[] = [
-  ...leaves(DEFAULTS).filter(([, value]) => typeof value === "boolean").map(([path]) => path),
-  "distributed.comm.require-encryption",
-  ...["target", "spill", "pause", "terminate", "transfer", "max-spill", "spill-compression"].map((name) =>
-    `distributed.worker.memory.${name}`
-  ),
-];
-
-/**
- * The words that Dask's PyYAML reads as booleans, following YAML 1.1. The parser used here follows YAML 1.2,
- * and reads them as strings.
- */
-const YES = "yes|Yes|YES|on|On|ON";
-const NO = "no|No|NO|off|Off|OFF";
-const WORDS = new RegExp(String.raw`(?<=[\s:,[{])(?:${YES}|${NO})(?=$|[\s,\]}])`, "g");
-
-/**
- * Replaces a YAML 1.1 boolean word at `path` by the boolean, unless it is quoted in the file's source,
- * `text`.
- */
-function readBoolean(settings: ConfigSection, path: readonly string[], text: string): void {
-  const [section, key] = placeOf(settings, path) ?? [];
-  if (section === undefined || key === undefined) return;
-  const word = section[key];
-  if (typeof word !== "string" || !`${YES}|${NO}`.split("|").includes(word)) return;
-  // The parser does not report whether a string was quoted. So replace each word by a number and parse again:
-  // the result is a number only if it was unquoted. The numbers differ, because keys must be unique.
-  const probe = parseYaml(text.replace(WORDS, (_, offset: number) => `${offset}.5`)) as ConfigSection;
-  if (typeof placeOf(probe, path)?.[0][key] === "number") section[key] = YES.split("|").includes(word);
-}
-
-/** Returns the section that has the setting at `path`, and how its name is spelled there. */
-function placeOf(
-  section: ConfigSection,
-  [name = "", ...rest]: readonly string[],
-): readonly [ConfigSection, string] | undefined {
-  const key = canonicalName(name, section);
-  if (rest.length === 0) return [section, key];
-  const value = section[key];
-  return isSection(value) ? placeOf(value, rest) : undefined;
 }
 
 /**
@@ -223,23 +160,12 @@ export function readVariables(env: ConfigEnvironment): ConfigLayer[] {
       section[key] = inner;
       return section;
     }, interpretValue(text));
-    layers.push({ source: `environment variable ${name}`, settings: settings as ConfigSection });
+    layers.push({
+      source: `environment variable ${name}`,
+      settings: withNestedKeys(settings as ConfigSection),
+    });
   }
   return layers;
-}
-
-function inheritedSettings(text: string): ConfigSection {
-  try {
-    const bytes = Uint8Array.from(
-      atob(text.replaceAll("-", "+").replaceAll("_", "/")),
-      (c) => c.charCodeAt(0),
-    );
-    const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
-    if (isSection(value)) return value;
-  } catch {
-    // Fall through to the error below.
-  }
-  throw new ConfigError(`The environment variable ${INHERITED} must be a JSON object in base64`);
 }
 
 /** Whether `path` may be read without a prompt. */

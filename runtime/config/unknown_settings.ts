@@ -9,7 +9,7 @@ import { nearest } from "../../internal/options/nearest_name.ts";
 import type { ConfigLayer } from "./config.ts";
 import { DEFAULTS, FREE_SECTIONS, OUTER_SECTIONS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
-import { type ConfigSection, isSection, leaves, plainPath } from "./settings_tree.ts";
+import { isSection, leaves, plainPath } from "./settings_tree.ts";
 
 const KNOWN: readonly string[] = leaves(DEFAULTS).map(([path]) => plainPath(path));
 /** The setting `authorization` is either a list of rules, or a section that has the list at this path. */
@@ -23,7 +23,6 @@ const STRICT: readonly (readonly [section: string, known: readonly string[]])[] 
 /** Throws if a security-relevant section has an unknown or misplaced key. */
 export function checkStrictKeys({ source, settings }: ConfigLayer): void {
   for (const [section, known] of STRICT) {
-    refuseDottedKeys(section, source, settings);
     for (const [given, value] of leaves(settings)) checkStrictKey(section, known, source, given, value);
   }
   for (const [given] of leaves(settings)) checkMisplaced(source, given);
@@ -66,29 +65,6 @@ function checkStrictKey(
       guess === undefined ? `the known settings are ${known.join(", ")}` : `did you mean "${guess}"?`
     }`,
   );
-}
-
-/**
- * Refuses dotted keys in a strict section. As in Dask, they are not expanded into paths, so they would have
- * no effect.
- */
-function refuseDottedKeys(
-  strict: string,
-  source: string,
-  section: ConfigSection,
-  prefix = "",
-  isDotted = false,
-): void {
-  for (const [key, value] of Object.entries(section)) {
-    const path = `${prefix}${key}`;
-    const dotted = isDotted || key.includes(".");
-    if (dotted && plainPath(path).startsWith(`${strict}.`)) {
-      throw new ConfigError(
-        `Setting "${path}" in ${source} is written with dots, and would have no effect: write it as nested keys`,
-      );
-    }
-    if (isSection(value)) refuseDottedKeys(strict, source, value, `${path}.`, dotted);
-  }
 }
 
 /** Returns a warning about settings without effect; undefined if there are none. */

@@ -20,9 +20,7 @@ export interface OutputLine {
 
 /** Options for starting a child process, and callbacks for its output. */
 export interface ChildOptions {
-  /**
-   * URL of a module that calls {@linkcode Parent.meet}, as `import.meta.resolve("./entry.ts")` returns it.
-   */
+  /** URL of a module that calls {@linkcode Parent.meet}. */
   readonly module: string;
   /** The child's instructions, as plain data. Sent over stdin, so it may contain private keys. */
   readonly task: unknown;

@@ -198,14 +198,11 @@ Deno.test("loadTlsContext refuses files that lack the required certificate or ke
 
 Deno.test("loadTlsContext treats PEM that lost its line breaks as text, and never prints it", async () => {
   const security = await clientOf(await TestCa.make());
-  for (const lost of ["", " ", "\\n"]) {
+  for (const lost of ["", " "]) {
     const tlsClientKey = security.tlsClientKey.replaceAll("\n", lost);
     const given = { ...security, tlsClientKey };
     const error = await assertRejects(() => loadTlsContext(given, "client"), SecurityError);
-    assertEquals(
-      error.message.split(":")[0],
-      '"tlsClientKey" (PEM text) has no line breaks, which PEM needs',
-    );
+    assertEquals(error.message.split("; ")[1], "it has no line breaks, which PEM needs");
     const secret = security.tlsClientKey.split("\n")[1] ?? "";
     for (
       const shown of [

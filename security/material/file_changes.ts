@@ -6,6 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { readUserFile } from "../../internal/user_files.ts";
 
 /**
  * Returns a string from the files' metadata that changes when one is written or replaced. Cheap to compute.
@@ -26,7 +27,7 @@ export async function digest(paths: Iterable<string>): Promise<string> {
   const hash = createHash("sha256");
   for (const path of paths) {
     try {
-      hash.update(await runtime.readFile(path));
+      hash.update(await readUserFile(path));
     } catch (error) {
       hash.update(String(error));
     }

@@ -6,6 +6,7 @@
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { decodeTextFile, readUserFile } from "../../internal/user_files.ts";
 import { type Certificate, parseCertificate } from "../x509/certificate.ts";
 import { DerReader, Tag } from "../x509/der.ts";
 import { BEGIN, type PemBlock, readPem } from "../x509/pem.ts";
@@ -24,18 +25,24 @@ export interface Source {
 
 /** Maximum file size: more than any chain needs. It guards against a wrong path to a huge file. */
 const MAX_BYTES = 4 * 1024 * 1024;
+/** The start of PEM text that is itself in base64, as in a Kubernetes Secret. */
+const BEGIN_IN_BASE64 = "LS0tLS1CRUdJTi";
 const CERTIFICATES: readonly string[] = ["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"];
 
 /**
  * Whether an option's value is PEM text rather than a path. Dask's rule is that it contains a newline. PEM
- * that has lost its newlines counts too, so that a key is never printed as a path in an error message.
+ * that has lost its newlines or is in base64 counts too, so that an error never prints a key as a path.
  */
 export function isPemText(value: string): boolean {
-  return value.includes("\n") || value.includes(BEGIN);
+  return value.includes("\n") || value.includes(BEGIN) || value.startsWith(BEGIN_IN_BASE64);
 }
 
-/** Parses PEM text into a {@linkcode Source}. */
-export function sourceOf(label: string, text: string): Source {
+/**
+ * Parses PEM text into a {@linkcode Source}. Text on one line may have its line breaks written as `\n`, as in
+ * JSON and `.env` files.
+ */
+export function sourceOf(label: string, given: string): Source {
+  const text = given.trim().includes("\n") ? given : given.replaceAll(/(?:\\r)?\\n/g, "\n");
   const blocks = readPem(text);
   return { label, blocks, hint: blocks.length === 0 ? whyNone(text) : `; it holds ${kindsOf(blocks)}` };
 }
@@ -51,15 +58,9 @@ export async function readPems(option: string, value: string): Promise<Source> {
     const label = `"${option}" file "${value}"`;
     const bytes = await readBytes(label, value, MAX_BYTES);
     refuseDer(bytes, option, label);
-    return sourceOf(label, textOf(bytes));
+    return sourceOf(label, decodeTextFile(bytes));
   }
-  const label = `"${option}" (PEM text)`;
-  if (!value.includes("\n") && !value.includes("\r")) {
-    throw new SecurityError(
-      `${label} has no line breaks, which PEM needs: an environment variable or a web form may have removed them`,
-    );
-  }
-  return sourceOf(label, value);
+  return sourceOf(`"${option}" (PEM text)`, value);
 }
 
 /**
@@ -125,18 +126,16 @@ function kindsOf(blocks: readonly PemBlock[]): string {
   return [...new Set(blocks.map(({ kind }) => `a ${kind}`))].join(" and ");
 }
 
-/** Explains why text that seems to contain PEM has no block that OpenSSL would recognize either. */
+/** Says why text has no block that OpenSSL would recognize either; empty if it does not resemble PEM. */
 function whyNone(text: string): string {
-  if (/^\ufffd\ufffd|\0/.test(text)) return "; it seems to be UTF-16: save it as UTF-8";
-  const [before, behind] = text.split(BEGIN, 2);
-  if (before === undefined || behind === undefined) return "";
-  if (!text.includes("\n")) return "; its lines end with CR alone: save it with LF or CRLF";
-  return `; on line ${before.split("\n").length} it has "${BEGIN}…", which must stand alone on its line`;
-}
-
-/** Decodes a file as UTF-8. A byte order mark is kept, because the PEM parser handles it. */
-export function textOf(bytes: Uint8Array): string {
-  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+  if (text.trim() === "") return "; it is empty";
+  if (text.startsWith(BEGIN_IN_BASE64)) return '; it is PEM encoded in base64: decode it with "base64 -d"';
+  const at = text.indexOf(BEGIN);
+  if (at < 0) return "";
+  if (!/[\r\n]/.test(text.trim())) return "; it has no line breaks, which PEM needs";
+  if (!text.trim().includes("\n")) return "; its lines end with CR alone: save it with LF or CRLF";
+  const line = text.slice(0, at).split("\n").length;
+  return `; line ${line} must be "${BEGIN}…-----" with nothing before or after it`;
 }
 
 /**
@@ -147,10 +146,7 @@ export function textOf(bytes: Uint8Array): string {
  */
 export async function readBytes(label: string, path: string, most: number): Promise<Uint8Array> {
   try {
-    const { size, isFile, isDirectory } = await runtime.look(path);
-    if (isDirectory) throw new TypeError("it is a directory; name a file in it");
-    if (isFile && size > most) throw new RangeError(`it is larger than ${most} bytes`);
-    return await runtime.readFile(path);
+    return await readUserFile(path, most);
   } catch (cause) {
     throw new SecurityError(`Cannot read ${label}: ${whyUnreadable(cause, path)}`, { cause });
   }

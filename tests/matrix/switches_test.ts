@@ -275,24 +275,6 @@ for (const [name, settings, said] of CONFIGURATIONS) {
   });
 }
 
-Deno.test("A scheduler exits with an error if its config file has a dotted TLS setting, which has no effect in YAML", async () => {
-  await using files = await TwoCas.make();
-  const file = `${files.folder}/dask.yaml`;
-  for (
-    const text of ["distributed.comm.tls.ca-file: ca.pem\n", "distributed.comm: {tls: {ca-file: ca.pem}}\n"]
-  ) {
-    await Deno.writeTextFile(file, text);
-    const { code, stderr } = await runToEnd({
-      command: command("scheduler.ts", [...LOCAL, "--config", file]),
-    });
-    assert(code === 1 || code === 2, `${code}: ${stderr}`);
-    assertMatch(
-      stderr,
-      /Setting "distributed\.comm\.tls\.ca-file" in .* is written with dots, and would have no effect/,
-    );
-  }
-});
-
 Deno.test("With --deny-read, a role names the files that it can't read and how to grant permission", async () => {
   await using files = await TwoCas.make();
   for (const name of ["ours-ca", "ours-cert", "ours-key"]) {

@@ -240,3 +240,28 @@ Deno.test("On Node, TCP keep-alive does not close a connection before its timeou
   const { stdout, stderr } = await onNode("idle.mjs", program, [], ...await cluster(stack, true));
   assertEquals(stdout, "20000\n", stderr);
 });
+
+Deno.test("On Deno, the package in node_modules runs tasks in threads, in processes and under a nanny", async () => {
+  const [node] = runtimes;
+  if (node === undefined) throw new Error("there is no Node");
+  await Deno.writeTextFile(
+    `${node.folder}/on_deno.mjs`,
+    `import { Client, Nanny, Scheduler, Worker, workerClient } from "@dask/distributed";
+    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+    await using client = await Client.connect(scheduler.address);
+    const nested = async (x) => await (await workerClient()).submit((y) => y + 1, x).result();
+    for (const [role, options, task] of [
+      [Nanny, {}, nested],
+      [Worker, { executor: "processes" }, nested],
+      [Worker, { executor: "processes", taskPermissions: "none" }, (x) => x + 1],
+    ]) {
+      await using _worker = await role.start(scheduler.address, { nthreads: 1, ...options });
+      console.log(await client.submit(task, Math.random()).result() >= 1);
+    }`,
+  );
+  const { stdout, stderr } = await runToEnd({
+    command: [Deno.execPath(), "run", "-A", "on_deno.mjs"],
+    cwd: node.folder,
+  });
+  assertEquals(stdout, "true\ntrue\ntrue\n", stderr);
+});

@@ -288,6 +288,8 @@ export interface ExecutorOptions {
   readonly onSecede?: (key: Key, seconds: number) => void;
   /** Address of the scheduler, for clients created in tasks. Default: none. */
   readonly scheduler?: Address;
+  /** Settings of clients created in tasks, by dotted name. Default: none. */
+  readonly clientSettings?: Readonly<Record<string, unknown>>;
   /** Proxies connections for clients created in tasks. Default: tasks can't have clients. */
   readonly startProxy?: StartProxy;
   /** Calls the actors that tasks get as arguments. Default: all actors count as lost. */

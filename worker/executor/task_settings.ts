@@ -34,6 +34,8 @@ export interface TaskSettings {
   readonly worker: Address;
   /** Address of the scheduler, for clients created in tasks. */
   readonly scheduler: Address;
+  /** Settings of clients created in tasks, by dotted name. */
+  readonly clientSettings: Readonly<Record<string, unknown>>;
   /** Maximum number of asynchronous tasks that run concurrently in a thread. */
   readonly tasksPerThread: number;
   /** Whether stop checks are inserted into functions, so that their loops can be interrupted. */
@@ -66,6 +68,7 @@ export function settingsOf(options: ExecutorOptions): TaskSettings {
   return {
     worker: options.address ?? "" as Address,
     scheduler: options.scheduler ?? "" as Address,
+    clientSettings: options.clientSettings ?? {},
     tasksPerThread: options.tasksPerThread ?? 1,
     loopChecks: options.loopChecks ?? true,
     grace: options.grace ?? GRACE_MS_DEFAULT,

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { PipeContents } from "../../internal/user_files.ts";
 import type { ConfigRecipe } from "../../runtime/config/load.ts";
 import { isNumber, isRecord, isString } from "../../protocol/messages/types/field_validators.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
@@ -30,6 +31,8 @@ export interface WorkerStartMessage {
   readonly options: Omit<WorkerOptions, "config" | "plugins" | "signal">;
   /** Instructions for rebuilding the worker's configuration. */
   readonly config: ConfigRecipe;
+  /** Contents of the worker's files that are pipes, which the nanny has already read. */
+  readonly pipes?: PipeContents;
   /** Address of the nanny. */
   readonly nanny: Address;
   /** Whether the worker is restarted when its lifetime expires. */

@@ -9,7 +9,7 @@
 import type { Config } from "../../runtime/config/config.ts";
 import { relayedLine } from "../../runtime/config/logging.ts";
 import { warnOfUnknownRegistries } from "../../runtime/config/npm_registries.ts";
-import { needsPackageFiles } from "../../internal/modules/package_files.ts";
+import { needsPackageFiles, packageModule } from "../../internal/modules/package_files.ts";
 import { checkVariable } from "../../internal/environment_variables.ts";
 import { preloadsOf } from "../../runtime/plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../../runtime/processes/child.ts";
@@ -110,7 +110,7 @@ export class WaitingProcess implements AsyncDisposable {
    */
   constructor({ flags, env, preparation }: Launch, scheduler: string | undefined, name: string | undefined) {
     this.#child = Child.start({
-      module: import.meta.resolve("./worker_process.ts"),
+      module: packageModule("worker/nanny/worker_process.ts"),
       task: preparation,
       flags,
       args: [scheduler, name].filter((one) => one !== undefined),

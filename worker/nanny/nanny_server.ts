@@ -36,6 +36,7 @@ import { accessGuard } from "../../comm/rpc/access_guard.ts";
 import { serve } from "../../comm/rpc/handlers.ts";
 import { describeConnections } from "../../comm/rpc/connection_info.ts";
 import { Server } from "../../comm/rpc/server.ts";
+import { pipeContents, readUserFile } from "../../internal/user_files.ts";
 import { Credentials } from "../../security/live/certificate_watcher.ts";
 import type { Security } from "../../security/security.ts";
 import { pluginRefusal } from "../driver/executor_selection.ts";
@@ -154,6 +155,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const overrides = { limits: linkLimits(config, options.limits), schedulerSni: options.schedulerSni };
     const links = { ...await commOptions(options.security, "worker", config), ...overrides };
     checkAddresses(address, workerOptionsOf(options), links, config);
+    // Only this process can read a token from a pipe. The worker reports a file that can't be read.
+    if (options.probeTokenFile !== undefined) await readUserFile(options.probeTokenFile).catch(() => {});
     const { nannyPort: port = 0, host, protocol, schedulerFile } = options;
     const own = {
       port,
@@ -386,14 +389,19 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   }
 
   #spawn({ isReplacement, followsSignalled }: Extract<NannyEffect, { op: "spawn" }>): void {
-    const { config, launch, first } = this.#resources;
-    const { security, name } = this.#options;
+    const { config, launch, first, links } = this.#resources;
+    const { security, name, probeTokenFile = "" } = this.#options;
     const options = workerOptionsOf(this.#options);
     const task: WorkerStartMessage = {
       scheduler: this.#scheduler,
       // Copy `security` to a plain object, so that its private keys are sent to the worker's process too.
       options: { ...options, ...security !== undefined && { security: { ...security } } },
       config: recipeOf(config, launch.env),
+      pipes: pipeContents([
+        ...links.context?.files ?? [],
+        ...config.layers.map(({ source }) => source),
+        probeTokenFile,
+      ]),
       nanny: this.address,
       restartsAfterLifetime: restartsAfterLifetime(this.#options, config),
       isReplacement,

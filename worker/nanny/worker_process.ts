@@ -11,6 +11,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { mayPass } from "../../internal/js_runtime_compat.ts";
+import { adoptPipes } from "../../internal/user_files.ts";
 import { Parent } from "../../runtime/processes/parent.ts";
 import { seedTls } from "../../security/live/tls_warm_up.ts";
 import { SecurityError } from "../../security/material/errors.ts";
@@ -35,7 +36,8 @@ let wasSignalled = false;
 /** Runs a worker until it closes, and returns the exit code. `ahead` holds the pre-started threads. */
 async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDisposable): Promise<number> {
   const send = (message: FromWorker) => parent.send(message);
-  const { scheduler, options, config: recipe, nanny, ...task } = given;
+  const { scheduler, options, config: recipe, pipes = {}, nanny, ...task } = given;
+  adoptPipes(pipes);
   const end = new AbortController();
   let worker: ReconnectingWorker;
   try {

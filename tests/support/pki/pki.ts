@@ -13,7 +13,7 @@ import {
   makeKeys,
 } from "../../../security/x509/issue_certificate.ts";
 import { pem } from "../../../security/x509/pem.ts";
-import { makeRevocationList } from "./revocation_list.ts";
+import { makeRevocationList, type RevocationListContent } from "./revocation_list.ts";
 import type { Security } from "../../../security/security.ts";
 import { parseCertificate } from "../../../security/x509/certificate.ts";
 
@@ -93,7 +93,7 @@ export class TestCa {
   /** A revocation list of the certificates `revoked` (PEM), DER. */
   async crl(
     revoked: readonly string[],
-    options: { readonly thisUpdate?: Date; readonly nextUpdate?: Date } = {},
+    options: Partial<Pick<RevocationListContent, "thisUpdate" | "nextUpdate" | "extensions">> = {},
   ): Promise<Uint8Array<ArrayBuffer>> {
     return await makeRevocationList({
       issuer: { name: [["CN", this.#name]], keys: this.#keys },

@@ -16,6 +16,8 @@ import {
 
 /** Contents of a revocation list. */
 export interface RevocationListContent {
+  /** Extensions of the list, DER. */
+  readonly extensions?: readonly Uint8Array[];
   /** The signer. */
   readonly issuer: Issuer;
   /** When it is made. */
@@ -43,6 +45,7 @@ export async function makeRevocationList(content: RevocationListContent): Promis
     derTime(content.thisUpdate),
     derTime(content.nextUpdate),
     ...entries.length > 0 ? [der(Tag.sequence, ...entries)] : [],
+    ...content.extensions === undefined ? [] : [der(Tag.context, der(Tag.sequence, ...content.extensions))],
   );
   return await signed(tbs, content.issuer);
 }

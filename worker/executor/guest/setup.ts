@@ -122,6 +122,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const links = new TaskConnections((message) => post({ op: "link", message }), pauses);
   registerTaskServices({
     scheduler: settings.scheduler,
+    clientSettings: settings.clientSettings,
     task: () => loop.caller(),
     open: (address, expect, first) => links.open(address, expect, first),
     noteClient: () => noteClient(loop),

@@ -7,6 +7,7 @@
 
 import { fileURLToPath } from "node:url";
 import { importModule, tryResolveHere } from "../../../internal/modules/import_module.ts";
+import { IS_COMPILED } from "../../../internal/modules/package_files.ts";
 import { excessOf, type Permissions } from "../../../protocol/messages/types/permissions.ts";
 import { NPM_HOST } from "../guest/guards/missing_permission.ts";
 
@@ -26,6 +27,12 @@ export const DEPENDENCIES: readonly string[] = [
   "@std/cli/parse-args",
   "@std/streams/text-line-stream",
   "@std/yaml/parse",
+];
+
+/** The specifiers that the dependencies have in `node_modules`, where JSR has rewritten them. */
+const INSTALLED_NAMES: readonly string[] = !IS_COMPILED ? [] : [
+  "js-yaml",
+  ...DEPENDENCIES.filter((name) => name !== PARSER).map((name) => name.replace("@std/", "@jsr/std__")),
 ];
 
 /**
@@ -69,18 +76,22 @@ export async function fetchParser(permissions: Permissions): Promise<void> {
  * files.
  */
 export function flagsWithoutNpm({ read }: Permissions): string[] {
-  const imports = Object.fromEntries(
-    [...OWN_NAMES, ...DEPENDENCIES, YAML_OF_STAND_IN].map((name) => [name, fileOf(name)]),
-  );
-  const files = (read === true ? [] : [PARSER, YAML_OF_STAND_IN]).flatMap((name) => imports[name] ?? [])
-    .map((url) => fileURLToPath(url));
+  const files = (read === true ? [] : [PARSER, YAML_OF_STAND_IN, ...INSTALLED_NAMES])
+    .flatMap((name) => fileOf(name) ?? []).map((url) => fileURLToPath(url));
   return [
     "--no-npm",
     ...HIDING_FLAGS ?? ["--no-config"],
-    `--import-map=data:application/json,${encodeURIComponent(JSON.stringify({ imports }))}`,
+    importMapFlag(),
     // Skip paths with a comma: Deno would split the path there, and allow both parts.
     ...files.filter((path) => !path.includes(",")).map((path) => `--allow-read=${path}`),
   ];
+}
+
+/** Returns the flag that maps this package's names and dependencies to the local files that this process uses. */
+export function importMapFlag(): string {
+  const names = [...OWN_NAMES, ...DEPENDENCIES, YAML_OF_STAND_IN, ...INSTALLED_NAMES];
+  const imports = Object.fromEntries(names.map((name) => [name, fileOf(name)]));
+  return `--import-map=data:application/json,${encodeURIComponent(JSON.stringify({ imports }))}`;
 }
 
 /** Resolves a specifier in this process. Returns undefined unless it is a local file. */

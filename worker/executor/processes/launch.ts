@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
-import { PACKAGE } from "../../../internal/modules/package_files.ts";
+import { IS_COMPILED, PACKAGE } from "../../../internal/modules/package_files.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import {
   PERMISSION_NAMES,
@@ -21,7 +21,7 @@ import type { CallActor } from "../executor.ts";
 import type { StartProxy } from "../connection_proxy.ts";
 import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
-import { flagsWithoutNpm, mayUseNpm } from "./deny_npm.ts";
+import { flagsWithoutNpm, importMapFlag, mayUseNpm } from "./deny_npm.ts";
 
 /**
  * The command-line argument of a task process. All users of the machine can see it, so it must hold no
@@ -91,7 +91,7 @@ export function launch(
   const process = new Deno.Command(command, {
     args: [
       ...["run", "--quiet", "--no-prompt", "--no-lock"],
-      ...mayUseNpm(permissions) ? [configFlag()] : flagsWithoutNpm(permissions),
+      ...mayUseNpm(permissions) ? configFlags() : flagsWithoutNpm(permissions),
       `--v8-flags=--max-old-space-size=${heapMib}`,
       // Deno keys its web storage by location, so each process gets a unique one. Otherwise a thread that a
       // task starts could read data that other tasks have stored.
@@ -113,7 +113,7 @@ export function launch(
 }
 
 function sandboxEntry(entry: string): string {
-  return new URL("sandbox_entry.ts", entry).href;
+  return entry.replace(/[^/]*(\.[jt]s)$/, "sandbox_entry$1");
 }
 
 /**
@@ -143,15 +143,16 @@ function refused(why: string): Launched {
 }
 
 /**
- * Returns the config flag for a task process. A task may load the client, which imports names such as
- * `@std/yaml`. In a checkout, only `deno.json` resolves those; in a published package, the registry has
- * rewritten them.
+ * Returns the config flags for a task process. A task may load the client, which imports names such as
+ * `@std/yaml`. In a checkout, only `deno.json` resolves those, and in `node_modules` an import map does. On
+ * JSR, the registry has rewritten them.
  */
-function configFlag(): string {
+function configFlags(): string[] {
+  if (IS_COMPILED) return ["--no-config", importMapFlag()];
   const path = new URL("deno.json", PACKAGE);
   const isOfUse = path.protocol === "file:" &&
     runtime.may({ name: "read", path: fileURLToPath(path) }) && existsSync(path);
-  return isOfUse ? `--config=${fileURLToPath(path)}` : "--no-config";
+  return [isOfUse ? `--config=${fileURLToPath(path)}` : "--no-config"];
 }
 
 /**

@@ -6,7 +6,7 @@
 
 import { getLogger } from "../../../runtime/config/logging.ts";
 import { warnOfUnknownRegistries } from "../../../runtime/config/npm_registries.ts";
-import { PACKAGE } from "../../../internal/modules/package_files.ts";
+import { packageModule } from "../../../internal/modules/package_files.ts";
 import { bytesText } from "../../../internal/units.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import {
@@ -39,7 +39,7 @@ import { fetchParser, leaksFiles, mayUseNpm } from "./deny_npm.ts";
 
 const logger = getLogger("distributed.worker.executor");
 
-const ENTRY = new URL("worker/executor/processes/entry.ts", PACKAGE).href;
+const ENTRY = packageModule("worker/executor/processes/entry.ts");
 /** Number of consecutive start-up failures after which the waiting tasks fail. */
 const START_FAILURES_MAX = 3;
 /** Milliseconds between polls for tasks that are queued behind a long one. */

@@ -9,9 +9,11 @@
 import { once } from "node:events";
 import { SHARE_ENV, Worker } from "node:worker_threads";
 import { threadUrl } from "../../../internal/modules/import_module.ts";
+import { packageModule } from "../../../internal/modules/package_files.ts";
 import { revokeStartPermissions, type StartPermissions } from "./start_permissions.ts";
 
-const thread = new Worker(threadUrl(new URL("entry.ts", import.meta.url)), { env: SHARE_ENV });
+const entry = packageModule("worker/executor/processes/entry.ts");
+const thread = new Worker(threadUrl(entry), { env: SHARE_ENV });
 thread.on("exit", Deno.exit);
 
 const [[port], { becomeRelay }] = await Promise.all([once(thread, "message"), import("./control_thread.ts")]);

@@ -8,7 +8,7 @@
 
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
 import { threadUrl } from "../../../internal/modules/import_module.ts";
-import { mayLoadPackage, PACKAGE } from "../../../internal/modules/package_files.ts";
+import { mayLoadPackage, packageModule } from "../../../internal/modules/package_files.ts";
 import { processMemoryLimit } from "../../../internal/process_memory_limit.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import type {} from "../guest/entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
@@ -18,7 +18,7 @@ import { Slots } from "../channel/shared_task_status.ts";
 import { heapMibOf, type TaskSettings } from "../task_settings.ts";
 
 /** URL of the module that threads run. */
-export const ENTRY: string = new URL("worker/executor/guest/entry.ts", PACKAGE).href;
+export const ENTRY: string = packageModule("worker/executor/guest/entry.ts");
 
 /** A started thread, with its communication channels. */
 export interface LaunchedThread {

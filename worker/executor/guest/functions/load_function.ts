@@ -10,7 +10,7 @@
 
 import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
-import { PACKAGE } from "../../../../internal/modules/package_files.ts";
+import { PACKAGE, packageModule } from "../../../../internal/modules/package_files.ts";
 import { importModule } from "../../../../internal/modules/import_module.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import {
@@ -253,7 +253,7 @@ function isClass(fn: unknown): fn is new (...args: unknown[]) => unknown {
  * URL of the client for use in tasks. The worker does not import client code statically: it is loaded when a
  * task first asks for it, as a task's own module would load it.
  */
-const CLIENT = new URL("client/worker_client.ts", PACKAGE).href;
+const CLIENT = packageModule("client/worker_client.ts");
 
 /** The permissions that a task process needs to load the client and reach the cluster. */
 const NEEDED = CLIENT.startsWith("file:")

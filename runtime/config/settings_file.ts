@@ -1,0 +1,106 @@
+/**
+ * Reads one YAML or JSON file of settings, with the same results as Dask's parser, PyYAML.
+ *
+ * @module
+ */
+
+import { parse as parseYaml } from "@std/yaml/parse";
+import { messageOf } from "../../internal/errors.ts";
+import { decodeTextFile, readUserFileSync } from "../../internal/user_files.ts";
+import { type ConfigLayer, shown } from "./config.ts";
+import { DEFAULTS } from "./defaults.ts";
+import { withNestedKeys } from "./dotted_keys.ts";
+import { ConfigError } from "./errors.ts";
+import { getLogger, logOnce } from "./logging.ts";
+import { canonicalName, type ConfigSection, isSection, leaves } from "./settings_tree.ts";
+
+const logger = getLogger("distributed.config");
+
+/**
+ * Returns the settings of a file as one layer, or no layer if the file is empty.
+ *
+ * @throws {ConfigError} If the file is malformed. Errors of the file system pass unchanged.
+ */
+export function readSettingsFile(path: string): ConfigLayer[] {
+  const text = decodeTextFile(readUserFileSync(path));
+  const value = parse(path, text) ?? null;
+  if (value === null) return [];
+  if (!isSection(value)) {
+    throw malformed(path, `its top level must be sections such as "distributed:", not ${shown(value)}`);
+  }
+  const settings = withNestedKeys(value);
+  // Bytes of another encoding do no harm in a comment, but would change a name or a path.
+  const [garbled] = leaves(settings).find((leaf) => String(leaf).includes("\ufffd")) ?? [];
+  if (garbled !== undefined) throw malformed(path, `"${garbled}" is not valid UTF-8: save the file as UTF-8`);
+  for (const setting of BOOLEANS) readBoolean(settings, setting.split("."), text);
+  return [{ source: path, settings }];
+}
+
+/** Parses YAML, which includes JSON. A repeated key takes its last value, with a warning. */
+function parse(path: string, text: string): unknown {
+  let repetition: unknown;
+  try {
+    return parseYaml(text);
+  } catch (error) {
+    repetition = error; // unless the second attempt fails too
+  }
+  try {
+    const value = parseYaml(text, { allowDuplicateKeys: true });
+    const place = /at line \d+/.exec(messageOf(repetition))?.[0] ?? "in one section";
+    logOnce(
+      `Configuration "${path}" repeats a key ${place}: only its last value is used, even if it is a section`,
+      (line) => logger.warning(line),
+    );
+    return value;
+  } catch (cause) {
+    throw malformed(path, messageOf(cause).split("\n", 1)[0] ?? "", { cause });
+  }
+}
+
+function malformed(path: string, why: string, options?: ErrorOptions): ConfigError {
+  return new ConfigError(`Configuration "${path}" is malformed: ${why}`, options);
+}
+
+/** Paths of the settings that accept true or false, including those whose default is not a boolean. */
+const BOOLEANS: readonly string[] = [
+  ...leaves(DEFAULTS).filter(([, value]) => typeof value === "boolean").map(([path]) => path),
+  "distributed.comm.require-encryption",
+  ...["target", "spill", "pause", "terminate", "transfer", "max-spill", "spill-compression"].map((name) =>
+    `distributed.worker.memory.${name}`
+  ),
+];
+
+/**
+ * The words that Dask's PyYAML reads as booleans, following YAML 1.1. The parser used here follows YAML 1.2,
+ * and reads them as strings.
+ */
+const YES = "yes|Yes|YES|on|On|ON";
+const NO = "no|No|NO|off|Off|OFF";
+const WORDS = new RegExp(String.raw`(?<=[\s:,[{])(?:${YES}|${NO})(?=$|[\s,\]}])`, "g");
+
+/**
+ * Replaces a YAML 1.1 boolean word at `path` by the boolean, unless it is quoted in the file's source,
+ * `text`.
+ */
+function readBoolean(settings: ConfigSection, path: readonly string[], text: string): void {
+  const [section, key] = placeOf(settings, path) ?? [];
+  if (section === undefined || key === undefined) return;
+  const word = section[key];
+  if (typeof word !== "string" || !`${YES}|${NO}`.split("|").includes(word)) return;
+  // The parser does not report whether a string was quoted. So replace each word by a number and parse again:
+  // the result is a number only if it was unquoted. The numbers differ, because keys must be unique.
+  const numbered = text.replace(WORDS, (_, offset: number) => `${offset}.5`);
+  const probe = withNestedKeys(parseYaml(numbered, { allowDuplicateKeys: true }) as ConfigSection);
+  if (typeof placeOf(probe, path)?.[0][key] === "number") section[key] = YES.split("|").includes(word);
+}
+
+/** Returns the section that has the setting at `path`, and how its name is spelled there. */
+function placeOf(
+  section: ConfigSection,
+  [name = "", ...rest]: readonly string[],
+): readonly [ConfigSection, string] | undefined {
+  const key = canonicalName(name, section);
+  if (rest.length === 0) return [section, key];
+  const value = section[key];
+  return isSection(value) ? placeOf(value, rest) : undefined;
+}
