@@ -56,8 +56,8 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
  * https://distributed.dask.org/en/stable/task-launch.html
  *
  * Functions that are sent to workers can call it like a global. The client connects through the worker, with
- * the worker's certificate and configuration. It is closed when the task ends, at the latest. A client that is
- * opened while an actor is being constructed lasts as long as the actor.
+ * the worker's certificate and configuration. It is closed when the task ends, at the latest. A client that
+ * is opened while an actor is being constructed lasts as long as the actor.
  *
  * ```ts
  * import { Client, workerClient } from "jsr:@dask/distributed";

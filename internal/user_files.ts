@@ -1,9 +1,9 @@
 /**
- * Reads the files that configure a role: settings, certificates, keys and tokens. Such a file may be a pipe, as
- * in `--tls-key <(vault read …)`, and its text may be UTF-16.
+ * Reads the files that configure a role: settings, certificates, keys and tokens. Such a file may be a pipe,
+ * as in `--tls-key <(vault read …)`, and its text may be UTF-16.
  *
- * Roles read these files again to notice changes. A pipe delivers its content only once, so the content is kept
- * for the life of the process, and is handed to the threads and processes that would read the same path.
+ * Roles read these files again to notice changes. A pipe delivers its content only once, so the content is
+ * kept for the life of the process, and is handed to the threads and processes that would read the same path.
  *
  * @module
  */
@@ -71,8 +71,9 @@ export function adoptPipes(contents: PipeContents): void {
 }
 
 /**
- * Returns the text of a file in UTF-8 or UTF-16, without its byte order mark. Windows PowerShell writes UTF-16
- * for `>`. UTF-16 without a mark is recognized if its first character is ASCII. Invalid bytes become U+FFFD.
+ * Returns the text of a file in UTF-8 or UTF-16, without its byte order mark. Windows PowerShell writes
+ * UTF-16 for `>`. UTF-16 without a mark is recognized if its first character is ASCII. Invalid bytes become
+ * U+FFFD.
  */
 export function decodeTextFile(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes);

@@ -147,7 +147,7 @@ function critical(number: number, value: Uint8Array): Uint8Array {
   return der(Tag.sequence, der(Tag.oid, oid), der(Tag.boolean, yes), der(Tag.octetString, value));
 }
 
-/** An Issuing Distribution Point with a URL and one flag. That of step-ca is 0x81, "only user certificates". */
+/** An Issuing Distribution Point with a URL and a flag. step-ca sets 0x81, "only user certificates". */
 function distributionPoint(url: string, flag = 0x81): Uint8Array {
   const name = der(Tag.context, der(Tag.context, der(0x86, new TextEncoder().encode(url))));
   return critical(28, der(Tag.sequence, name, der(flag, Uint8Array.of(0xff))));

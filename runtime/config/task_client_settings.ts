@@ -19,7 +19,7 @@ const WITHHELD = /\.(?:tls\.|require-encryption$|default-scheme$|preload|link$)/
 const PASSED: readonly string[] = leaves(DEFAULTS).map(([path]) => path)
   .filter((path) => OF_CLIENTS.test(path) && !WITHHELD.test(path));
 
-/** Settings by dotted name. They survive JSON, and hold no secrets: a task process gets them as an argument. */
+/** Settings by dotted name. They survive JSON and hold no secrets, as they go on a command line. */
 export type TaskClientSettings = Readonly<Record<string, unknown>>;
 
 /** Returns the settings of `config` that apply to a client inside a task. */

@@ -87,7 +87,7 @@ export function flagsWithoutNpm({ read }: Permissions): string[] {
   ];
 }
 
-/** Returns the flag that maps this package's names and dependencies to the local files that this process uses. */
+/** Returns the flag that maps this package's names and dependencies to local files. */
 export function importMapFlag(): string {
   const names = [...OWN_NAMES, ...DEPENDENCIES, YAML_OF_STAND_IN, ...INSTALLED_NAMES];
   const imports = Object.fromEntries(names.map((name) => [name, fileOf(name)]));
