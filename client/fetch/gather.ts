@@ -4,14 +4,16 @@
  * @module
  */
 
-import { type Deadline, orAborted } from "../../internal/async/deadline.ts";
-import { oneOf } from "../../internal/options/validators.ts";
+import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
+import { wrongArgument } from "../../internal/errors.ts";
+import { BOOLEAN, oneOf } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { CancelledError, TaskError } from "../futures/errors.ts";
 import { type Future, type FutureOwner, markAwaited, ownerOf, stateOf } from "../futures/future.ts";
 import { Source } from "../submit/iterable_reader.ts";
 import { replaceFutures, WITHOUT_PATHS } from "../submit/nested_futures.ts";
+import { logFirstFailure, onFirstFailure } from "./first_failure.ts";
 
 /** Options of {@linkcode Client.gather}. */
 export interface GatherOptions extends WaitOptions {
@@ -20,24 +22,38 @@ export interface GatherOptions extends WaitOptions {
    * of the outermost array, and gives `undefined` in other places. Default: `"raise"`.
    */
   errors?: "raise" | "skip";
+  /**
+   * Whether to reject as soon as one task has failed or was cancelled, like `Promise.all`. The other tasks
+   * are not cancelled. Default: false, which logs the first failure and waits for all tasks.
+   */
+  failFast?: boolean;
 }
 
 /** Validators for {@linkcode GatherOptions}. */
-export const GATHER_OPTIONS: Validators<GatherOptions> = { ...WAIT_OPTIONS, errors: oneOf("raise", "skip") };
+export const GATHER_OPTIONS: Validators<GatherOptions> = {
+  ...WAIT_OPTIONS,
+  errors: oneOf("raise", "skip"),
+  failFast: BOOLEAN,
+};
 
 /** Returns `value` with every Future replaced by its result; see `Client.gather`. */
 export async function gather(
   value: unknown,
-  { errors = "raise" }: GatherOptions,
+  { errors = "raise", failFast = false }: GatherOptions,
   deadline: Deadline,
 ): Promise<unknown> {
+  if (failFast && errors === "skip") {
+    throw wrongArgument('Client.gather can\'t both skip failures and reject at the first: omit "failFast"');
+  }
   let given = await listed(value, deadline.signal);
   const futures: Future<unknown>[] = [];
   replaceFutures(given, (future) => futures.push(future), WITHOUT_PATHS);
   const skipped = new Set<unknown>();
   const fetching = errors === "skip"
     ? valuesOfSuccessful(futures, skipped, deadline)
-    : valuesOfAll(futures, deadline);
+    : failFast
+    ? valuesUntilFailure(futures, deadline)
+    : valuesAfterAll(futures, deadline);
   const values = await fetching.catch((error) => {
     if (error instanceof TaskError) markAwaited(futures);
     throw error;
@@ -45,6 +61,24 @@ export async function gather(
   if (errors === "skip" && Array.isArray(given)) given = given.filter((item) => !skipped.has(item));
   let next = 0;
   return replaceFutures(given, (future) => skipped.has(future) ? undefined : values[next++], WITHOUT_PATHS);
+}
+
+/** Fetches the results when all tasks have ended. The first failure is logged when it happens. */
+async function valuesAfterAll(futures: readonly Future<unknown>[], deadline: Deadline): Promise<unknown[]> {
+  using _watch = onFirstFailure(futures, (failed) => logFirstFailure(failed, futures));
+  return await valuesOfAll(futures, deadline);
+}
+
+/** Fetches the results, or rejects as soon as a task has failed. */
+async function valuesUntilFailure(
+  futures: readonly Future<unknown>[],
+  deadline: Deadline,
+): Promise<unknown[]> {
+  const failure = new AbortController();
+  using _watch = onFirstFailure(futures, (failed) => failure.abort(ownerOf(failed).errorOf(stateOf(failed))));
+  failure.signal.throwIfAborted();
+  const signal = AbortSignal.any([failure.signal, ...deadline.signal === undefined ? [] : [deadline.signal]]);
+  return await valuesOfAll(futures, { signal });
 }
 
 /** Fetches the results of the Futures that succeed, and adds the other Futures to `skipped`. */
@@ -102,7 +136,10 @@ async function waitForAll(futures: readonly Future<unknown>[], deadline: Deadlin
 }
 
 /** Fetches the results of `futures`, each through the client that owns it. */
-async function valuesOfAll(futures: readonly Future<unknown>[], deadline: Deadline): Promise<unknown[]> {
+async function valuesOfAll(
+  futures: readonly Future<unknown>[],
+  deadline: DeadlineOptions,
+): Promise<unknown[]> {
   const byOwner = Map.groupBy(futures, (future) => ownerOf(future));
   const [only] = byOwner.keys();
   if (only === undefined) return [];

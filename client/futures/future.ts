@@ -58,6 +58,8 @@ export interface FutureOwner {
    * window as `ahead`.
    */
   fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]>;
+  /** Calls `listener` with each task that fails or is cancelled, until the result is disposed of. */
+  onFailure(listener: (state: KeyState) => void): Disposable;
   /** Cancels the tasks; see {@linkcode Future.cancel}. */
   cancel(states: readonly KeyState[], options: CancelOptions | undefined): Promise<void>;
   /** Runs failed tasks again. */

@@ -52,6 +52,8 @@ export class Driver {
   readonly watchers: Watchers = new Watchers();
   /** Callbacks that wait until a result is lost, or its holders change. */
   readonly changes: Watchers = new Watchers();
+  /** Callbacks that are called with each task that fails or is cancelled. They must not throw. */
+  readonly failureListeners: Set<(state: KeyState) => void> = new Set();
   /** Callbacks for topic events. */
   readonly listeners: TopicListeners = new TopicListeners();
   /** The current connection to the scheduler. */
@@ -99,10 +101,17 @@ export class Driver {
     if (effects.messages.length > 0) this.connection.send(effects.messages);
     if (effects.isFlushDue) this.#flushes.request(this.#turn, !this.connection.isPython);
     if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
+    if (this.failureListeners.size > 0) this.#notifyFailures(effects.ended);
     this.watchers.notify(effects.ended);
     if (effects.changed.length > 0) this.changes.notify(effects.changed);
     if (this.#awaitingAck.size > 0) this.#resolveAcked(effects.answered);
     return effects;
+  }
+
+  #notifyFailures(ended: readonly KeyState[]): void {
+    for (const state of ended) { // hot: per task
+      if (state.status !== "finished") { for (const listener of this.failureListeners) listener(state); }
+    }
   }
 
   /** Handles a stimulus that creates a Future, and returns the Future's state. */

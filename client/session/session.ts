@@ -282,6 +282,13 @@ export class Session implements FutureOwner {
     this.#driver.watchers.remove(state, watcher);
   }
 
+  /** Calls `listener` with each task that fails or is cancelled, until the result is disposed of. */
+  onFailure(listener: (state: KeyState) => void): Disposable {
+    const { failureListeners } = this.#driver;
+    failureListeners.add(listener);
+    return { [Symbol.dispose]: () => void failureListeners.delete(listener) };
+  }
+
   /** Callbacks that wait until a result is lost, or its holders change. */
   get changes(): Watchers {
     return this.#driver.changes;
