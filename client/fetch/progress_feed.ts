@@ -16,6 +16,8 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { type ProgressReport, reportOf, type TaskCounts } from "../futures/progress_report.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { FetchRetries } from "./fetch_retries.ts";
+import { taskName } from "../../protocol/messages/types/key_split.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 
 /** Maximum number of tasks in one feed. With more, progress is computed from the client's own state. */
 const FOLLOWED_MAX = 50_000;
@@ -95,7 +97,7 @@ export async function* follow(
     }
   }
   using pause = new ProgressSleep(host, states);
-  const named = Map.groupBy(states, ({ key }) => nameOf(key));
+  const named = Map.groupBy(states, ({ key }) => taskName(keyText(key)));
   for (;;) {
     const report = checked(host, ownReport(named));
     yield report;
@@ -128,14 +130,16 @@ async function givenUp(
 
 /** Parses a `feed` message (`scheduler/extensions/diagnostics/progress.ts`). */
 function parseReport(message: unknown): ProgressReport {
-  const { all, remaining, status, key } = isRecord(message) ? message : {};
+  const { all, remaining, status, key, failures } = isRecord(message) ? message : {};
   const left = isRecord(remaining) ? remaining : {};
   const byName: Record<string, TaskCounts> = Object.create(null);
   for (const [name, count] of Object.entries(isRecord(all) ? all : {})) {
     byName[name] = { all: Number(count), done: Number(count) - Number(left[name] ?? 0) };
   }
-  if (status === "finished") return reportOf(byName, status);
-  return status === "error" ? reportOf(byName, status, keyFromWire(key)) : reportOf(byName, "running");
+  const report = status === "error"
+    ? reportOf(byName, status, keyFromWire(key))
+    : reportOf(byName, status === "finished" ? status : "running");
+  return typeof failures === "number" ? { ...report, failedAttempts: failures } : report;
 }
 
 /**
@@ -155,11 +159,6 @@ function ownReport(named: ReadonlyMap<string, readonly KeyState[]>): ProgressRep
   }
   if (failed !== undefined) return reportOf(byName, "error", failed);
   return reportOf(byName, isRunning ? "running" : "finished");
-}
-
-/** Extracts the function name from a key that this package generated. */
-function nameOf(key: Key): string {
-  return key.replace(/-[0-9a-f]{32}$/, "");
 }
 
 /** Notifies watchers when tasks end. */

@@ -32,8 +32,10 @@ const STEP_OPTIONS: Validators<Omit<ProgressOptions, "terminal">> = { ...WAIT_OP
 const OPTIONS: Validators<ProgressOptions> = { ...STEP_OPTIONS, terminal: BOOLEAN };
 
 /**
- * Shows the progress of `futures` and their dependencies on stderr, with one bar per function. Resolves when
- * all are done or one has failed; it does not throw the task's error. Source:
+ * Shows the progress of `futures` and their dependencies on stderr: one bar per function or `key` option,
+ * then the elapsed time, the rate, the time left and the failed attempts. The time left assumes that the
+ * remaining tasks finish at the rate of the last 30 seconds. Resolves when all are done or one has failed for
+ * good; it does not throw the task's error. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.progress
  *
  * ```ts
@@ -41,7 +43,7 @@ const OPTIONS: Validators<ProgressOptions> = { ...STEP_OPTIONS, terminal: BOOLEA
  *
  * await using client = await Client.connect();
  * const squares = client.map((x: number) => x * x, Array(100).keys());
- * await progress(squares); // lambda  [########################################] 100 of 100  0.2 s
+ * await progress(squares); // lambda  [########################################] 100 of 100
  * console.log((await client.gather(squares)).length); // 100
  * ```
  *

@@ -8,6 +8,8 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { printable } from "../../internal/escape_for_display.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { ProgressReport, TaskCounts } from "./progress_report.ts";
+import { rateText, Throughput } from "../../internal/throughput.ts";
+import { durationText } from "../../internal/units.ts";
 
 /** Width of a bar in characters. */
 const BAR = 40;
@@ -23,6 +25,7 @@ export class ProgressBars {
   readonly #isTerminal: boolean;
   readonly #clock: Clock;
   readonly #began: number;
+  readonly #throughput = new Throughput();
   /** Number of lines that the next drawing overwrites. */
   #drawn = 0;
 
@@ -35,18 +38,32 @@ export class ProgressBars {
 
   /** Draws a report, in place of the last one. */
   draw(report: ProgressReport): void {
-    const seconds = `${((this.#clock.now() - this.#began) / 1000).toFixed(1)} s`;
     const rows = rowsOf(report.byName);
-    const failure = report.failed === undefined ? "" : `"${printable(report.failed)}" failed`;
+    const summary = this.#summaryOf(report);
     if (!this.#isTerminal) {
-      const parts = [...rows.map(([name, { done, all }]) => `${name} ${done} of ${all}`), failure];
-      return write(`${parts.filter(Boolean).join(", ")}  ${seconds}\n`);
+      return write(
+        `${rows.map(([name, { done, all }]) => `${name} ${done} of ${all}`).join(", ")}  ${summary}\n`,
+      );
     }
     const width = Math.max(...rows.map(([name]) => name.length));
-    const lines = rows.map(([name, counts]) => `${name.padEnd(width)}  ${barOf(counts)}  ${seconds}`);
-    if (failure !== "") lines.push(failure);
+    const lines = [...rows.map(([name, counts]) => `${name.padEnd(width)}  ${barOf(counts)}`), summary];
     write(`${clear(this.#drawn)}${lines.join("\n")}\n`);
     this.#drawn = lines.length;
+  }
+
+  /** Returns the elapsed time, the rate, the time left and the failures, as far as they are known. */
+  #summaryOf({ all, done, status, failed, failedAttempts = 0 }: ProgressReport): string {
+    const seconds = (this.#clock.now() - this.#began) / 1000;
+    this.#throughput.add(seconds, done);
+    const { perSecond } = this.#throughput;
+    const left = status === "running" ? this.#throughput.secondsFor(all - done) : undefined;
+    return [
+      `${seconds.toFixed(1)} s`,
+      perSecond !== undefined && rateText(perSecond),
+      left !== undefined && `${durationText(left)} left`,
+      failedAttempts > 0 && `${failedAttempts} failed attempt${failedAttempts === 1 ? "" : "s"}`,
+      failed !== undefined && `"${printable(failed)}" failed`,
+    ].filter(Boolean).join(", ");
   }
 }
 

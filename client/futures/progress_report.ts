@@ -17,10 +17,15 @@ export interface TaskCounts {
 
 /** The progress of a set of tasks; see {@linkcode progressOf}. */
 export interface ProgressReport extends TaskCounts {
-  /** The counts for each function, by its name. */
+  /** The counts by the `key` option of the tasks, or else by the name of their function. */
   readonly byName: Readonly<Record<string, TaskCounts>>;
   /** `"error"` if a task failed or was cancelled; no further reports follow then. */
   readonly status: "running" | "finished" | "error";
+  /**
+   * Number of runs that failed, including those that were retried. Absent if there are none, and whenever
+   * dependencies are not counted (see {@linkcode progressOf}).
+   */
+  readonly failedAttempts?: number;
   /** Key of the task that failed. */
   readonly failed?: Key;
 }

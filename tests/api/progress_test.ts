@@ -53,7 +53,7 @@ Deno.test("progress redraws its bars in a terminal, and prints plain lines elsew
   await progress(futures, { terminal: true });
   await progress(futures);
   const [bar = "", line = ""] = log.lines.filter((text) => text.includes("square"));
-  assertMatch(bar, /^square {2}\[#{40}\] 4 of 4 {2}\d\.\d s$/);
+  assertMatch(bar, /^square {2}\[#{40}\] 4 of 4$/m);
   assertMatch(line, /^square 4 of 4 {2}\d\.\d s$/);
   assert(!log.lines.join("").includes("\x1b"), "nothing was there to be replaced");
 });
@@ -126,4 +126,24 @@ Deno.test("progressOf reports a finished input that fails when it is recomputed"
   await cluster.addWorker();
   const last = (await Array.fromAsync(reports)).at(-1);
   assertEquals([last?.status, last?.failed], ["error", input.key]);
+});
+
+Deno.test("progress groups tasks by their key option, and shows the rate, the time left and failed attempts", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1, taskDuration: "1s" });
+  const { client } = cluster;
+  const score = (x: number) => {
+    if (x === 0 && Reflect.set(globalThis, "scored", !Reflect.get(globalThis, "scored"))) {
+      if (Reflect.get(globalThis, "scored")) throw new Error("once");
+    }
+    return x;
+  };
+  const train = client.with({ key: "set-1", retries: 1 }).map(score, Array(20).keys());
+  const test = client.with({ key: "set-2" }).map(score, [30, 31]);
+  using log = new LogWatch();
+  await progress([...train, ...test]);
+  assertMatch(
+    log.lines[2] ?? "",
+    /^set-1 \d+ of 20, set-2 \d of 2 {2}10\.\d s, [\d.]+\/(s|min), [\d.]+ s left, 1 failed attempt$/,
+  );
+  assertMatch(log.lines.at(-1) ?? "", /^set-1 20 of 20, set-2 2 of 2 {2}[\d.]+ s, \S+, 1 failed attempt$/);
 });

@@ -39,6 +39,24 @@ export function keySplitGroup(key: string): string {
   return key.startsWith("(") ? strip(key.split(",")[0] ?? "", "()\"'") : keySplit(key);
 }
 
+/** Length of the end of a generated key: a dash, and a token of 32 hexadecimal digits. */
+const SUFFIX_LENGTH = 33;
+const SUFFIX = /-[a-f0-9]{32}$/y;
+
+/**
+ * Returns the name to which a client appended a token: the `key` option of a `map`, or else the function's
+ * name. Returns undefined for a key without a token, which the user chose as a whole.
+ */
+export function nameBeforeToken(key: string): string | undefined { // hot: per task
+  const end = SUFFIX.lastIndex = key.length - SUFFIX_LENGTH;
+  return end > 0 && SUFFIX.test(key) ? key.slice(0, end) : undefined;
+}
+
+/** Returns the name under which a task is counted: {@linkcode nameBeforeToken}, or else the key's prefix. */
+export function taskName(key: string): string {
+  return nameBeforeToken(key) ?? keySplit(key);
+}
+
 function strip(text: string, characters: string): string {
   let start = 0;
   let end = text.length;

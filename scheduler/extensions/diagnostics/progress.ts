@@ -15,6 +15,7 @@ import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { type BeginProgress, RequestError } from "../../state/model/extension_requests.ts";
 import type { ErrorPayload } from "../../state/model/task_options_and_failures.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
+import { taskName } from "../../../protocol/messages/types/key_split.ts";
 
 /** The state of a progress bar. If tasks are grouped, the counts are maps by group name. */
 export interface ProgressReport {
@@ -22,6 +23,8 @@ export interface ProgressReport {
   readonly all: number | Readonly<Record<string, number>>;
   /** Number of tasks that are not done. */
   readonly remaining: number | Readonly<Record<string, number>>;
+  /** Not in Dask: number of failed runs, including those that were retried. Absent if there are none. */
+  readonly failures?: number;
   /** The outcome; null while tasks remain. */
   readonly status: "finished" | "error" | null;
   /** Key of the task that failed or was cancelled, if `status` is `"error"`. */
@@ -43,6 +46,10 @@ interface Watch {
   readonly all: Readonly<Record<string, number>>;
   /** Number of tasks in each group that are not done. */
   readonly remaining: Record<string, number>;
+  /** Number of failed runs of each task that has any. */
+  readonly failures: Map<TaskState, number>;
+  /** Sum of `failures`. */
+  failureCount: number;
   end: Pick<ProgressReport, "status" | "key" | "exception"> | null;
   /** Id of the request that waits for the outcome. */
   waiter: number | null;
@@ -126,8 +133,22 @@ function begin(
     all[group] = (all[group] ?? 0) + 1;
     remaining[group] = (remaining[group] ?? 0) + (left.has(ts) ? 1 : 0);
   }
-  const watch: Watch = { by, groups, wanted: new Set(tasks), left, all, remaining, end: null, waiter: null };
-  for (const ts of found) m.watch(ts);
+  const watch: Watch = {
+    by,
+    groups,
+    wanted: new Set(tasks),
+    left,
+    all,
+    remaining,
+    failures: new Map(),
+    failureCount: 0,
+    end: null,
+    waiter: null,
+  };
+  for (const ts of found) {
+    m.watch(ts);
+    countFailures(watch, ts);
+  }
   if (first !== undefined) note(m, watch, first);
   else if (left.size === 0) end(m, watch, { status: "finished" });
   return watch;
@@ -154,7 +175,14 @@ function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" 
   return { found, failed };
 }
 
+function countFailures(watch: Watch, ts: TaskState): void {
+  if (ts.failures === 0) return;
+  watch.failureCount += ts.failures - (watch.failures.get(ts) ?? 0);
+  watch.failures.set(ts, ts.failures);
+}
+
 function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
+  countFailures(watch, ts);
   if (ts.state === State.ERRED) {
     // Ignore the failure of a dependency that had already finished once. If a tracked task needs that
     // dependency again, the tracked task fails next, and names the dependency as the cause.
@@ -178,8 +206,8 @@ function end(m: SchedulerMachine, watch: Watch, how: NonNullable<Watch["end"]>):
   for (const ts of watch.groups.keys()) m.unwatch(ts);
 }
 
-function reportOf({ by, groups, left, all, remaining, end }: Watch): ProgressReport {
-  const state = end ?? { status: null };
+function reportOf({ by, groups, left, all, remaining, failureCount, end }: Watch): ProgressReport {
+  const state = { ...failureCount > 0 && { failures: failureCount }, ...end ?? { status: null } };
   if (by === null) return { all: groups.size, remaining: left.size, ...state };
   return { all, remaining: Object.assign(Object.create(null), remaining), ...state };
 }
@@ -187,7 +215,7 @@ function reportOf({ by, groups, left, all, remaining, end }: Watch): ProgressRep
 /** Returns a task's group name. For a span, that is a tuple key of the span's name and id. */
 function groupOf(ts: TaskState, by: Grouping | null): string {
   if (by === null) return "";
-  if (by === "prefix") return ts.group.name;
+  if (by === "prefix") return ts.group.function === null ? ts.group.name : taskName(ts.key);
   const { span } = ts.group;
   const name = span?.name.join(", ") ?? "default";
   return keyFromWire([name, span?.id ?? "default"]) ?? name;

@@ -95,7 +95,7 @@ export class FunctionBodies implements Extension {
   /** Drops the body of a function that no task uses any more, unless a client still owns it. */
   groupEnded(m: SchedulerMachine, group: TaskGroup): void {
     const body = group.function === null ? undefined : this.#bodies.get(group.function);
-    if (body !== undefined && body.owners.size === 0) this.#drop(m, body);
+    if (body?.owners.size === 0 && !m.groups.hasFunction(body.hash)) this.#drop(m, body);
   }
 
   /** Releases the bodies of a client that left. */

@@ -29,7 +29,10 @@ export const GROUP_RULES: GroupRules = { rootishGroups: 5, rootishTasks: 5, data
 
 const NO_GROUPS: readonly TaskGroup[] = [];
 
-/** The tasks of one function, or the Python tasks or scattered values whose keys have the same group name. */
+/**
+ * The tasks of one function and name, or the Python tasks or scattered values whose keys have the same group
+ * name.
+ */
 export class TaskGroup {
   /** Hash of the tasks' function; `null` if they have none, such as values that clients stored on workers. */
   readonly function: FunctionHash | null;

@@ -1,8 +1,10 @@
 /**
  * Assigns tasks to groups.
  *
- * Dask groups tasks by a part of the key. Native tasks are grouped by their function, which is more exact:
- * two anonymous functions are two groups with separate durations.
+ * Dask groups tasks by a part of the key. Native tasks are grouped by their function and by the name before
+ * the token in their key. So two anonymous functions are two groups with separate durations, and so are two
+ * maps with different `key` options. Tasks whose whole keys the user chose form one group per function,
+ * because each of them may have a different name.
  *
  * @module
  */
@@ -11,7 +13,7 @@ import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import { keySplit, keySplitGroup } from "../../../protocol/messages/types/key_split.ts";
+import { keySplit, keySplitGroup, nameBeforeToken } from "../../../protocol/messages/types/key_split.ts";
 import { GROUP_RULES, type GroupRules, TaskGroup } from "./task_group.ts";
 import { TaskPrefix } from "./load/task_prefix.ts";
 import { State, STATE_NAMES } from "./task_state.ts";
@@ -23,25 +25,33 @@ const HISTORY_MAX = 4096;
  */
 const OTHERS = "(others)";
 
+/** The groups of one function. */
+interface FunctionGroups {
+  /** The groups by name. The group of the keys without a token is under the empty string. */
+  readonly byName: Map<string, TaskGroup>;
+  /** Number of groups that have tasks. */
+  active: number;
+}
+
 /** All groups that have tasks, and recently emptied groups that are kept for their durations. */
 export class TaskGroups {
   readonly #defaultDurations: Readonly<Record<string, number>>;
   readonly #unknownDuration: number | undefined;
   readonly #rules: GroupRules;
-  /** Groups by function, including kept ones without tasks. */
-  readonly #ofFunctions: Map<FunctionHash, TaskGroup> = new Map();
+  /** Groups by function and name, including kept ones without tasks. */
+  readonly #ofFunctions: Map<FunctionHash, FunctionGroups> = new Map();
+  /** Number of groups in `#ofFunctions` that have tasks. */
+  #active = 0;
   readonly #ofNames: Map<string, TaskGroup> = new StringMap();
   /** Durations of the tasks without a function, by key prefix. */
   readonly #prefixes: Map<string, TaskPrefix> = new StringMap();
   /**
-   * Functions whose group became empty and was kept, oldest first. An entry stays when its group gets tasks
-   * again, because most clients reuse a function many times.
+   * Groups that became empty and were kept, oldest first. An entry stays when its group gets tasks again,
+   * because most clients reuse a function many times.
    */
-  readonly #emptied: Set<FunctionHash> = new Set();
+  readonly #emptied: Set<TaskGroup> = new Set();
   /** The newest entry of `#emptied`. */
-  #latest: FunctionHash | undefined;
-  /** Number of groups that have no tasks and are kept. */
-  #kept = 0;
+  #latest: TaskGroup | undefined;
   /** Number of tasks in groups that were dropped. */
   #forgotten = 0;
   /** Number of worker deaths, by the name of the tasks that were running. */
@@ -64,13 +74,17 @@ export class TaskGroups {
 
   /** Number of groups that have tasks. */
   get size(): number {
-    return this.#ofFunctions.size - this.#kept + this.#ofNames.size;
+    return this.#active + this.#ofNames.size;
   }
 
   /** The groups that have tasks. */
   *values(): Generator<TaskGroup, void, undefined> {
-    for (const group of this.#ofFunctions.values()) if (!group.isKept) yield group;
+    for (const group of this.#withFunction()) if (!group.isKept) yield group;
     yield* this.#ofNames.values();
+  }
+
+  *#withFunction(): Generator<TaskGroup, void, undefined> {
+    for (const { byName } of this.#ofFunctions.values()) yield* byName.values();
   }
 
   /** Number of tasks that were forgotten so far. */
@@ -99,26 +113,30 @@ export class TaskGroups {
    * Yields the duration statistics of all prefixes, including those without tasks. Names need not be unique.
    */
   *prefixes(): Generator<TaskPrefix, void, undefined> {
-    for (const { prefix } of this.#ofFunctions.values()) yield prefix;
+    for (const { prefix } of this.#withFunction()) yield prefix;
     yield* this.#prefixes.values();
   }
 
   /** Whether any known task uses the function. */
   hasFunction(hash: FunctionHash): boolean {
-    return this.#ofFunctions.get(hash)?.isKept === false;
+    return (this.#ofFunctions.get(hash)?.active ?? 0) > 0;
   }
 
   /** Returns the group for a new task `key` with a function. */
   ofFunction(hash: FunctionHash, key: Key): TaskGroup { // hot: per task
-    let group = this.#ofFunctions.get(hash);
+    let groups = this.#ofFunctions.get(hash);
+    if (groups === undefined) this.#ofFunctions.set(hash, groups = { byName: new StringMap(), active: 0 });
+    const name = nameBeforeToken(key);
+    let group = groups.byName.get(name ?? "");
     if (group === undefined) {
-      group = new TaskGroup(hash, this.#newPrefix(keySplit(key)), undefined, this.#rules);
-      this.#ofFunctions.set(hash, group);
+      group = new TaskGroup(hash, this.#newPrefix(name ?? keySplit(key)), undefined, this.#rules);
+      groups.byName.set(name ?? "", group);
     } else if (group.isKept) {
       assert(group.taskCount === 0, "A group that is marked as empty has tasks");
       group.isKept = false;
-      this.#kept--;
-    }
+    } else return group;
+    groups.active++;
+    this.#active++;
     return group;
   }
 
@@ -160,31 +178,36 @@ export class TaskGroups {
       return;
     }
     assert(group.prefix.processing === 0, () => `Dropped group ${group.name} still has processing tasks`);
-    if (group.prefix.hasLearned) this.#keep(group, group.function);
-    else this.#ofFunctions.delete(group.function);
+    this.#groupsOf(group).active--;
+    this.#active--;
+    if (group.prefix.hasLearned) this.#keep(group);
+    else this.#delete(group);
   }
 
   /** Keeps an empty group for its durations, evicting the oldest one if there are too many. */
-  #keep(group: TaskGroup, hash: FunctionHash): void {
-    assert(this.#ofFunctions.get(hash) === group, "The group to keep is not registered under its function");
+  #keep(group: TaskGroup): void {
     group.isKept = true;
-    this.#kept++;
-    if (this.#latest !== hash) {
-      this.#emptied.delete(hash);
-      this.#emptied.add(hash);
-      this.#latest = hash;
+    if (this.#latest !== group) {
+      this.#emptied.delete(group);
+      this.#emptied.add(group);
+      this.#latest = group;
     }
-    if (this.#emptied.size > HISTORY_MAX) this.#dropOldest();
+    if (this.#emptied.size <= HISTORY_MAX) return;
+    const oldest = this.#emptied.values().next().value as TaskGroup;
+    this.#emptied.delete(oldest);
+    if (oldest.isKept) this.#delete(oldest);
   }
 
-  #dropOldest(): void {
-    for (const oldest of this.#emptied) {
-      if (this.#emptied.size <= HISTORY_MAX) return;
-      this.#emptied.delete(oldest);
-      if (this.hasFunction(oldest)) continue;
-      this.#ofFunctions.delete(oldest);
-      this.#kept--;
-    }
+  #delete(group: TaskGroup): void {
+    const { byName } = this.#groupsOf(group);
+    byName.delete(byName.get(group.name) === group ? group.name : "");
+    if (byName.size === 0) this.#ofFunctions.delete(group.function as FunctionHash);
+  }
+
+  #groupsOf(group: TaskGroup): FunctionGroups {
+    const groups = group.function === null ? undefined : this.#ofFunctions.get(group.function);
+    assert(groups !== undefined, "A group is not registered under its function");
+    return groups;
   }
 
   /** Returns the bytes of the results that workers hold, by the name of the tasks. */

@@ -61,3 +61,15 @@ Deno.test("SchedulerState remembers how long the tasks of a dropped function too
   fixture.client(ALICE, updateGraph([["y", [], "f"]]));
   assertEquals(Array.from(fixture.state.groups.values(), (group) => group.prefix.durationAverage), [0.25]);
 });
+
+Deno.test("TaskGroups separates the maps of one function by their names, but not tasks with whole keys", () => {
+  const groups = new TaskGroups({});
+  const of = (key: string) => groups.ofFunction("f" as FunctionHash, key as Key);
+  const [train, test, own] = [of(`train-${"0".repeat(32)}`), of(`test-${"1".repeat(32)}`), of("a")];
+  assertEquals([train.name, test.name, groups.size], ["train", "test", 3]);
+  assertEquals([of(`train-${"2".repeat(32)}`) === train, of("b") === own], [true, true]);
+  for (const group of [train, own]) groups.drop(group);
+  assertEquals(groups.hasFunction("f" as FunctionHash), true);
+  groups.drop(test);
+  assertEquals([groups.hasFunction("f" as FunctionHash), groups.size], [false, 0]);
+});
