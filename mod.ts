@@ -143,7 +143,7 @@ export { MessageError } from "./protocol/messages/types/field_validators.ts";
 export { MessageTooLarge } from "./protocol/framing/message_limits.ts";
 export { RpcError } from "./comm/rpc/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
-export { Config, type ConfigLayer, type UnreadPlace } from "./runtime/config/config.ts";
+export { Config, type ConfigLayer, type ConfigOption, type UnreadPlace } from "./runtime/config/config.ts";
 export { ConfigError } from "./runtime/config/errors.ts";
 export type { LogLevel } from "./runtime/config/logging.ts";
 export type { ConfigValue } from "./runtime/config/python_literal.ts";

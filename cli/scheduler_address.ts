@@ -8,6 +8,7 @@ import type { SchedulerLocationOptions } from "../comm/core/scheduler_discovery.
 import type { Config } from "../runtime/config/config.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 import { readableAddress } from "./host_flags.ts";
+import { unreadPlaces } from "../runtime/config/load.ts";
 
 /** Definition of `--scheduler-file`, which names the file that holds the scheduler's address. */
 export const SCHEDULER_FILE_FLAG: Flags = {
@@ -39,5 +40,7 @@ export function schedulerFromFlags(
   if ((address ?? schedulerFile ?? config.text("scheduler-address")) !== undefined) {
     return { address: address === undefined ? undefined : readableAddress(address), schedulerFile };
   }
-  throw new UsageError("the address of the scheduler is missing, such as tls://10.0.0.5:8786");
+  const unread = unreadPlaces(config);
+  const hint = unread === undefined ? "" : `. These sources of settings were not read: ${unread}`;
+  throw new UsageError(`the address of the scheduler is missing, such as tls://10.0.0.5:8786${hint}`);
 }

@@ -10,7 +10,7 @@
  */
 
 import { CommClosed } from "../comm/core/errors.ts";
-import { currentConfig } from "../runtime/config/load.ts";
+import { configOf } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { showAs } from "../internal/inspect.ts";
 import { FUNCTION, listOf, type Validator, whole } from "../internal/options/validators.ts";
@@ -189,15 +189,16 @@ export class Client implements Submitter, AsyncDisposable {
     refuseOtherRealm();
     if (address !== undefined) checkArgument("Client.connect", "address", address, SCHEDULER);
     checkOptions("Client.connect", options, CLIENT_OPTIONS);
-    const { schedulerFile, config = currentConfig() } = options;
+    const { schedulerFile } = options;
+    const config = configOf(options.config);
     const isKnown = (address ?? schedulerFile ?? config.text("scheduler-address")) !== undefined;
-    if (!isKnown) return await Client.#connectToOwn(options);
+    if (!isKnown) return await Client.#connectToOwn({ ...options, config });
     using deadline = new Deadline(options, (ms) => {
       return new TimeoutError(`The modules of "distributed.client.preload" were not ready after ${ms} ms`);
     });
     const { signal } = deadline;
     const preloads = await preloadPlugins<Client>({ signal }, config, "distributed.client", logger);
-    const client = new Client(await Session.open(address, options));
+    const client = new Client(await Session.open(address, { ...options, config }));
     try {
       await client.#preloads.start(preloads, signal);
     } catch (error) {
@@ -557,7 +558,8 @@ export class Client implements Submitter, AsyncDisposable {
    * becomes an array. Unlike in Dask, each occurrence gets its own copy: a result that occurs a hundred times
    * is fetched once, but decoded a hundred times.
    *
-   * @throws {TaskError} The error of the first failed task, in the order of `value`.
+   * @throws {TaskError} The error of the first failed task, in the order of `value`. The earliest failure is
+   * logged when it happens; with `failFast` it is thrown then.
    * @throws {CancelledError} If a task was cancelled.
    * @throws {TimeoutError} If `timeout` passes first.
    */

@@ -15,6 +15,7 @@ import type { Address } from "../protocol/messages/types/field_validators.ts";
 import type { Security } from "../security/security.ts";
 import { ADAPT_OPTIONS, type Adaptive, type AdaptOptions } from "../launcher/adaptive.ts";
 import type { ClusterRoles } from "../launcher/cluster_lifecycle.ts";
+import { configOf } from "../runtime/config/load.ts";
 
 /**
  * Validators for the options of `connectClient`. `security` is left out, because the scheduler accepts only
@@ -107,7 +108,7 @@ export abstract class Cluster implements AsyncDisposable {
       ...options,
       // Stop connecting if the cluster closes, because its scheduler is then gone.
       signal: this.#roles.untilClosed(options.signal),
-      config: options.config ?? this.config,
+      config: configOf(options.config, this.config),
       ...this.security !== undefined && { security: this.security },
     });
     if (this.#closing !== undefined) {

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { CONFIG, type Config } from "../runtime/config/config.ts";
-import { currentConfig } from "../runtime/config/load.ts";
+import { CONFIG, type ConfigOption } from "../runtime/config/config.ts";
+import { configOf } from "../runtime/config/load.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { FUNCTION, RECORD, type Validator } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
@@ -32,7 +32,7 @@ export interface SpecClusterOptions extends WaitOptions {
    */
   security?: Security;
   /** Configuration of the cluster and its clients. Default: Dask's files and environment variables. */
-  config?: Config;
+  config?: ConfigOption;
 }
 
 const WORKERS: Validator = {
@@ -79,7 +79,8 @@ export class SpecCluster extends Cluster {
    */
   static async start(options: SpecClusterOptions): Promise<SpecCluster> {
     checkOptions("SpecCluster.start", options, SPEC_CLUSTER_OPTIONS);
-    const { scheduler, worker, workers = {}, nWorkers = 0, security, config = currentConfig() } = options;
+    const { scheduler, worker, workers = {}, nWorkers = 0, security } = options;
+    const config = configOf(options.config);
     if (scheduler === undefined) {
       throw wrongArgument("SpecCluster.start needs a function that starts a scheduler");
     }

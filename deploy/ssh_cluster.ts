@@ -4,8 +4,8 @@
  * @module
  */
 
-import { CONFIG, type Config } from "../runtime/config/config.ts";
-import { currentConfig } from "../runtime/config/load.ts";
+import { CONFIG, type Config, type ConfigOption } from "../runtime/config/config.ts";
+import { configOf } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { listOf, RECORD, text, type Validator } from "../internal/options/validators.ts";
@@ -71,7 +71,7 @@ export interface SSHClusterOptions extends WaitOptions {
    * Configuration of the scheduler and the workers. Default: Dask's files and environment variables of this
    * program.
    */
-  config?: Config;
+  config?: ConfigOption;
 }
 
 const URL_TEXT: Validator = {
@@ -129,7 +129,7 @@ export class SSHCluster extends Cluster {
     checkOptions("schedulerOptions of SSHCluster.start", schedulerOptions, REMOTE_SCHEDULER_OPTIONS);
     checkOptions("workerOptions of SSHCluster.start", workerOptions, REMOTE_WORKER_OPTIONS);
     if (options.remotePackage === undefined) needsPackageFiles("An SSHCluster without remotePackage");
-    const given = options.config ?? currentConfig();
+    const given = configOf(options.config);
     const config = options.security === undefined ? given.without("distributed.comm.tls") : given;
     const security = options.security ?? await Security.temporary();
     const machines = new Machines(options, security, config);

@@ -137,15 +137,17 @@ function inProcesses(plan: LocalPlan, config: Config, waiting: Map<string, Waiti
 }
 
 function workerOptions(
-  { protocol, nthreads, memoryLimit, resources, executor }: LocalPlan,
+  { protocol, nthreads, tasksPerThread, memoryLimit, resources, executor, processes }: LocalPlan,
   name: string,
 ): RemoteWorkerOptions {
   return {
     name,
     nthreads,
+    ...tasksPerThread !== undefined && { tasksPerThread },
     memoryLimit,
     ...resources !== undefined && { resources },
     ...executor,
+    localCluster: processes ? "processes" : "threads",
     ...protocol !== "inproc" && { host: LOOPBACK },
   };
 }

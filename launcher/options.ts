@@ -6,8 +6,8 @@
 
 import { wrongArgument } from "../internal/errors.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
-import { CONFIG, type Config } from "../runtime/config/config.ts";
-import { currentConfig } from "../runtime/config/load.ts";
+import { CONFIG, type Config, type ConfigOption } from "../runtime/config/config.ts";
+import { configOf } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
 import { BOOLEAN, either, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
@@ -18,14 +18,19 @@ import {
   type ExecutorChoice,
   pickExecutorOptions,
 } from "../worker/driver/executor_selection.ts";
-import { MEMORY_LIMIT, THREADS } from "../worker/driver/options.ts";
+import { MEMORY_LIMIT, TASKS_PER_THREAD, THREADS } from "../worker/driver/options.ts";
 
 /** Options of {@linkcode LocalCluster.start}. */
 export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
   /** Number of workers at the start. @default {navigator.hardwareConcurrency} */
   nWorkers?: number;
-  /** Number of tasks that each worker runs at once. @default {1} */
+  /** Number of threads of each worker. @default {1} */
   threadsPerWorker?: number;
+  /**
+   * Maximum number of async tasks that a thread runs concurrently. Raise it for tasks that mostly wait, as
+   * for `fetch`. Default: the setting `distributed.worker.tasks-per-thread`, 1.
+   */
+  tasksPerThread?: number;
   /**
    * Whether each worker runs in its own process, with a nanny that restarts it when it dies. Needs
    * `--allow-run`. The processes inherit this process's unrestricted permissions, except `--allow-run`.
@@ -72,7 +77,7 @@ export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
    * Configuration. Its TLS settings are meant for other clusters, so they are ignored unless `security` is an
    * object. @default Dask's files and environment variables, as far as permissions allow
    */
-  config?: Config;
+  config?: ConfigOption;
 }
 
 /**
@@ -93,6 +98,7 @@ export const LOCAL_CLUSTER_OPTIONS: Validators<LocalClusterOptions> = {
   ...EXECUTOR_OPTIONS,
   nWorkers: WORKERS,
   threadsPerWorker: THREADS,
+  tasksPerThread: TASKS_PER_THREAD,
   processes: BOOLEAN,
   memoryLimit: MEMORY_LIMIT,
   resources: RESOURCES,
@@ -111,8 +117,10 @@ export interface LocalPlan {
    * Certificates of the scheduler and workers; undefined without TLS, or until temporary ones are generated.
    */
   readonly security: Security | undefined;
-  /** Number of tasks that a worker runs at once. */
+  /** Number of threads of each worker. */
   readonly nthreads: number;
+  /** Number of concurrent async tasks per thread, if it is not that of the configuration. */
+  readonly tasksPerThread: number | undefined;
   /** Whether each worker has a process of its own. */
   readonly processes: boolean;
   /** Memory that each worker may use. */
@@ -134,9 +142,9 @@ export interface LocalPlan {
  */
 export function planOf(options: LocalClusterOptions): LocalPlan {
   const { security, threadsPerWorker: nthreads = 1, memoryLimit = "auto", processes = false } = options;
-  const { resources, dashboard = false } = options;
+  const { resources, tasksPerThread, dashboard = false } = options;
   const record = typeof security === "object" ? security : undefined;
-  const given = options.config ?? currentConfig();
+  const given = configOf(options.config);
   const config = record === undefined ? given.without("distributed.comm.tls") : given;
   const protocol = options.protocol ??
     (security === false || (record !== undefined && !asksForTls(record)) ? "tcp" : "tls");
@@ -165,6 +173,7 @@ export function planOf(options: LocalClusterOptions): LocalPlan {
     protocol,
     security: record,
     nthreads,
+    tasksPerThread,
     processes,
     memoryLimit,
     resources,

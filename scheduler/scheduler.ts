@@ -4,7 +4,7 @@
  * @module
  */
 
-import { currentConfig } from "../runtime/config/load.ts";
+import { configOf } from "../runtime/config/load.ts";
 import { showAs } from "../internal/inspect.ts";
 import { BOOLEAN, FINITE } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
@@ -66,7 +66,7 @@ export class Scheduler implements AsyncDisposable {
   static async start(options: SchedulerOptions = {}): Promise<Scheduler> {
     checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
     needsDeno("Scheduler.start");
-    const all = { ...options, config: options.config ?? currentConfig() };
+    const all = { ...options, config: configOf(options.config) };
     // Loaded lazily, because most programs that import this package start no scheduler.
     const { SchedulerShell } = await whileSeeding(import("./scheduler_server.ts"), all.security, all.config);
     return new Scheduler(await SchedulerShell.start(all));

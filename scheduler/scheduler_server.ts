@@ -21,7 +21,7 @@ import { commOptions } from "../comm/core/options_from_config.ts";
 import { applyErrorLength } from "../comm/core/settings.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { ConfigError } from "../runtime/config/errors.ts";
-import { announceConfig, currentConfig } from "../runtime/config/load.ts";
+import { announceConfig, configOf } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
@@ -241,7 +241,8 @@ export class SchedulerShell {
 
   /** Same as `Scheduler.start`, but `parts` can replace the scheduler's dependencies. */
   static async start(options: SchedulerOptions, parts: SchedulerParts = {}): Promise<SchedulerShell> {
-    const { security, config = currentConfig(), schedulerFile } = options;
+    const { security, schedulerFile } = options;
+    const config = configOf(options.config);
     announceConfig(config, "scheduler");
     applyErrorLength(config);
     if (schedulerFile !== undefined) SchedulerFile.check(schedulerFile);

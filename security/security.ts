@@ -6,7 +6,7 @@
 
 import { type Authorization, checkAuthorization } from "./authorization.ts";
 import { parseCiphers } from "./ciphers/ciphers.ts";
-import { CONFIG, type Config } from "../runtime/config/config.ts";
+import { type Config, WHOLE_CONFIG } from "../runtime/config/config.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import { ContradictionError, SecurityError } from "./material/errors.ts";
 import { securityFromConfig } from "./from_config.ts";
@@ -129,7 +129,7 @@ export const Security: SecurityMakers = {
     return hidden(record, "Security", () => describe(record));
   },
   fromConfig(config: Config = currentConfig()): Security {
-    checkArgument("Security.fromConfig", "config", config, CONFIG);
+    checkArgument("Security.fromConfig", "config", config, WHOLE_CONFIG);
     return securityFromConfig(config, checkSecurity);
   },
   describe,

@@ -6,7 +6,7 @@
 
 import type { Client } from "../client/client.ts";
 import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";
-import { CONFIG, Config } from "../runtime/config/config.ts";
+import { CONFIG, Config, type ConfigOption } from "../runtime/config/config.ts";
 import { type LogLevel, silenceLogs } from "../runtime/config/logging.ts";
 import { SILENCE } from "../launcher/options.ts";
 import { timeoutMs } from "../internal/async/deadline.ts";
@@ -25,6 +25,7 @@ import { type Fault, FAULTS, faultsOf, type RandomFaults } from "./faults.ts";
 import { watchGlobals } from "./virtual_timers.ts";
 import { announceRuns } from "./task_run.ts";
 import { FaultInjector } from "./fault_injector.ts";
+import { configOf } from "../runtime/config/load.ts";
 
 /** Options of a worker of a test cluster. */
 export interface TestWorkerOptions {
@@ -73,7 +74,7 @@ export interface TestClusterOptions {
    * Configuration of the cluster. Configuration files and environment variables are not read. @default {new
    * Config()}
    */
-  config?: Config;
+  config?: ConfigOption;
 }
 
 /** Latency and bandwidth of a slow network route. */
@@ -208,7 +209,7 @@ export class TestCluster implements AsyncDisposable {
     announceRuns();
     const engine = new Engine({
       seed,
-      config: options.config ?? new Config(),
+      config: configOf(options.config, new Config()),
       way,
       taskMs: timeoutMs(options.taskDuration ?? 100),
       outsideMs: timeoutMs(options.realWait ?? 1000),

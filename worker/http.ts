@@ -8,7 +8,7 @@
 
 import { parseAddress } from "../comm/core/address.ts";
 import { linkLimits } from "../comm/core/limits/limits.ts";
-import { currentConfig } from "../runtime/config/load.ts";
+import { configOf } from "../runtime/config/load.ts";
 import { getLogger, recentLines } from "../runtime/config/logging.ts";
 import { EXPOSITION, exposition } from "../comm/http/prometheus_format.ts";
 import { htmlPage, STYLE_ROUTE, table } from "../comm/http/html.ts";
@@ -57,7 +57,7 @@ export class WorkerHttp implements AsyncDisposable {
     credentials: WorkerCredentials,
     worker: () => HttpWorkerView | undefined,
   ): Promise<WorkerHttp> {
-    const { config = currentConfig() } = options;
+    const config = configOf(options.config);
     const limits = linkLimits(config, options.limits);
     const links = { ...credentials.links, limits };
     await using stack = new AsyncDisposableStack();

@@ -6,7 +6,7 @@
  */
 
 import { startWithRetries } from "../comm/core/startup_retry.ts";
-import { currentConfig, reloadConfig } from "../runtime/config/load.ts";
+import { configOf, reloadConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { type Clock, systemClock } from "../internal/async/clock.ts";
 import { timeoutMs } from "../internal/async/deadline.ts";
@@ -98,7 +98,7 @@ export class ReconnectingWorker {
     options: WorkerOptions,
     parts: WorkerParts = {},
   ): Promise<ReconnectingWorker> {
-    const lifetime = lifetimeOf(options, options.config ?? currentConfig());
+    const lifetime = lifetimeOf(options, configOf(options.config));
     const self: { worker?: ReconnectingWorker } = {};
     checkHttpOptions(options);
     await using stack = new AsyncDisposableStack();
@@ -110,7 +110,7 @@ export class ReconnectingWorker {
     const monitor = parts.platform === undefined
       ? new SystemMonitor(
         systemClock,
-        monitorSettings(options.config ?? currentConfig()),
+        monitorSettings(configOf(options.config)),
         () => self.worker?.shell.numbers.usage ?? processUsage(),
       )
       : undefined;
@@ -221,7 +221,7 @@ export class ReconnectingWorker {
   }
 
   #startAgain(deathTimeout: number): Promise<WorkerShell> {
-    const { config = currentConfig() } = this.#options;
+    const config = configOf(this.#options.config);
     return startWorkerShell(
       this.#address,
       {

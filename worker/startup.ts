@@ -15,7 +15,7 @@ import { Deadline } from "../internal/async/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
 import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
 import type { Key } from "../protocol/messages/types/field_validators.ts";
-import { currentConfig } from "../runtime/config/load.ts";
+import { configOf } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { PluginWorker } from "../runtime/plugins/plugins.ts";
 import { taskClientSettings } from "../runtime/config/task_client_settings.ts";
@@ -47,7 +47,7 @@ export async function startWorkerShell(
   parts: WorkerParts = {},
 ): Promise<WorkerShell> {
   const { platform = systemPlatform } = parts;
-  const { config = currentConfig() } = options;
+  const config = configOf(options.config);
   const startExecutor = parts.startExecutor ?? await chooseExecutor(options, config);
   const settings = workerSettings(options, config);
   const links = { ...credentials.links, ...commSettings("worker", config), limits: settings.limits };
@@ -95,6 +95,7 @@ export async function startWorkerShell(
     startExecutor({
       address: contact,
       ...executorSettings(settings),
+      localCluster: options.localCluster,
       memoryBytes: memory?.limit ?? 0,
       scheduler: comm.peerAddress,
       clientSettings: taskClientSettings(config),

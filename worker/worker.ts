@@ -7,7 +7,7 @@
 import { messageOf, wrongArgument } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
 import { applyErrorLength } from "../comm/core/settings.ts";
-import { announceConfig, currentConfig } from "../runtime/config/load.ts";
+import { announceConfig, configOf } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { DeadlineOptions } from "../internal/async/deadline.ts";
 import { SIGNAL, TIMEOUT } from "../internal/options/validators.ts";
@@ -77,7 +77,7 @@ export class Worker implements AsyncDisposable {
     if (address !== undefined) checkArgument("Worker.start", "address", address, SCHEDULER);
     checkOptions("Worker.start", options, WORKER_OPTIONS);
     needsDeno("Worker.start");
-    const { config = currentConfig() } = options;
+    const config = configOf(options.config);
     announceConfig(config, "worker");
     applyErrorLength(config);
     const all = { ...options, config };

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { CONFIG, type Config } from "../../runtime/config/config.ts";
+import { CONFIG, type ConfigOption } from "../../runtime/config/config.ts";
 import { BOOLEAN, PATH, RECORD, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
@@ -40,7 +40,7 @@ export interface ClientOptions extends WaitOptions {
    */
   directToWorkers?: boolean;
   /** Configuration. Default: Dask's files and environment variables, as far as permissions allow. */
-  config?: Config;
+  config?: ConfigOption;
 }
 
 /** Validators for {@linkcode ClientOptions}. */

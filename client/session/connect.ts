@@ -15,7 +15,7 @@ import { applyErrorLength } from "../../comm/core/settings.ts";
 import { startWithRetries } from "../../comm/core/startup_retry.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
-import { announceConfig, currentConfig } from "../../runtime/config/load.ts";
+import { announceConfig, configOf } from "../../runtime/config/load.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
@@ -69,8 +69,8 @@ export async function connectAndRegister(
   options: SessionOptions,
   platform: Platform,
 ): Promise<{ readonly first: FirstConnection; readonly settings: SessionSettings }> {
-  const { security, name, task, schedulerFile, config = currentConfig(), hasHeartbeatThread = true } =
-    options;
+  const { security, name, task, schedulerFile, hasHeartbeatThread = true } = options;
+  const config = configOf(options.config);
   announceConfig(config, "client");
   applyErrorLength(config);
   const heartbeatMs = config.milliseconds(HEARTBEAT) ?? HEARTBEAT_MS;

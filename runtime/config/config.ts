@@ -239,5 +239,20 @@ export function shown(value: unknown): string {
   return text.length > 80 || text.includes("\\n") ? `a long ${typeof value}` : text;
 }
 
-/** Validator for a `config` option. */
-export const CONFIG: Validator = instanceOf(Config, "a Config, such as loadConfig returns");
+/**
+ * The value of a `config` option: a whole {@linkcode Config}, or a plain object of settings that override the
+ * default configuration, such as `{ "distributed.worker.tasks-per-thread": 10 }`. Names may be dotted or
+ * nested.
+ */
+export type ConfigOption = Config | Readonly<Record<string, unknown>>;
+
+/** Validator for an argument that must be a {@linkcode Config}. */
+export const WHOLE_CONFIG: Validator = instanceOf(Config, "a Config, such as loadConfig returns");
+
+/** Validator for a {@linkcode ConfigOption}. */
+export const CONFIG: Validator = {
+  wanted: "a plain object of settings, or a Config",
+  accepts: (value) =>
+    value instanceof Config ||
+    (RECORD.accepts(value) && [Object.prototype, null].includes(Object.getPrototypeOf(value))),
+};

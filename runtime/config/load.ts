@@ -6,7 +6,7 @@
  */
 
 import { checkStrictKeys, ineffectiveSettings } from "./unknown_settings.ts";
-import { Config } from "./config.ts";
+import { Config, type ConfigOption } from "./config.ts";
 import { ConfigError } from "./errors.ts";
 import { PATH, RECORD, type Validator } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
@@ -185,6 +185,18 @@ export function currentConfig(): Config {
 }
 
 /**
+ * Returns the configuration that a `config` option stands for.
+ *
+ * @param base The default, which plain settings override. Default: Dask's files and environment variables.
+ * @throws {ConfigError} As {@linkcode loadConfig}.
+ */
+export function configOf(option: ConfigOption | undefined, base?: Config): Config {
+  if (option instanceof Config) return option;
+  if (option === undefined) return base ?? currentConfig();
+  return base?.with(option) ?? loadConfig({ settings: option });
+}
+
+/**
  * Applies the logging settings of `config`, and logs once which settings have no effect and which sources
  * could not be read.
  *
@@ -201,7 +213,10 @@ export function announceConfig(config: Config, role: "client" | "scheduler" | "w
   if (useless !== undefined) logOnce(useless, (text) => logger.warning(text));
   const unread = unreadPlaces(config);
   if (unread === undefined) return;
-  logOnce(`Configuration not read, because permission is missing: ${unread}`, (text) => logger.info(text));
+  // Running without access to the environment is the normal way to start a role, so it is no news. The errors
+  // that an unread variable can cause list the unread sources themselves.
+  const level = config.unread.every(({ flag }) => flag.startsWith("--allow-env")) ? "debug" : "info";
+  logOnce(`Configuration not read, because permission is missing: ${unread}`, (text) => logger[level](text));
 }
 
 /** Lists the sources that could not be read, with the flags to add; `undefined` if all were read. */

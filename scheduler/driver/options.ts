@@ -7,7 +7,7 @@
 import { defaultScheme, listenEndpoint, type Place } from "../../comm/core/plaintext_policy.ts";
 import { blockedHandlers } from "../../comm/core/settings.ts";
 import { withConfigured } from "../../comm/core/options_from_config.ts";
-import { CONFIG, type Config } from "../../runtime/config/config.ts";
+import { CONFIG, type Config, type ConfigOption } from "../../runtime/config/config.ts";
 import { type FullLinkLimits, type LinkLimits, linkLimits } from "../../comm/core/limits/limits.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { checkHttpOptions, HTTP_OPTIONS, type HttpOptions } from "../../comm/http/options.ts";
@@ -129,7 +129,7 @@ export interface SchedulerOptions extends HttpOptions {
   /** Cancels the start-up when aborted. */
   signal?: AbortSignal;
   /** Configuration. Default: Dask's files and environment variables, as far as permissions allow. */
-  config?: Config;
+  config?: ConfigOption;
 }
 
 /** {@linkcode SchedulerOptions} with all defaults filled in. */

@@ -117,7 +117,7 @@ function startRestart(
   const nannies: Promise<void>[] = [];
   const closed: string[] = [];
   const workers = host.state.members();
-  logger.info(`Restarting ${workers.length} workers and releasing all keys (stimulus_id='${stimulusId}')`);
+  logger.info(`Restarting ${workers.length} workers and releasing all keys`);
   host.driver.handle([{ op: "cancel-all", stimulusId }]);
   const removal = { op: "remove-worker", expected: true, announce: false, stimulusId } as const;
   for (const { address, name, nanny } of workers) {
@@ -168,7 +168,7 @@ export async function restartWorkers(
   const chosen = workers === null
     ? members
     : members.filter(({ address, name }) => workers.includes(address) || workers.includes(name));
-  logger.info(`Restarting ${chosen.length} workers (stimulus_id='${stimulusId}')`);
+  logger.info(`Restarting ${chosen.length} workers`);
   using deadline = new RestartDeadline(timeout, signal, clock);
   const outcomes = await Promise.all(chosen.map(async ({ address, nanny }) => {
     if (nanny !== null) {

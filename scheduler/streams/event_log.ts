@@ -38,9 +38,9 @@ export function logEvent(event: SchedulerEvent): void {
       return logger.info(`Register worker addr: ${event.worker} name: ${event.name}`);
     case "worker-removed":
       logger.info(
-        `Remove worker addr: ${event.worker} name: ${event.name} (stimulus_id='${event.stimulusId}')`,
+        `Remove worker addr: ${event.worker} name: ${event.name}`,
       );
-      return logLoss(event.worker, event.loss, event.stimulusId);
+      return logLoss(event.worker, event.loss);
     case "worker-silent":
       return logger.warning(
         `Worker failed to heartbeat for ${event.seconds.toFixed(0)}s; ` +
@@ -53,8 +53,8 @@ export function logEvent(event: SchedulerEvent): void {
     case "worker-lacking":
       return logger.warning(`Worker ${event.worker} lacks ${event.count} results that it should have`);
     case "retire-begun":
-      return logger.info(
-        `Retire worker addresses (stimulus_id='${event.stimulusId}') ${event.workers.join(", ")}`,
+      return logger.debug(
+        `Retire worker addresses ${event.workers.join(", ")}`,
       );
     case "worker-retiring":
       return logger.info(`Retiring worker ${event.worker}; ${progress(event.unsafe)}`);
@@ -64,11 +64,11 @@ export function logEvent(event: SchedulerEvent): void {
           `suitable workers to receive them${
             event.reason === undefined ? "" : ` (${event.reason})`
           }. The worker ` +
-          `will not be retired (stimulus_id='${event.stimulusId}')`,
+          `will not be retired`,
       );
     case "worker-retired":
-      if (event.close) logger.info(`Closing worker ${event.worker}`);
-      return logger.info(`Retired worker ${event.worker} (stimulus_id='${event.stimulusId}')`);
+      if (event.close) logger.debug(`Closing worker ${event.worker}`);
+      return logger.info(`Retired worker ${event.worker}`);
     case "client-waits":
       return logger.warning(
         event.client === FIRE_AND_FORGET
@@ -98,7 +98,7 @@ function progress(unsafe: number): string {
   return unsafe === 0 ? "no unique keys need to be moved away." : `${unsafe} keys are being moved away.`;
 }
 
-function logLoss(address: Address, loss: WorkerLoss, stimulusId: string): void {
+function logLoss(address: Address, loss: WorkerLoss): void {
   for (const { key, deaths } of loss.givenUp) {
     logger.error(
       `Task ${keyText(key)} marked as failed because ${deaths} workers died while trying to run it`,
@@ -107,20 +107,19 @@ function logLoss(address: Address, loss: WorkerLoss, stimulusId: string): void {
   if (loss.recomputed.length > 0) {
     logger.warning(
       `Removing worker '${address}' caused the cluster to lose already computed task(s), which will be ` +
-        `recomputed elsewhere: ${listed(loss.recomputed)} (stimulus_id='${stimulusId}')`,
+        `recomputed elsewhere: ${listed(loss.recomputed)}`,
     );
   }
   if (loss.lost.length > 0) {
     logger.error(
       `Removing worker '${address}' caused the cluster to lose scattered data, which can't be recovered: ` +
-        `${listed(loss.lost)} (stimulus_id='${stimulusId}')`,
+        `${listed(loss.lost)}`,
     );
   }
   if (loss.cancelled.length > 0) {
     logger.error(
       `Removing worker '${address}' caused the cluster to lose already computed task(s), which can't be ` +
-        `recomputed, as scattered data that they need is lost: ${listed(loss.cancelled)} ` +
-        `(stimulus_id='${stimulusId}')`,
+        `recomputed, as scattered data that they need is lost: ${listed(loss.cancelled)}`,
     );
   }
 }
@@ -145,7 +144,6 @@ const IPV6_ONLY =
  * @param isGuessed Whether the contact address was detected rather than configured.
  */
 export function announceAddress(listenAddress: Address, contactAddress: Address, isGuessed: boolean): void {
-  logger.info(`State start`);
   logger.info(`  Scheduler at: ${contactAddress.padStart(26)}`);
   if (listenAddress === contactAddress) return;
   logger.info(`  Listening on: ${listenAddress.padStart(26)}`);

@@ -15,7 +15,8 @@ Deno.test("Worker logs each failed run of a task: key, attempt, function, argume
   const future = client.with({ retries: 1 }).submit(divide, 7, { rows: [input] });
   await future.exception();
   const text = log.lines.join("\n");
-  assertEquals(text.match(/Compute Failed/g)?.length, 2);
+  assertEquals(text.match(/Compute Failed/g)?.length, 1);
+  assertMatch(text, /Attempt 1 of at most 2 of task divide-\w+ failed: RangeError\("no 7"\)$/m);
   assertMatch(text, new RegExp(`Key: +${future.key}\\n +Attempt: +2\\n +Function: +divide\\n`));
   assertMatch(
     text,

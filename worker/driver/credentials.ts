@@ -8,7 +8,7 @@
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
 import { commOptions } from "../../comm/core/options_from_config.ts";
-import { currentConfig } from "../../runtime/config/load.ts";
+import { configOf } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/certificate_watcher.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "./options.ts";
@@ -35,7 +35,8 @@ export class WorkerCredentials implements AsyncDisposable {
    * @throws {SecurityError | ConfigError} If `security`, a setting or a file is invalid.
    */
   static async load(options: WorkerOptions): Promise<WorkerCredentials> {
-    const { security, schedulerSni, config = currentConfig() } = options;
+    const { security, schedulerSni } = options;
+    const config = configOf(options.config);
     const links = {
       ...await commOptions(security, "worker", config),
       schedulerSni,

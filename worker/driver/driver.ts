@@ -6,7 +6,8 @@
  */
 
 import { StringMap } from "../../internal/collections/string_map.ts";
-import { describeFunction, logFailure } from "./failure_log.ts";
+import { FailureLog } from "./failure_log.ts";
+import { describeFunction } from "./failure_text.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -27,7 +28,13 @@ import { gatherFault } from "../../comm/rpc/gather_failure.ts";
 import type { Results } from "../../comm/rpc/gather_from_workers.ts";
 import type { Actors } from "../actors/actors.ts";
 import { bandwidthAfter } from "./bandwidth.ts";
-import type { ExecutionOutcome, ExecutionRequest, Executor, Threads } from "../executor/executor.ts";
+import type {
+  ExecutionFailure,
+  ExecutionOutcome,
+  ExecutionRequest,
+  Executor,
+  Threads,
+} from "../executor/executor.ts";
 import { TaskPermissionError } from "../executor/processes/permission_error.ts";
 import { RECYCLED_BYTES_MIN } from "../../internal/v8/shared_memory.ts";
 import { withoutFrames } from "../../internal/v8/stack_filter.ts";
@@ -118,8 +125,10 @@ export class WorkerDriver {
   readonly fine: FineMetrics = new FineMetrics();
   /** Run times of task functions, on the scheduler's clock. */
   readonly #profile: TimeProfile = new TimeProfile();
+  readonly #failures: FailureLog;
 
   constructor(parts: WorkerDriverParts) {
+    this.#failures = FailureLog.acquire(parts.clock);
     this.#parts = parts;
     this.executor = parts.executor;
     this.bandwidth = parts.settings.bandwidth;
@@ -196,6 +205,7 @@ export class WorkerDriver {
 
   /** Stops the timer. Later outcomes are ignored. */
   close(): void {
+    if (!this.#isClosed) this.#failures.release();
     this.#isClosed = true;
     this.#cancelTimer?.();
     this.#inputs.clear();
@@ -408,6 +418,18 @@ export class WorkerDriver {
     return { op: "execution-withdrawn", key, run_id, stimulus_id: this.stimulusId("execution-withdrawn") };
   }
 
+  #logFailure(failure: ExecutionFailure): void {
+    const task = this.#parts.state.executingTask(failure.key);
+    if (this.#isClosed || task === undefined || !isNative(task.runSpec)) return;
+    const run = {
+      ...failure,
+      ...task,
+      runSpec: task.runSpec,
+      body: this.executor.functionBody(task.runSpec[0]),
+    };
+    this.#failures.add(run, this.#parts.settings.showsArguments);
+  }
+
   #stimulusFor(outcome: ExecutionOutcome, stimulusId: string): Stimulus {
     const { key, runId } = outcome;
     if (outcome.kind === "withdrawn") {
@@ -427,12 +449,8 @@ export class WorkerDriver {
     this.fine.ran(outcome);
     if (outcome.kind === "failure") {
       this.failedRuns++;
-      const task = this.#parts.state.executingTask(key);
-      if (task !== undefined) {
-        const log = () => logFailure(outcome, task, this.executor, this.#parts.settings.showsArguments);
-        if (spans === undefined) log();
-        else spans.within(key, log);
-      }
+      if (spans === undefined) this.#logFailure(outcome);
+      else spans.within(key, () => this.#logFailure(outcome));
       spans?.end(key, outcome.exceptionText);
       return {
         op: "execute-failure",

@@ -1,150 +1,115 @@
 /**
- * Writes failed tasks to the worker's log, as Dask's workers do (`distributed/worker.py`, "Compute Failed").
+ * Logs failed tasks without flooding the log. One bug or outage can fail thousands of tasks, so an error is
+ * logged once, and its repetitions are counted.
  *
  * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
-import { sum } from "../../internal/sum.ts";
-import { isRecord } from "../../protocol/messages/types/field_validators.ts";
-import { decodeSteps, type FusedStep } from "../../protocol/messages/types/fused_steps.ts";
-import { isNative, type NativeSpec, type RunSpec } from "../../protocol/messages/types/run_spec.ts";
-import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { deserializeArguments, typenameOf } from "../../protocol/values/serialize.ts";
-import type { ExecutionFailure, Executor } from "../executor/executor.ts";
-import { fillPlaces, placeAt } from "../executor/substitute_dependencies.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import {
+  describeAttempt,
+  describeFailure,
+  describeFunction,
+  type FailedRun,
+  oneLine,
+} from "./failure_text.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Maximum number of characters of a task's arguments in the log. */
-const ARGUMENTS_MAX = 1000;
+/** Milliseconds between two reports of the counts. */
+const PERIOD_MS = 30_000;
 /**
- * Arguments larger than this many bytes are not decoded for the log. Typed arrays have a separate, higher
- * limit, because decoding only copies them.
+ * Maximum number of different errors that are logged for one kind of failure. Messages often differ only in
+ * an argument of the task, such as a URL.
  */
-const BYTES_MAX = 100_000;
-const BUFFER_BYTES_MAX = 16_000_000;
+const ERRORS_MAX = 5;
 
-/** A failed task. */
-export interface FailedTask {
-  /** The function and its arguments. */
-  readonly runSpec: RunSpec;
-  /** Attempt number, starting at 1. */
-  readonly attempt: number;
+/** The failures of one function with one class of error, either with or without retries left. */
+interface Kind {
+  /** What is counted, such as `failed attempts of crawl`. */
+  readonly title: string;
+  /** Texts of the errors that were logged. */
+  readonly logged: Set<string>;
+  /** Number of failures since the last report that were not logged. */
+  count: number;
+  /** Text of the latest error in this period; undefined if there was none. */
+  latest: string | undefined;
 }
 
-/**
- * Logs a failure.
- *
- * @param showsArguments Whether arguments are shown (`distributed.worker.log-arguments`).
- */
-export function logFailure(
-  { key, exceptionText, tracebackText }: ExecutionFailure,
-  { runSpec, attempt }: FailedTask,
-  executor: Executor,
-  showsArguments: boolean,
-): void {
-  if (!isNative(runSpec)) return;
-  const body = executor.functionBody(runSpec[0]);
-  const lines = [
-    "Compute Failed",
-    `Key:       ${key}`,
-    `Attempt:   ${attempt}`,
-    `Function:  ${describeFunction(body)}`,
-    ...showsArguments ? [`Arguments: ${formatArguments(runSpec, isFused(body))}`] : [],
-    `Exception: ${exceptionText}`,
-    tracebackText,
-    ...tracebackText.includes("task:")
-      ? ["(Lines in task:… count from the start of the function as it was sent)"]
-      : [],
-  ];
-  logger.warning(lines.join("\n"), { key, attempt });
-}
+/** The failure log of a process. Its workers share one, because they write to the same stderr. */
+export class FailureLog {
+  /** Each process has one clock, also in a simulation. */
+  static readonly #ofProcess = new WeakMap<Clock, FailureLog>();
+  readonly #clock: Clock;
+  readonly #kinds = new Map<string, Kind>();
+  #users = 0;
+  #cancelTimer: (() => void) | undefined;
 
-/** Caches function names by body. The profiler looks one up after every task that takes 1 ms or more. */
-const names = new WeakMap<Uint8Array, string>();
-
-/** Returns the name of a serialized function, or `"unknown"`. */
-export function describeFunction(body: Uint8Array | undefined): string {
-  if (body === undefined) return "unknown";
-  let name = names.get(body);
-  if (name === undefined) {
-    const fields = tryDecode(body);
-    name = isRecord(fields) && typeof fields["name"] === "string" ? fields["name"] : "unknown";
-    names.set(body, name);
+  private constructor(clock: Clock) {
+    this.#clock = clock;
   }
-  return name;
-}
 
-function isFused(body: Uint8Array | undefined): boolean {
-  const fields = body && tryDecode(body);
-  return isRecord(fields) && fields["kind"] === "fused";
-}
-
-/** Decodes MessagePack; returns undefined if the bytes are invalid. */
-function tryDecode(bytes: Uint8Array): unknown {
-  try {
-    return decodeMsgpack(bytes);
-  } catch {
-    return undefined;
+  /** Returns the log of the process that has this clock. The caller must call `release` once. */
+  static acquire(clock: Clock): FailureLog {
+    const log = FailureLog.#ofProcess.get(clock) ?? new FailureLog(clock);
+    FailureLog.#ofProcess.set(clock, log);
+    log.#users++;
+    return log;
   }
-}
 
-function formatArguments(spec: NativeSpec, hasSteps: boolean): string {
-  const [, , references, carried] = spec;
-  const text = describeArguments(spec, hasSteps);
-  const parts = [text.length > ARGUMENTS_MAX ? `${text.slice(0, ARGUMENTS_MAX)}…` : text];
-  if (references.length > 0) {
-    parts.push(`with the results of ${references.slice(0, 10).map(([name]) => name).join(", ")}`);
+  /** Logs a failed run, or counts it. An attempt with retries left takes one line. */
+  add(run: FailedRun, showsArguments: boolean): void {
+    const { key, attempt, exceptionText: text } = run;
+    const hasRetries = attempt <= run.retries;
+    const kind = this.#kindOf(run, hasRetries);
+    kind.latest = text;
+    this.#cancelTimer ??= this.#clock.timer(PERIOD_MS, () => this.#endPeriod());
+    if (kind.logged.has(text) || kind.logged.size === ERRORS_MAX) {
+      kind.count++;
+      return;
+    }
+    kind.logged.add(text);
+    logger.warning(hasRetries ? describeAttempt(run) : describeFailure(run, showsArguments), {
+      key,
+      attempt,
+    });
   }
-  if (carried !== undefined) {
-    parts.push(`with ${sum(carried[1], ([count]) => count)} small results from the scheduler`);
-  }
-  return parts.join(", ");
-}
 
-/**
- * Formats a task's arguments. Arguments that are results of other tasks are shown as null, because their
- * numeric placeholders would be misleading.
- */
-function describeArguments([, args, references, carried]: NativeSpec, hasSteps: boolean): string {
-  const [body, all] = args instanceof Uint8Array ? [args, args.length] : [args.frames[0], args.nbytes];
-  if ((body?.length ?? 0) > BYTES_MAX || all > BUFFER_BYTES_MAX) return `(${all} bytes)`;
-  try {
-    const seen = new Set<unknown>();
-    const values = deserializeArguments(args, ({ key }) => ({ actor: key }));
-    for (const [, ...path] of references) placeAt(values, path, null);
-    fillPlaces(values, carried?.[1] ?? [], () => null);
-    const lists = hasSteps ? [values[0], ...decodeSteps(values[1]).map(argumentsOfStep)] : [values];
-    return lists.map((list) => JSON.stringify(list, (_, value) => forJson(value, seen))).join(", then ");
-  } catch {
-    return "(unreadable)"; // undecodable arguments may be why the task failed
+  /** Ends one worker's use of the log. After the last worker, the remaining counts are reported. */
+  release(): void {
+    if (--this.#users > 0) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    for (const kind of this.#kinds.values()) report(kind);
+    this.#kinds.clear();
+  }
+
+  #kindOf({ runSpec: [hash], body, exceptionText }: FailedRun, hasRetries: boolean): Kind {
+    const id = `${hash} ${hasRetries} ${exceptionText.split("(", 1)[0]}`; // `RangeError("…")`
+    let kind = this.#kinds.get(id);
+    if (kind === undefined) {
+      const title = `${hasRetries ? "attempts" : "tasks"} of ${describeFunction(body)}`;
+      this.#kinds.set(id, kind = { title, logged: new Set(), count: 0, latest: undefined });
+    }
+    return kind;
+  }
+
+  /** Reports the counts. A kind that did not occur in this period is forgotten, and so is logged anew. */
+  #endPeriod(): void {
+    for (const [id, kind] of this.#kinds) {
+      if (kind.latest === undefined) this.#kinds.delete(id);
+      else report(kind);
+    }
+    this.#cancelTimer = this.#kinds.size === 0
+      ? undefined
+      : this.#clock.timer(PERIOD_MS, () => this.#endPeriod());
   }
 }
 
-function argumentsOfStep([, encoded, places]: FusedStep): unknown[] {
-  const values = deserializeArguments(encoded);
-  for (const path of places) placeAt(values, path, null);
-  return values;
-}
-
-/**
- * A `JSON.stringify` replacer. It expands each object only once, so the work is bounded by the input size.
- */
-function forJson(value: unknown, seen: Set<unknown>): unknown {
-  if (typeof value === "bigint") return `${value}n`;
-  if (typeof value === "string") return value.slice(0, ARGUMENTS_MAX);
-  if (value === undefined || (typeof value === "number" && !Number.isFinite(value))) return String(value);
-  if (typeof value !== "object" || value === null) return value;
-  if (seen.has(value)) return "(as before)";
-  seen.add(value);
-  if (value instanceof RegExp) return String(value).slice(0, ARGUMENTS_MAX);
-  // Return an object instead of a formatted string, because `name` and `message` may not be strings.
-  if (value instanceof Error) return { name: value.name, message: value.message };
-  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) {
-    return `(${typenameOf(value)} of ${value.byteLength} bytes)`;
-  }
-  if (value instanceof Map || value instanceof Set) return { [typenameOf(value)]: [...value] };
-  // Show a sparse array as an object: its length can be huge although it has few elements.
-  return Array.isArray(value) && Object.keys(value).length !== value.length ? { ...value } : value;
+function report(kind: Kind): void {
+  const { title, count, latest = "" } = kind;
+  if (count > 0) logger.warning(`Further ${title} failed: ${count}, the latest with ${oneLine(latest)}`);
+  kind.count = 0;
+  kind.latest = undefined;
 }

@@ -6,7 +6,7 @@
 
 import { blockedHandlers, compressionFrom } from "../../comm/core/settings.ts";
 import { type FullLinkLimits, type LinkLimits, linkLimits } from "../../comm/core/limits/limits.ts";
-import { CONFIG, type Config } from "../../runtime/config/config.ts";
+import { CONFIG, type Config, type ConfigOption } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { HTTP_OPTIONS, type HttpOptions } from "../../comm/http/options.ts";
 import {
@@ -45,7 +45,7 @@ export const RETIRE_TIMEOUT_MS = 10_000;
 export const THREADS: Validator = whole(1, NTHREADS_MAX);
 
 /** Validator for `tasksPerThread`. Bounded, because each concurrent task holds its inputs in memory. */
-const TASKS_PER_THREAD: Validator = whole(1, 1000);
+export const TASKS_PER_THREAD: Validator = whole(1, 1000);
 
 /** Validator for `memoryLimit`. */
 export const MEMORY_LIMIT: Validator = {
@@ -83,6 +83,7 @@ export const WORKER_OPTIONS: Validators<WorkerOptions> = {
   ...HTTP_OPTIONS,
   nthreads: THREADS,
   tasksPerThread: TASKS_PER_THREAD,
+  localCluster: oneOf("threads", "processes"),
   threadHeap: THREAD_HEAP,
   loopChecks: BOOLEAN,
   name: NAME,
@@ -119,6 +120,11 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
    * `distributed.worker.tasks-per-thread`, 1.
    */
   tasksPerThread?: number;
+  /**
+   * Set by `LocalCluster`: whether the worker runs in the program's own process or in a child process. It
+   * only selects the advice in errors about missing permissions.
+   */
+  localCluster?: "threads" | "processes";
   /**
    * JavaScript heap limit of each task thread or process: bytes, or a string such as `"4GiB"`. A task that
    * exceeds it fails. The contents of typed arrays do not count. Default: `distributed.worker.thread-heap`, 2
@@ -216,7 +222,7 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
    */
   validate?: boolean;
   /** Configuration. Default: Dask's files and environment variables, as far as permissions allow. */
-  config?: Config;
+  config?: ConfigOption;
 }
 
 /** {@linkcode WorkerOptions} with all defaults filled in. */

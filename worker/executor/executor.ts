@@ -254,6 +254,8 @@ export interface ExecutorOptions {
   readonly nthreads: number;
   /** Maximum number of asynchronous tasks that run concurrently in a thread. Default: 1. */
   readonly tasksPerThread?: number;
+  /** Where the worker runs, if it belongs to a program's local cluster. */
+  readonly localCluster?: "threads" | "processes" | undefined;
   /** Address of the worker, for `currentTask().worker`. Default: none. */
   readonly address?: Address;
   /** Whether stop checks are inserted into functions, so that loops can be interrupted. Default: true. */

@@ -58,6 +58,8 @@ export interface TaskSettings {
   readonly errorLength: number;
   /** Settings of the sampling profiler; undefined if it is off. */
   readonly sampling: Sampling | undefined;
+  /** See {@linkcode ExecutorOptions.localCluster}. */
+  readonly localCluster?: "threads" | "processes";
   /** Permissions of the tasks; absent if they have the worker's. */
   readonly permissions?: GivenPermissions;
 }
@@ -79,6 +81,7 @@ export function settingsOf(options: ExecutorOptions): TaskSettings {
     garbageBytes: memoryBytes && Math.max(memoryBytes * GARBAGE_SHARE / nthreads, GARBAGE_BYTES_MIN),
     errorLength: messageMax,
     sampling: options.sampling,
+    ...options.localCluster !== undefined && { localCluster: options.localCluster },
   };
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { applyErrorLength } from "../../comm/core/settings.ts";
-import { announceConfig, currentConfig } from "../../runtime/config/load.ts";
+import { announceConfig, configOf } from "../../runtime/config/load.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import { showAs } from "../../internal/inspect.ts";
@@ -65,8 +65,9 @@ export class Nanny implements AsyncDisposable {
     if (address !== undefined) checkArgument("Nanny.start", "address", address, SCHEDULER);
     checkOptions("Nanny.start", options, NANNY_OPTIONS);
     needsDeno("Nanny.start");
-    announceConfig(options.config ?? currentConfig(), "worker");
-    return new Nanny(await startNanny(address, options));
+    const config = configOf(options.config);
+    announceConfig(config, "worker");
+    return new Nanny(await startNanny(address, { ...options, config }));
   }
 
   /**
@@ -159,7 +160,7 @@ export async function startNanny(
   given: NannyOptions,
   ahead?: WaitingProcess,
 ): Promise<NannyShell> {
-  const { config = currentConfig() } = given;
+  const config = configOf(given.config);
   const options = { ...given, config };
   // These calls only validate the options, so that errors are thrown before a process is spawned.
   lifetimeOf(options, config);

@@ -14,7 +14,7 @@ import { SchedulerSearch } from "../../comm/core/scheduler_discovery.ts";
 import { commOptions } from "../../comm/core/options_from_config.ts";
 import { startWithRetries } from "../../comm/core/startup_retry.ts";
 import type { Config } from "../../runtime/config/config.ts";
-import { currentConfig, recipeOf } from "../../runtime/config/load.ts";
+import { configOf, recipeOf } from "../../runtime/config/load.ts";
 import { getLogger, relayedLine } from "../../runtime/config/logging.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
@@ -148,7 +148,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     platform: Platform,
     timeout: number,
   ): Promise<NannyShell> {
-    const { config = currentConfig(), signal } = options;
+    const { signal } = options;
+    const config = configOf(options.config);
     const launch = await launchOf(options, config);
     const modules = { ...nannyPreloads(options), signal };
     const preloads = await preloadPlugins<PluginNanny>(modules, config, "distributed.nanny", logger);

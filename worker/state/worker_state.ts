@@ -142,10 +142,13 @@ export class WorkerState {
   }
 
   /** Returns the run spec and attempt number of a running task. */
-  executingTask(key: Key): { readonly runSpec: RunSpec; readonly attempt: number } | undefined {
+  executingTask(
+    key: Key,
+  ): { readonly runSpec: RunSpec; readonly attempt: number; readonly retries: number } | undefined {
     const ts = this.#machine.tasks.get(key);
     if (ts === undefined || ts.run === null || !ts.isRunning()) return undefined;
-    return { runSpec: ts.run.spec, attempt: ts.run.attempt };
+    const { spec: runSpec, attempt, annotations: { retries } } = ts.run;
+    return { runSpec, attempt, retries: typeof retries === "number" ? retries : 0 };
   }
 
   /** Yields the key and size of each result on this worker. */

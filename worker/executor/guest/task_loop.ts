@@ -527,7 +527,7 @@ export class TaskLoop<Large> {
     job.fn?.ran(stop - job.start);
     if (isReschedule(error)) this.#outcomes.empty(job.slot, OutcomeKind.rescheduled);
     else {
-      explainPermissionError(error, this.#settings.permissions);
+      explainPermissionError(error, this.#settings.permissions, this.#settings.localCluster);
       explainImportError(error);
       this.#outcomes.failure(job.slot, job.start, stop, error);
     }

@@ -8,7 +8,7 @@
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PACKAGE } from "../../../../internal/modules/package_files.ts";
-import type { GivenPermissions } from "../../task_settings.ts";
+import type { GivenPermissions, TaskSettings } from "../../task_settings.ts";
 
 /** Matches Deno's error message for a missing permission. */
 const MISSING = /Requires (\w+) access(?: to "([^"\n]*)")?, run again with the --allow-\w+ flag/g;
@@ -30,14 +30,22 @@ const OWN = PACKAGE.protocol === "file:" ? fileURLToPath(PACKAGE).replace(/(.)[/
  * permission.
  *
  * @param given Permissions of the task; undefined for those of its worker.
+ * @param local Where the worker runs, if the user's program started it as part of a local cluster.
  */
-export function explainPermissionError(error: unknown, given: GivenPermissions | undefined): void {
+export function explainPermissionError(
+  error: unknown,
+  given: GivenPermissions | undefined,
+  local?: TaskSettings["localCluster"],
+): void {
   const explain = (name: string, value: string | undefined) => {
     const place = name === "read" && OWN !== undefined && isBelow(value, OWN) ? OWN : value;
     const access = `Requires ${name} access${place === undefined ? "" : ` to "${place}"`}`;
     const wanted = place === undefined
       ? name
       : `${name}=${/[^\w./:@~*\\-]/.test(place) ? `"${place}"` : place}`;
+    if (local !== undefined && given?.byClient !== true) {
+      return `${access}, ${localAdvice(name, wanted, given, local)}`;
+    }
     if (given === undefined) {
       return `${access}, which this worker lacks: add --allow-${wanted} to its flags, or to --deno-flags ` +
         "if it has a nanny";
@@ -55,6 +63,26 @@ export function explainPermissionError(error: unknown, given: GivenPermissions |
       (text) => text.replace(NO_NPM, () => `${explain("import", NPM_HOST)} (then tasks can read any file)`),
     );
   }
+}
+
+/**
+ * Says how to grant a permission on a local cluster. The flag is unrestricted, because child processes
+ * inherit no others.
+ */
+function localAdvice(
+  name: string,
+  wanted: string,
+  given: GivenPermissions | undefined,
+  local: TaskSettings["localCluster"],
+): string {
+  if (given !== undefined) {
+    return `which tasks of this LocalCluster lack: run your program with --allow-${name}, and add ${wanted} ` +
+      `to the option "taskPermissions" if you set it`;
+  }
+  if (name === "run" && local === "processes") {
+    return 'which worker processes do not inherit: start the LocalCluster without "processes"';
+  }
+  return `which your program lacks: add --allow-${name} to your deno command`;
 }
 
 /**

@@ -3,36 +3,23 @@ import type { FunctionHash, Key } from "../../protocol/messages/types/field_vali
 import type { InlinedInputs } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue } from "../../protocol/values/serialize.ts";
-import { captureLog } from "../../tests/support/logs.ts";
-import type { ExecutionFailure, Executor } from "../executor/executor.ts";
-import { logFailure } from "./failure_log.ts";
+import { describeFailure } from "./failure_text.ts";
 
 const broken = Uint8Array.of(0xdf, 1);
 
 function logOf(args: Uint8Array | Serialized, ...carried: [] | [InlinedInputs]): string {
-  const failure: ExecutionFailure = {
-    kind: "failure",
-    key: "x" as Key,
-    runId: 1,
-    error: serializeValue(null),
-    exceptionText: "Error('no')",
-    tracebackText: "",
-    start: 0,
-    stop: 0,
-    thread: 1,
-  };
-  const executor = { functionBody: () => broken } as Partial<Executor> as Executor;
-  const task = { runSpec: ["f" as FunctionHash, args, [], ...carried], attempt: 1 } as const;
-  return captureLog(() => logFailure(failure, task, executor, true)).join("\n");
+  const runSpec = ["f" as FunctionHash, args, [], ...carried] as const;
+  const error = { exceptionText: "Error('no')", tracebackText: "" };
+  return describeFailure({ key: "x" as Key, runSpec, body: broken, attempt: 1, retries: 0, ...error }, true);
 }
 
-Deno.test("logFailure tolerates undecodable functions and arguments", () => {
+Deno.test("describeFailure tolerates undecodable functions and arguments", () => {
   const text = logOf(broken);
   assertStringIncludes(text, "Function:  unknown");
   assertStringIncludes(text, "(unreadable)");
 });
 
-Deno.test("logFailure shows arguments that JSON cannot represent", () => {
+Deno.test("describeFailure shows arguments that JSON cannot represent", () => {
   const circle: unknown[] = [];
   circle.push(circle);
   const sparse = Object.assign([], { 4_000_000_000: 1 });
@@ -47,7 +34,7 @@ Deno.test("logFailure shows arguments that JSON cannot represent", () => {
   for (const [args, text] of cases) assertStringIncludes(logOf(serializeValue(args)), `Arguments: ${text}\n`);
 });
 
-Deno.test("logFailure mentions inlined inputs, which show as null in the arguments", () => {
+Deno.test("describeFailure mentions inlined inputs, which show as null in the arguments", () => {
   const text = logOf(serializeValue([null, null]), [Uint8Array.of(0x92, 1, 2), [[2, 0]]]);
   assertStringIncludes(text, "Arguments: [null,null], with 2 small results from the scheduler\n");
 });
