@@ -28,10 +28,10 @@ interface Shape {
 /** Metrics by name. */
 type Shapes = ReadonlyMap<string, Shape>;
 
-const PYTHONS = "about Python";
-const NO_PROC = "a role may not read `/proc`; a monitor of the machine has it";
-const NO_GC = "V8 does not say how long it collects garbage";
-const COUNT = "`promtool` refuses a gauge that ends so";
+const PYTHONS = "specific to Python";
+const NO_PROC = "needs access to `/proc`; use a host monitor";
+const NO_GC = "V8 does not report garbage collection time";
+const COUNT = "`promtool` rejects gauges that end in `_count`";
 
 /** Reasons why a metric of Dask is missing or different here, by name. */
 const NOTES: Readonly<Record<string, string>> = {
@@ -44,11 +44,11 @@ const NOTES: Readonly<Record<string, string>> = {
   process_max_fds: NO_PROC,
   dask_scheduler_gc_collection_seconds_total: NO_GC,
   dask_worker_gc_collection_seconds_total: NO_GC,
-  dask_scheduler_last_time_total: "a detail of Dask's own monitor",
+  dask_scheduler_last_time_total: "internal to Dask's system monitor",
   dask_scheduler_prefix_state_totals_total:
-    "would cost each change of state; `dask_scheduler_tasks_finished_total` and `…_erred_total` count the ends",
+    "too costly per transition; use `dask_scheduler_tasks_finished_total` and `…_erred_total`",
   dask_semaphore_average_pending_lease_time_s:
-    "`dask_semaphore_average_pending_lease_time_seconds`, as `promtool` wants it",
+    "`dask_semaphore_average_pending_lease_time_seconds`, as `promtool` requires",
   dask_worker_transfer_incoming_count: `\`dask_worker_transfers_incoming\`: ${COUNT}`,
   dask_worker_transfer_outgoing_count: `\`dask_worker_transfers_outgoing\`: ${COUNT}`,
 };
@@ -102,9 +102,9 @@ export function metricsPage(version: string, dask: Shapes, here: Shapes): [page:
   });
   const page = `# Metrics, compared with Dask's
 
-What \`/metrics\` of a scheduler and a worker have in \`distributed\` ${version}, and here.
+The Prometheus metrics of schedulers and workers, here and in Python's \`distributed\` ${version}.
 \`deno task docs metrics\` starts both and writes this page.
-[How to read them](monitoring.md#metrics).
+See [Monitoring](monitoring.md#metrics) for how to use them.
 
 | Dask | here | |
 |---|---|---|
@@ -112,7 +112,7 @@ ${rows.join("\n")}
 
 ## Only here
 
-| metric | by | |
+| Metric | Labels | Meaning |
 |---|---|---|
 ${others.join("\n")}
 

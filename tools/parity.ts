@@ -14,7 +14,7 @@ import { SCHEDULER_FLAGS } from "../cli/scheduler.ts";
 import { WORKER_FLAGS } from "../cli/worker.ts";
 import { builtIn, UNUSED } from "../runtime/config/defaults.ts";
 import { root } from "./package.ts";
-import { FLAGS, type Note, NOTES, SETTINGS, type State } from "./parity/notes.ts";
+import { DIFFERENT, FLAGS, type Note, NOTES, SETTINGS, type State } from "./parity/notes.ts";
 import {
   type Difference,
   DIFFERENCES,
@@ -25,6 +25,9 @@ import {
 import { printLine, run } from "./run.ts";
 
 const PAGE = new URL("docs/parity.md", root);
+
+/** Common start of all settings, which the page leaves out. */
+const SETTING_PREFIX = "distributed.";
 
 /** Dask's names, grouped by class, command or `configuration`, and Dask's version. */
 type Names = Readonly<Record<string, readonly string[]>> & { readonly version: string };
@@ -41,48 +44,59 @@ function flagNote(flags: Flags, name: string): Note {
   const bare = name.replace(/^--(no-)?/, "");
   const flag = flags[name.slice(2)] ?? flags[bare];
   if (flag === undefined) return ["absent", "refused as unknown"];
-  if (flag.refused === undefined) return ["same", flag.help];
-  if (name.startsWith("--no-")) return ["same", "it is so anyway"];
+  if (flag.refused === undefined) return supportedNote(name);
+  if (name.startsWith("--no-")) return ["needless", "accepted; the feature is always off"];
   const reason = FLAGS[name];
-  return reason === undefined ? ["absent", `refused by name: ${flag.refused}`] : ["needless", reason];
+  return reason === undefined ? ["absent", `refused: ${flag.refused}`] : ["needless", reason];
 }
 
 function settingNote(path: string): Note {
-  if (builtIn(path) !== undefined) return ["same", "counts"];
+  if (builtIn(path) !== undefined) return supportedNote(path);
   const reason = Object.entries(SETTINGS).find(([name]) => path === name || path.startsWith(`${name}.`))?.[1];
   if (reason !== undefined) return ["needless", reason];
   const isKnown = UNUSED.some((name) => path === name || path.startsWith(`${name}.`));
-  return ["absent", isKnown ? "has no effect, and a warning says so" : "is not read"];
+  return ["absent", isKnown ? "has no effect, and causes a warning" : "is not read"];
+}
+
+/** Returns the note of a flag or setting that has an effect. */
+function supportedNote(name: string): Note {
+  const difference = DIFFERENT[name];
+  return difference === undefined ? ["same", ""] : ["different", difference];
+}
+
+function noteOf(section: string, name: string): Note {
+  if (section === "configuration") return settingNote(`${SETTING_PREFIX}${name}`);
+  if (section === "dask scheduler") return flagNote(SCHEDULER_FLAGS, name);
+  if (section === "dask worker") return flagNote(WORKER_FLAGS, name);
+  const note = NOTES[section]?.[name];
+  if (note === undefined) throw new Error(`tools/parity/notes.ts has no entry for ${section}.${name}`);
+  return note;
+}
+
+/** Returns a section's table. Names with the same note share a row. */
+function table(section: string, all: readonly string[]): string {
+  const names = all.map((name) => name.replace(SETTING_PREFIX, "")).sort();
+  const groups = Map.groupBy(names, (name) => {
+    const [state, text] = noteOf(section, name);
+    return `${state} | ${text.replaceAll("|", "\\|")}`;
+  });
+  const rows = Array.from(groups, ([note, group]) => `| \`${group.join("`, `")}\` | ${note} |`);
+  return `## ${section}\n\n| Dask | Here | |\n|---|---|---|\n${rows.join("\n")}\n`;
 }
 
 /** Returns the content of the page. Throws if a name has no entry in `parity/notes.ts`. */
 export function parityPage({ version, ...names }: Names): string {
-  const counts: Record<State, number> = { same: 0, different: 0, needless: 0, absent: 0 };
-  const sections = Object.entries(names).map(([title, all]) => {
-    const rows = all.map((name) => {
-      const note = title === "configuration"
-        ? settingNote(name)
-        : title === "dask scheduler"
-        ? flagNote(SCHEDULER_FLAGS, name)
-        : title === "dask worker"
-        ? flagNote(WORKER_FLAGS, name)
-        : NOTES[title]?.[name];
-      if (note === undefined) throw new Error(`tools/parity/notes.ts has no entry for ${title}.${name}`);
-      counts[note[0]]++;
-      return `| \`${name}\` | ${note[0]} | ${note[1].replaceAll("|", "\\|")} |`;
-    });
-    return `## ${title}\n\n| Dask | here | |\n|---|---|---|\n${rows.join("\n")}\n`;
-  });
+  const tables = Object.entries(names).map(([section, all]) => table(section, all)).join("\n");
   return `# Parity with Dask
 
-Each public member of Dask's \`Client\`, \`Future\`, \`as_completed\`, \`LocalCluster\` and \`Security\`, each flag and
-each setting of \`distributed\` ${version}, and what it is here. \`deno task docs parity\` writes this page from
-the installed Python package: ${countsText(counts)}.
+The equivalent here of each public name, flag and setting of Python's \`distributed\` ${version}, as written by
+\`deno task docs parity\`: ${countsText(countStates(rowsOf(tables)))}.
 
-"Needless" is what is Python's own, deprecated by Dask, or replaced by a standard of the web. "Absent" is
-missing: a test fails if there is any.
+"Same" means the same behaviour, apart from [the language](python.md#coming-from-python). "Needless" means
+specific to Python, deprecated by Dask, or replaced by a web standard. "Absent" means missing without a
+reason, which fails a test. Settings are shown without the prefix \`${SETTING_PREFIX}\`.
 
-${sections.join("\n")}
+${tables}
 ${scenarioSection()}`;
 }
 
@@ -90,7 +104,7 @@ function countsText({ same, different, needless, absent }: Record<State, number>
   return `${same} the same, ${different} different, ${needless} needless, ${absent} absent`;
 }
 
-/** A row of the page. */
+/** One of Dask's names on the page. */
 interface Row {
   readonly section: string;
   readonly name: string;
@@ -102,8 +116,8 @@ function rowsOf(page: string): Row[] {
   let section = "";
   for (const line of page.split("\n")) {
     section = /^## (.*)$/.exec(line)?.[1] ?? section;
-    const [, name, state] = /^\| `([^`]+)` \| (same|different|needless|absent) \|/.exec(line) ?? [];
-    if (name !== undefined) rows.push({ section, name, state: state as State });
+    const [, names, state] = /^\| `([^|]+)` \| (same|different|needless|absent) \|/.exec(line) ?? [];
+    for (const name of names?.split("`, `") ?? []) rows.push({ section, name, state: state as State });
   }
   return rows;
 }
@@ -117,14 +131,16 @@ export function namesIn(page: string): Names {
   return { version, ...Object.fromEntries(sections) } as Names;
 }
 
-/** Counts the rows of a page by section and state. */
-export function countRows(page: string): Record<string, Record<State, number>> {
-  const counts: Record<string, Record<State, number>> = {};
-  for (const { section, state } of rowsOf(page)) {
-    const own = counts[section] ??= { same: 0, different: 0, needless: 0, absent: 0 };
-    own[state]++;
-  }
+function countStates(rows: readonly Row[]): Record<State, number> {
+  const counts = { same: 0, different: 0, needless: 0, absent: 0 };
+  for (const { state } of rows) counts[state]++;
   return counts;
+}
+
+/** Counts the names on a page by section and state. */
+export function countRows(page: string): Record<string, Record<State, number>> {
+  const sections = Map.groupBy(rowsOf(page), ({ section }) => section);
+  return Object.fromEntries(Array.from(sections, ([section, rows]) => [section, countStates(rows)]));
 }
 
 /** Returns the sections on how the scheduler's and the worker's state machines differ from Dask's. */
@@ -133,13 +149,12 @@ function scenarioSection(): string {
   const workerRows = differenceRows(WORKER_DIFFERENCES);
   return `## The scheduler's decisions
 
-\`tests/vectors/scheduler-state.json\` has ${SCENARIOS} recordings of Dask's scheduler: what clients and workers said, and
-after each message the answers, the transitions and the whole state. Replayed on this scheduler, ${
+\`tests/vectors/scheduler-state.json\` has ${SCENARIOS} recordings of Dask's scheduler, with its replies, transitions
+and state after each message. This scheduler reproduces ${
     SCENARIOS - rows.length
-  } are equal;
-these are not:
+  } of them exactly. These differ:
 
-| recording | Dask | here | where in Dask |
+| Recording | Dask | Here | Source in Dask |
 |---|---|---|---|
 ${rows.join("\n")}
 
@@ -148,10 +163,10 @@ The scheduler accepts a worker's claim to a replica only if it told the worker t
 
 ## A worker's decisions
 
-\`tests/vectors/worker-state.json\` has ${WORKER_SCENARIOS} recordings of Dask's workers, of the same kind. Replayed on a worker
-of this package, ${WORKER_SCENARIOS - workerRows.length} are equal; these are not:
+\`tests/vectors/worker-state.json\` has ${WORKER_SCENARIOS} such recordings of Dask's workers. A worker of this package
+reproduces ${WORKER_SCENARIOS - workerRows.length} of them exactly. These differ:
 
-| recording | Dask | here | where in Dask |
+| Recording | Dask | Here | Source in Dask |
 |---|---|---|---|
 ${workerRows.join("\n")}
 `;

@@ -7,7 +7,6 @@
 
 /** Modules that need an isolate of their own, because they measure its heap or register test hooks. */
 export const ISOLATED: readonly string[] = [
-  "tests/docs/manual_test.ts",
   "bench/allocations_test.ts",
   "protocol/framing/message_test.ts",
   "protocol/values/hostile_values_test.ts",

@@ -4,36 +4,32 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { MANUAL_PAGES, readPage } from "../../tools/manual_pages.ts";
 import { ExampleCluster, stepsOf } from "../support/docs/manual.ts";
 import { blocksOf, checkLines, checkOutput, isSelfContained, needsPython } from "../support/docs/markdown.ts";
-import { type Ran, runExamples } from "../support/docs/run_examples.ts";
+import { runExamples } from "../support/docs/run_examples.ts";
 
-let cluster: ExampleCluster;
-Deno.test.beforeAll(async () => void (cluster = await ExampleCluster.start()));
-Deno.test.afterAll(() => cluster[Symbol.asyncDispose]());
+const pages = await Promise.all(MANUAL_PAGES.map(async (name) => ({ name, text: await readPage(name) })));
 
-const programs: string[] = [];
-let ran: Promise<Map<string, Ran>> | undefined;
-
-for (const name of MANUAL_PAGES) {
-  const page = await readPage(name);
-
-  const own = blocksOf(page).filter(isSelfContained).map(({ text }) => text);
-  programs.push(...own);
-  if (own.length > 0) {
-    Deno.test(`docs/${name}: the self-contained programs print the documented output`, async () => {
-      const all = await (ran ??= runExamples(programs));
-      for (const program of own) {
-        const { stdout, error } = all.get(program) ?? { stdout: "", error: "it did not run" };
+Deno.test("The manual's self-contained programs print the documented output", async (t) => {
+  const programsOf = (page: string) => blocksOf(page).filter(isSelfContained).map(({ text }) => text);
+  const ran = await runExamples(pages.flatMap(({ text }) => programsOf(text)));
+  for (const { name, text } of pages) {
+    for (const [i, program] of programsOf(text).entries()) {
+      await t.step(`${name}, program ${i + 1}`, () => {
+        const { stdout, error } = ran.get(program) ?? { stdout: "", error: "it did not run" };
         assertEquals(error, undefined, `${program}\n${error}`);
         checkOutput(stdout, program);
-      }
-    });
+      });
+    }
   }
+});
 
-  const steps = stepsOf(page);
-  if (steps.length > 0 && !needsPython(steps)) { // tests/interop/guides.ts follows pages with Python
-    Deno.test(`docs/${name}: the commands and files behave as documented`, () => cluster.follow(steps));
+Deno.test("The manual's commands and files behave as documented, on the example cluster", async (t) => {
+  await using cluster = await ExampleCluster.start();
+  for (const { name, text } of pages) {
+    const steps = stepsOf(text);
+    // tests/interop/guides.ts follows the pages that need Python.
+    if (steps.length > 0 && !needsPython(steps)) await t.step(name, () => cluster.follow(steps));
   }
-}
+});
 
 Deno.test("checkOutput compares a program's output with the expected output in its comments", () => {
   const program = `console.log(1 + 1); // 2\nconsole.log("a"); // a…\n`;

@@ -27,35 +27,32 @@ export const DIFFERENCES: Readonly<Record<string, Difference & { readonly fields
   "cancel": {
     fields: ["messages"],
     source: "`scheduler.py:5794`, `stimulus_cancel`",
-    dask: "tells every client of the cluster which keys a client cancelled",
-    here:
-      "tells those who wanted them. Others don't know the keys, and with many clients each would hear of everything",
+    dask: "reports cancelled keys to all clients",
+    here: "reports them to the clients that wanted them",
   },
   "desires-unknown": {
     fields: ["messages"],
     source: "`scheduler.py:5883`, `report`",
-    dask: "tells all clients that want a result that it is there, when one more asks for it",
-    here: "tells the client that asks. The others know it since the result was made",
+    dask: "reports a finished result to all its clients when another one asks for it",
+    here: "reports it to the new client only",
   },
   "resubmit-in-memory": {
     fields: ["messages"],
     source: "`scheduler.py:4992`, `_create_taskstate_from_graph`",
-    dask: "tells all clients twice that a result is there, when one more submits its task",
-    here: "tells the client that submits, once",
+    dask: "reports a finished result twice to all clients when its task is resubmitted",
+    here: "reports it once, to the submitting client",
   },
   "scatter-lost": {
     fields: ["messages"],
     source: "`scheduler.py:8961`, `_task_to_report_msg`",
     dask: 'gives "already forgotten" as the reason why a scattered value is cancelled',
-    here: "gives the reason: which value was lost, with which worker",
+    here: "names the lost value and its worker",
   },
   "memory-error": {
     fields: ["messages", "transitions"],
     source: "`scheduler.py:3403`, `_add_to_processing`",
-    dask:
-      "fails a task with inputs larger than the worker's memory inside of another transition: its clients hear it " +
-      "twice, and its story has a step from a state in which it never was",
-    here: "makes two transitions, and tells it once",
+    dask: "fails a task with oversized inputs in a nested transition, and reports it twice",
+    here: "makes two transitions, and reports it once",
   },
 };
 
@@ -64,8 +61,8 @@ export const WORKER_SCENARIOS = 45;
 
 const CHOICE: Difference = {
   source: "`worker_state_machine.py:1588`, `_select_workers_for_gather`",
-  dask: "chooses among equal peers by its random numbers",
-  here: "chooses by others, so that not all workers ask the same peer",
+  dask: "picks randomly among equal peers",
+  here: "also spreads requests, but makes different picks",
 };
 
 /** The worker scenarios that are not replayed, by id. */
@@ -73,7 +70,7 @@ export const WORKER_DIFFERENCES: Readonly<Record<string, Difference>> = {
   "actor": {
     source: "`worker_state_machine.py:2404`, `_put_key_in_memory`",
     dask: "the state machine keeps the actor itself",
-    here: "the state machine has no values; what runs the tasks keeps actors",
+    here: "the executor keeps it",
   },
   "gather-failure": {
     source: "`worker_state_machine.py:3014`, `_handle_gather_dep_failure`",
@@ -82,8 +79,8 @@ export const WORKER_DIFFERENCES: Readonly<Record<string, Difference>> = {
   },
   "gather-message-limit": {
     source: "`worker_state_machine.py:1652`, `_select_keys_for_gather`",
-    dask: "asks first for those of equal priority that Python happens to sort first",
-    here: "asks in the order in which they were named",
+    dask: "fetches inputs of equal priority in Python's sort order",
+    here: "fetches them in the order given",
   },
   "gather-bytes-limit": CHOICE,
   "gather-busy-other-replica": CHOICE,
