@@ -4,9 +4,10 @@
  * @module
  */
 
+import { commandLine } from "./command_name.ts";
 import { UsageError } from "./flags.ts";
 import { printText, type RunningRole, VERSION } from "./run_as_process.ts";
-import { type Subcommand, SUBCOMMAND_USAGE } from "./subcommand.ts";
+import type { Subcommand } from "./subcommand.ts";
 import { CHECK } from "./check_connection.ts";
 import { DUMP } from "./dump.ts";
 import { EXPLAIN } from "./explain.ts";
@@ -15,8 +16,8 @@ import { STORY } from "./story.ts";
 import { STATUS } from "./status.ts";
 import { TOP } from "./top.ts";
 
-/** Commands by name. */
-const SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
+/** Commands by name. The `dask` command has them too. */
+export const SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
   status: STATUS,
   check: CHECK,
   explain: EXPLAIN,
@@ -41,8 +42,12 @@ export async function runClient(args: readonly string[]): Promise<RunningRole | 
 }
 
 function help(): string {
-  const width = Math.max(...Object.keys(SUBCOMMANDS).map((name) => name.length));
-  const lines = Object.entries(SUBCOMMANDS).map(([name, { about }]) => `  ${name.padEnd(width)}  ${about}`);
-  return `Usage: ${SUBCOMMAND_USAGE} COMMAND [OPTIONS] ADDRESS\n\nCommands:\n${lines.join("\n")}\n\n` +
-    `COMMAND --help lists the options of a command.\n`;
+  return `Usage: ${commandLine("COMMAND")} [OPTIONS] ADDRESS\n\n${commandList(SUBCOMMANDS)}`;
+}
+
+/** Returns the part of `--help` that lists commands. */
+export function commandList(commands: Readonly<Record<string, Pick<Subcommand, "about">>>): string {
+  const width = Math.max(...Object.keys(commands).map((name) => name.length));
+  const lines = Object.entries(commands).map(([name, { about }]) => `  ${name.padEnd(width)}  ${about}`);
+  return `Commands:\n${lines.join("\n")}\n\nCOMMAND --help lists the options of a command.\n`;
 }

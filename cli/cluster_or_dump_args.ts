@@ -14,7 +14,11 @@ export type ClusterOrDump =
   | { readonly dump: ClusterDump; readonly operand: string; readonly flags: ParsedFlags };
 
 const FROM: Flags = {
-  from: { type: "string", value: "FILE", help: 'Read a file written by "client dump", instead of ADDRESS' },
+  from: {
+    type: "string",
+    value: "FILE",
+    help: "Read a file written by the dump command, instead of ADDRESS",
+  },
 };
 
 /** Like {@linkcode parseCommand}, but also accepts `--from FILE` in place of an address. */

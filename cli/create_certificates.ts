@@ -11,6 +11,7 @@ import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { Authority, CA_LIFETIMES, type Pair } from "../security/material/certificate_authority.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
 import type { CertificateContent } from "../security/x509/issue_certificate.ts";
+import { commandLine } from "./command_name.ts";
 import { type Flags, helpText, type ParsedFlags, parseFlags, UsageError, wholeNumber } from "./flags.ts";
 import { printText, VERSION } from "./run_as_process.ts";
 
@@ -31,15 +32,15 @@ const FLAGS: Flags = {
   version: { type: "boolean", help: "Show the version and exit" },
 };
 
-const USAGE =
-  "deno run --allow-read=DIR --allow-write=DIR jsr:@dask/distributed/security/create [OPTIONS] DIR";
 const ABOUT =
   "Makes a CA and a certificate with its key for scheduler, workers and clients in the folder DIR.";
 
 /** Parses the command line and writes the certificate files. */
 export async function createCertificates(args: readonly string[]): Promise<undefined> {
   const flags = parseFlags(args, FLAGS);
-  if (flags.on["help"] === true) return void printText(helpText(USAGE, ABOUT, FLAGS));
+  if (flags.on["help"] === true) {
+    return void printText(helpText(`${commandLine("certs")} [OPTIONS] DIR`, ABOUT, FLAGS));
+  }
   if (flags.on["version"] === true) return void printText(`${VERSION}\n`);
   needsDeno("security/create");
   const [folder, more] = flags.positional;

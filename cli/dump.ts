@@ -18,6 +18,7 @@ import { canonicalKey, keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { similarKeys } from "../protocol/messages/types/similar_keys.ts";
 import { call } from "../comm/rpc/send_recv.ts";
 import { isTooLarge } from "../comm/rpc/split_requests.ts";
+import { shortCommand } from "./command_name.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { asciiJson } from "./json.ts";
 import { onlyMatch } from "./resolve_key_prefix.ts";
@@ -124,7 +125,7 @@ export async function readDump(path: string): Promise<ClusterDump> {
   const text = await runtime.readText(path);
   const isDump = text.slice(0, 100).includes(`"${FORMAT}"`);
   if (isDump) return JSON.parse(text);
-  throw new TypeError(`"${path}" is not a cluster dump: make one by "client dump FILE ADDRESS"`);
+  throw new TypeError(`"${path}" is not a cluster dump: make one by "${shortCommand("dump")} FILE ADDRESS"`);
 }
 
 /** Returns the dump's transitions for a task key or stimulus id, in the format of `get_story`. */

@@ -12,6 +12,7 @@ import type { TaskExplanation, TaskReason } from "../protocol/messages/types/clu
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { call } from "../comm/rpc/send_recv.ts";
+import { shortCommand } from "./command_name.ts";
 import { type ClusterDump, keyIn, placeIn } from "./dump.ts";
 import { parseClusterOrDump } from "./cluster_or_dump_args.ts";
 import { resolveKeyPrefix } from "./resolve_key_prefix.ts";
@@ -43,8 +44,8 @@ export async function fetchExplanation(question: CommandTarget, typed: string): 
   if (isPython(comm.peerInfo)) {
     throw new DistributedError(
       "PYTHON_SCHEDULER",
-      `The scheduler at "${comm.peerAddress}" is Dask's own, which can't explain a task: client story shows ` +
-        "what happened to it",
+      `The scheduler at "${comm.peerAddress}" is Dask's own, which can't explain a task: ` +
+        `${shortCommand("story")} shows what happened to it`,
     );
   }
   const ask = (key: Key) => call(comm, SCHEDULER_OPERATIONS.explain, { keys: [key] }, search.signal);

@@ -10,9 +10,11 @@ import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_op
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { call } from "../comm/rpc/send_recv.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
+import { shortCommand } from "./command_name.ts";
 
 /** Default suffix of the "There is no task" error, used when there is no similar key to suggest. */
-const SEE_STORY = ' now. If it is gone, "client story" with its full key shows its history';
+const seeStory = (): string =>
+  ` now. If it is gone, "${shortCommand("story")}" with its full key shows its history`;
 
 /**
  * Asks the scheduler for the only task whose key starts with the prefix `typed`.
@@ -24,7 +26,7 @@ export async function resolveKeyPrefix(
   comm: Comm,
   typed: string,
   signal: AbortSignal | undefined,
-  ifNone = SEE_STORY,
+  ifNone = seeStory(),
 ): Promise<Key> {
   return onlyMatch(await similar(comm, typed, signal), typed, ifNone);
 }
@@ -40,7 +42,7 @@ async function similar(comm: Comm, text: string, signal: AbortSignal | undefined
 }
 
 /** Like {@linkcode resolveKeyPrefix}, but chooses among the similar keys in `found`. */
-export function onlyMatch(found: readonly Key[], typed: string, ifNone = SEE_STORY): Key {
+export function onlyMatch(found: readonly Key[], typed: string, ifNone = seeStory()): Key {
   const [only, ...others] = found;
   if (only !== undefined && others.length === 0 && keyText(only).startsWith(typed)) return only;
   const hint = only === undefined ? ifNone : `. Did you mean one of these?\n${found.map(keyText).join("\n")}`;

@@ -12,6 +12,7 @@ import { DistributedError } from "../internal/errors.ts";
 import { printableLines } from "../internal/escape_for_display.ts";
 import { needsDeno, type ProgramSignal, refuseOldDeno, runtime } from "../internal/js_runtime_compat.ts";
 import { ContradictionError } from "../security/material/errors.ts";
+import { commandName } from "./command_name.ts";
 import { withFlagNames } from "./flag_names.ts";
 import { UsageError } from "./flags.ts";
 
@@ -158,7 +159,10 @@ function printError(name: string, error: unknown): void {
   if (logsJson()) return getLogger(`distributed.${name}`).error(text);
   const hint = error instanceof UsageError ? `\nTry --help` : "";
   try {
-    runtime.print("stderr", new TextEncoder().encode(`${name}: ${printableLines(text)}${hint}\n`));
+    runtime.print(
+      "stderr",
+      new TextEncoder().encode(`${commandName() ?? name}: ${printableLines(text)}${hint}\n`),
+    );
   } catch {
     // Ignore the failure: stderr is closed, so the error can't be printed anywhere.
   }

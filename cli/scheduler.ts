@@ -17,6 +17,7 @@ import {
   refusedFlag,
   wholeNumber,
 } from "./flags.ts";
+import { commandLine } from "./command_name.ts";
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
 import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host_flags.ts";
 import { httpFlags, httpFromFlags } from "./http_flags.ts";
@@ -75,7 +76,7 @@ export const SCHEDULER_FLAGS: Flags = {
   ]),
 };
 
-const USAGE = "deno run --allow-net --allow-read jsr:@dask/distributed/scheduler [OPTIONS]";
+const ABOUT = "Starts a scheduler and serves until SIGINT or SIGTERM.";
 
 /** Starts a scheduler from a command line. Returns `undefined` after `--help` or `--version`. */
 export async function startScheduler(
@@ -84,9 +85,7 @@ export async function startScheduler(
 ): Promise<RunningRole | undefined> {
   const flags = parseFlags(args, SCHEDULER_FLAGS);
   if (flags.on["help"] === true) {
-    return void printText(
-      helpText(USAGE, "Starts a scheduler and serves until SIGINT or SIGTERM.", SCHEDULER_FLAGS),
-    );
+    return void printText(helpText(`${commandLine("scheduler")} [OPTIONS]`, ABOUT, SCHEDULER_FLAGS));
   }
   if (flags.on["version"] === true) return void printText(`${VERSION}\n`);
   const config = configFromFlags(flags);

@@ -18,13 +18,11 @@ import { announceConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { durationMs, type Flags, helpText, type ParsedFlags, parseFlags, UsageError } from "./flags.ts";
+import { commandLine } from "./command_name.ts";
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
 import { printText, type RunningRole } from "./run_as_process.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
-
-/** The usage line up to the name of the subcommand. */
-export const SUBCOMMAND_USAGE = "deno run --allow-net --allow-read jsr:@dask/distributed/client";
 
 /** One command of the client. */
 export interface Subcommand {
@@ -81,7 +79,7 @@ export async function parseCommand(
   const flags = parseFlags(args, known);
   if (flags.on["help"] === true) {
     const positional = own.operand === undefined ? "ADDRESS" : `${own.operand} ADDRESS`;
-    printText(helpText(`${SUBCOMMAND_USAGE} ${name} [OPTIONS] ${positional}`, about, known));
+    printText(helpText(`${commandLine(name)} [OPTIONS] ${positional}`, about, known));
     return undefined;
   }
   const [operand, ...rest] = own.operand === undefined ? ["", ...flags.positional] : flags.positional;

@@ -26,6 +26,7 @@ import {
   UsageError,
   wholeNumber,
 } from "./flags.ts";
+import { commandLine } from "./command_name.ts";
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
 import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host_flags.ts";
 import { httpFlags, httpFromFlags } from "./http_flags.ts";
@@ -191,7 +192,6 @@ export const WORKER_FLAGS: Flags = {
   "worker-class": refusedFlag("string", "there is only one class of workers"),
 };
 
-const USAGE = "deno run --allow-net --allow-read jsr:@dask/distributed/worker [OPTIONS] ADDRESS";
 const ABOUT =
   "Starts workers for the scheduler at ADDRESS, such as tls://10.0.0.5:8786, until SIGINT or SIGTERM.";
 
@@ -215,7 +215,9 @@ export async function startWorkers(
   hasNanny?: boolean,
 ): Promise<RunningRole | undefined> {
   const flags = parseFlags(args, WORKER_FLAGS);
-  if (flags.on["help"] === true) return void printText(helpText(USAGE, ABOUT, WORKER_FLAGS));
+  if (flags.on["help"] === true) {
+    return void printText(helpText(`${commandLine("worker")} [OPTIONS] ADDRESS`, ABOUT, WORKER_FLAGS));
+  }
   if (flags.on["version"] === true) return void printText(`${VERSION}\n`);
   const host = hostFromFlags(flags);
   const { protocol, "death-timeout": deathTimeout, "worker-port": port } = flags.text;

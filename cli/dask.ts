@@ -1,0 +1,61 @@
+/**
+ * The `dask` command: one program for all roles and for the client's subcommands (the table in `client.ts`).
+ * Each subcommand is loaded on demand, so that a role starts as fast as from its own entry point.
+ *
+ * @module
+ */
+
+import { runtime } from "../internal/js_runtime_compat.ts";
+import type {} from "../client/worker_client.ts"; // see `internal/modules/package_files.ts`
+import { setCommandName } from "./command_name.ts";
+import { UsageError } from "./flags.ts";
+import { printText, runProgram, runRole, VERSION } from "./run_as_process.ts";
+
+/** A subcommand that sets up a cluster. */
+interface SetupCommand {
+  /** One line for `--help`. */
+  readonly about: string;
+  /** Runs the subcommand, and exits the process. */
+  readonly run: (args: readonly string[]) => Promise<never>;
+}
+
+const SETUP_COMMANDS: Readonly<Record<string, SetupCommand>> = {
+  certs: {
+    about: "Creates the certificates of a cluster, and a configuration file for each role.",
+    run: (args) =>
+      runProgram("create", async () => (await import("./create_certificates.ts")).createCertificates(args)),
+  },
+  scheduler: {
+    about: "Starts a scheduler.",
+    run: (args) =>
+      runRole("scheduler", async (_, stop) => (await import("./scheduler.ts")).startScheduler(args, stop)),
+  },
+  worker: {
+    about: "Starts workers.",
+    run: (args) =>
+      runRole("worker", async (_, stop) => (await import("./worker.ts")).startWorkers(args, stop)),
+  },
+};
+
+/**
+ * Runs the subcommand that the arguments name, and exits the process. A first argument `--as=NAME` gives the
+ * name under which the command is installed, which Deno does not pass on.
+ */
+export async function runDask(): Promise<never> {
+  const given = /^--as=(.+)$/.exec(runtime.args[0] ?? "")?.[1];
+  const program = given ?? "dask";
+  setCommandName(program);
+  const [name = "--help", ...args] = runtime.args.slice(given === undefined ? 0 : 1);
+  const setup = Object.hasOwn(SETUP_COMMANDS, name) ? SETUP_COMMANDS[name] : undefined;
+  if (setup !== undefined) return await setup.run(args);
+  return await runProgram("client", async () => {
+    if (name === "--version") return void printText(`${VERSION}\n`);
+    const { commandList, runClient, SUBCOMMANDS } = await import("./client.ts");
+    if (Object.hasOwn(SUBCOMMANDS, name)) return await runClient([name, ...args]);
+    const all = { ...SETUP_COMMANDS, ...SUBCOMMANDS };
+    if (name === "--help") {
+      return void printText(`Usage: ${program} COMMAND [OPTIONS]\n\n${commandList(all)}`);
+    }
+    throw new UsageError(`"${name}" is not a command; the commands are ${Object.keys(all).join(", ")}`);
+  });
+}
