@@ -14,6 +14,7 @@ import { clearInterval, setInterval } from "node:timers";
 import { getHeapStatistics } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
 import { noteDropped } from "../../../internal/v8/shared_memory.ts";
+import { hideWorkerGlobals } from "./program_globals.ts";
 import { startTaskLoop } from "./setup.ts";
 import { ThreadChannel } from "../channel/thread_channel.ts";
 import { noteProgram } from "./modules/lock_file_imports.ts";
@@ -85,6 +86,7 @@ function toShared(frame: Uint8Array): ArrayBufferLike {
  */
 const large = settings.keepsState ? (frame: Uint8Array) => frame.slice().buffer : toShared;
 
+hideWorkerGlobals();
 // Define the global `self`: modules written for Web Workers use it, and Node's threads lack it.
 Object.defineProperty(globalThis, "self", { value: globalThis, writable: true, configurable: true });
 

@@ -10,6 +10,7 @@
  */
 
 import process from "node:process";
+import { hideWorkerGlobals } from "../guest/program_globals.ts";
 import { startTaskLoop } from "../guest/setup.ts";
 import { Slots } from "../channel/shared_task_status.ts";
 import { KeptFrames } from "./frame_cache.ts";
@@ -29,9 +30,8 @@ Object.defineProperty(stdout, "writable", { get: () => stderr.writable });
 Object.defineProperty(process, "stdout", { get: () => process.stderr });
 
 // Remove the storage APIs, because Deno lets code keep data on disk through them without any permission.
-for (const name of ["localStorage", "sessionStorage", "caches", "location"]) {
-  Reflect.deleteProperty(globalThis, name);
-}
+for (const name of ["localStorage", "sessionStorage", "caches"]) Reflect.deleteProperty(globalThis, name);
+hideWorkerGlobals();
 
 // Ignore termination signals. A terminal or supervisor signals the whole process group, so the worker gets
 // the signal too, and decides what to do.
