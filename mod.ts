@@ -86,6 +86,7 @@ export { FunctionSourceError } from "./client/functions/function_source.ts";
 export { type WaitOptions } from "./internal/options/wait_options.ts";
 export { type CancelOptions, fireAndForget, Future } from "./client/futures/future.ts";
 export { type ErrorClass, registerErrorClass } from "./client/futures/error_class_registry.ts";
+export { closure } from "./client/submit/closure.ts";
 export { readOnly } from "./client/functions/read_only_inputs.ts";
 export {
   type RemoteModule,

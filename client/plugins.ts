@@ -20,7 +20,7 @@ import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import { decodeError } from "../protocol/values/errors/remote_error.ts";
 import { SerializationError } from "../protocol/msgpack/serialized.ts";
 import { serializeArguments } from "../protocol/values/serialize.ts";
-import { functionBody } from "./functions/function_source.ts";
+import { argumentsFor, functionBody } from "./functions/function_source.ts";
 import type { Session } from "./session/session.ts";
 
 /** A serialized plugin, for `Client.registerPlugin`. */
@@ -103,11 +103,12 @@ function clusterPlugin(
 ): ClusterPlugin {
   checkArgument(what, "name", name, NAME);
   checkArgument(what, "make", make, FUNCTION);
-  const packed = serializeArguments(args);
+  const made = functionBody(make);
+  const packed = serializeArguments(argumentsFor(made, args));
   if (!(packed instanceof Uint8Array)) {
     throw new SerializationError(`Cannot send plugin "${name}": its arguments must be plain data`);
   }
-  return { kind, name, content: encodeMsgpack({ body: functionBody(make).body, args: packed }) };
+  return { kind, name, content: encodeMsgpack({ body: made.body, args: packed }) };
 }
 
 /**

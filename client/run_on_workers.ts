@@ -14,7 +14,7 @@ import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_op
 import { decodeError } from "../protocol/values/errors/remote_error.ts";
 import { Serialized } from "../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeArguments } from "../protocol/values/serialize.ts";
-import { functionBody } from "./functions/function_source.ts";
+import { argumentsFor, functionBody } from "./functions/function_source.ts";
 import { taskError } from "./futures/task_error.ts";
 import type { Session } from "./session/session.ts";
 import { noWorkersMessage, typescriptWorkers } from "./session/wait_for_workers.ts";
@@ -70,7 +70,7 @@ const REFUSED = ["permissions", "resources"] as const;
 export async function runOnWorkers(
   session: Session,
   fn: (...args: never[]) => unknown,
-  args: readonly unknown[],
+  given: readonly unknown[],
   options: TaskOptions,
 ): Promise<Record<Address, unknown>> {
   checkArgument("Client.run", "fn", fn, FUNCTION);
@@ -81,7 +81,9 @@ export async function runOnWorkers(
     );
   }
   session.checkOpen();
-  const { name, body } = functionBody(fn);
+  const made = functionBody(fn);
+  const { name, body } = made;
+  const args = argumentsFor(made, given);
   extractFutures(
     args,
     () => "Client.run takes values, not Futures; pass the result of await future.result() instead",

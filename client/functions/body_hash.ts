@@ -6,8 +6,16 @@
 
 import { createHash } from "node:crypto";
 import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";
+import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import type { FunctionBody } from "../state/stimulus.ts";
 
 /** Returns the SHA-256 of a serialized function, in hexadecimal. */
 export function bodyHash(body: Uint8Array): FunctionHash {
   return createHash("sha256").update(body).digest("hex") as FunctionHash;
+}
+
+/** Returns a copy of a serialized function with these fields changed. An undefined field is removed. */
+export function withFields<Body extends FunctionBody>(given: Body, fields: object): Body {
+  const body = encodeMsgpack({ ...decodeMsgpack(given.body) as object, ...fields });
+  return { ...given, body, hash: bodyHash(body) };
 }

@@ -32,7 +32,7 @@ const FRAMES_MAX = 6;
  * Number of stack frames to capture when a function can't be sent. That error is raised deeper inside this
  * package, so more frames are needed.
  */
-const REFUSAL_FRAMES_MAX = 30;
+const REFUSAL_FRAMES_MAX = 40;
 /**
  * Number of hash digits in a function's script name; see `worker/executor/guest/functions/load_function.ts`.
  */
@@ -141,10 +141,19 @@ export function callingFile(): string | undefined {
   return call && urlOf(call);
 }
 
+/** Returns the URLs of the user modules on the stack, innermost first. This is slow. */
+export function callingFiles(): string[] {
+  return [...new Set(Array.from(userCalls(runningStack()), urlOf))];
+}
+
 function runningCall(): Call | undefined {
+  return userCallSite(runningStack());
+}
+
+function runningStack(): Stack {
   const stack: Stack = {};
-  withRawStacks(() => Error.captureStackTrace(stack, runningCall), REFUSAL_FRAMES_MAX);
-  return userCallSite(stack);
+  withRawStacks(() => Error.captureStackTrace(stack, runningStack), REFUSAL_FRAMES_MAX);
+  return stack;
 }
 
 function readStacks(): void {
@@ -159,17 +168,21 @@ function readStacks(): void {
 
 /** Returns the position where user code called this package. */
 function userCallSite(stack: Stack): Call | undefined {
+  return userCalls(stack).next().value;
+}
+
+/** Yields the positions in user code that are on a stack, innermost first. */
+function* userCalls(stack: Stack): Generator<Call, undefined> {
   // In a bundle, user code and this package share one file, so their frames can't be told apart.
-  if (IS_BUNDLED) return undefined;
+  if (IS_BUNDLED) return;
   const frames = withRawStacks(() => stack.stack, FRAMES_MAX);
-  if (!Array.isArray(frames)) return undefined;
+  if (!Array.isArray(frames)) return;
   for (const frame of frames as readonly RawFrame[]) {
     const file = frame.getScriptNameOrSourceURL(); // a path for scripts that are not modules
     if (typeof file !== "string" || OWN.some((folder) => file.startsWith(folder))) continue;
     if (isAbsolute(file) ? OWN_PATHS.some((folder) => file.startsWith(folder)) : !MODULE.test(file)) continue;
-    return { file, position: `${frame.getLineNumber()}:${frame.getColumnNumber()}` };
+    yield { file, position: `${frame.getLineNumber()}:${frame.getColumnNumber()}` };
   }
-  return undefined;
 }
 
 /** Returns the module's URL. It is computed on demand, as that takes longer than finding the call. */

@@ -118,10 +118,14 @@ Deno.test("functionBody names a free variable, its line, and what to do", () => 
   assertEquals(error.variable, "offset");
   assertEquals(error.line, 3);
   assertEquals(
-    error.message.split(". Submitted at ")[0],
-    `Cannot send function "lambda" to a worker: it uses "offset" in "return twice + offset;", which is neither ` +
-      `declared in it nor a global that tasks can use; pass it as an argument, or declare it inside, ` +
-      "or put the function into a module, and use remoteModule()",
+    error.message.replace(/\. Submitted at .*/, "").split("\n"),
+    [
+      'Cannot send function "lambda" to a worker: it uses "offset", which is declared outside of it',
+      "Pass the values as arguments, or send them with the function:",
+      "  closure({ offset }, …)",
+      "Or let workers import the function from a module that exports it:",
+      '  remoteModule<typeof import("./tasks.ts")>(import.meta.resolve("./tasks.ts"), { upload: true }).task',
+    ],
   );
   assert(error instanceof TypeError);
 });
@@ -330,7 +334,7 @@ Deno.test("functionBody names the tool that injected an identifier", () => {
   const awaits = refusal(of("(x) => __awaiter(this, void 0, void 0, function* () { return x })"));
   assertStringIncludes(awaits.message, `"__awaiter", which looks like a compiler's helper`);
   for (const own of ["__dirname", "cov_matrix[0]", "cov_between(1, 2)", "2 * __factor"]) {
-    assertStringIncludes(refusal(of(`() => ${own}`)).message, "pass it as an argument");
+    assertStringIncludes(refusal(of(`() => ${own}`)).message, "Pass the values as arguments");
   }
 });
 

@@ -5,11 +5,11 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";
-import { bodyHash } from "./body_hash.ts";
+import { withFields } from "./body_hash.ts";
 import { shareSite } from "./call_sites.ts";
-import { functionBody, type NamedFunctionBody, registerBody } from "./function_source.ts";
+import { aliasClosure } from "./function_values.ts";
+import { type NamedFunctionBody, ownBody, registerBody } from "./function_source.ts";
 
 /**
  * Maps each serialized function to its variant with the read-only mark. It is cached because user code may
@@ -46,18 +46,18 @@ const promised = new WeakMap<NamedFunctionBody, NamedFunctionBody>();
  */
 export function readOnly<F extends (...args: never[]) => unknown>(fn: F): F {
   if (typeof fn !== "function") throw wrongArgument(`readOnly needs a function, not ${typenameOf(fn)}`);
-  const plain = functionBody(fn);
-  let made = promised.get(plain);
-  if (made === undefined) promised.set(plain, made = withPromise(plain));
-  shareSite(made.hash, plain.hash);
+  const plain = ownBody(fn, readOnly);
   // The proxy behaves like `fn`, but is a distinct object, so the read-only mark does not apply to `fn`
   // itself.
   const marked = new Proxy(fn, {});
-  registerBody(marked, made);
+  const isClosure = aliasClosure(marked, fn); // the body of a closure changes with its values
+  registerBody(marked, isClosure ? () => withPromise(ownBody(fn, readOnly)) : withPromise(plain));
   return marked;
 }
 
 function withPromise(plain: NamedFunctionBody): NamedFunctionBody {
-  const body = encodeMsgpack({ ...decodeMsgpack(plain.body) as object, read_only: true });
-  return { ...plain, body, hash: bodyHash(body) };
+  let made = promised.get(plain);
+  if (made === undefined) promised.set(plain, made = withFields(plain, { read_only: true }));
+  shareSite(made.hash, plain.hash);
+  return made;
 }

@@ -7,9 +7,7 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
-import { shortName } from "../../internal/short_names.ts";
-import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { bodyHash } from "./body_hash.ts";
+import { moduleBody } from "./module_body.ts";
 import { adviceFor, exactPackage } from "./package_versions.ts";
 import { registerBody } from "./function_source.ts";
 import { type ModuleGraph, readModuleGraph } from "./module_graph.ts";
@@ -122,19 +120,13 @@ function remoteFunction(
   if (!name.isWellFormed()) {
     throw wrongArgument(`Cannot use an export of "${url}": its name has half of a surrogate pair`);
   }
-  const shown = shortName(name === "default" ? nameOf(url) : name, "default");
+  const body = moduleBody(url, name, graph);
   const fn = () => {
     throw wrongArgument(
       `Cannot call "${name}" of "${url}" here: give it to client.submit or client.map, or import the module`,
     );
   };
-  Object.defineProperty(fn, "name", { value: shown });
-  const body = encodeMsgpack({ kind: "module", name: shown, url, export: name, ...graph });
-  registerBody(fn, { hash: bodyHash(body), body, name: shown });
+  Object.defineProperty(fn, "name", { value: body.name });
+  registerBody(fn, body);
   return fn;
-}
-
-/** Returns the file's name without its extension. */
-function nameOf(url: string): string {
-  return /([\w-]{1,64})(\.\w+)?\/?$/.exec(url.split(/[?#]/)[0] ?? "")?.[1] ?? "default";
 }

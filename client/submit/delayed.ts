@@ -10,7 +10,7 @@ import { BOOLEAN, FUNCTION } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { adviseAgainstSending } from "../../protocol/values/clone/error_hints.ts";
-import { functionBody, refuseAsTask } from "../functions/function_source.ts";
+import { argumentsFor, functionBody, placeholderFor, refuseAsTask } from "../functions/function_source.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 import { currentClient } from "./current_client.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions } from "./task_options.ts";
@@ -202,9 +202,9 @@ export function delayed<P extends readonly unknown[], R>(
   checkTaskOptions(options, "delayed");
   const { name } = functionBody(fn as (...args: never[]) => unknown);
   const own = mergeOptions({}, options); // one object for all calls, so that they share a message
-  return refuseAsTask(
-    (...args) =>
-      newDelayed(name, { fn: fn as (...args: never[]) => unknown, args, options: own, token: undefined }),
-    ALREADY_DELAYED,
-  );
+  return refuseAsTask((...given) => {
+    const body = functionBody(fn as (...args: never[]) => unknown); // a closure's values may have changed
+    const args = argumentsFor(body, given);
+    return newDelayed(name, { fn: placeholderFor(body), args, options: own, token: undefined });
+  }, ALREADY_DELAYED);
 }

@@ -19,7 +19,7 @@ import { Pickled, SerializationError } from "../../protocol/msgpack/serialized.t
 import { serializeArguments } from "../../protocol/values/serialize.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
 import type { Later } from "../functions/call_sites.ts";
-import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
+import { argumentsFor, functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
 import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
@@ -52,8 +52,8 @@ const warnedOfImpurity = new WeakSet<NamedFunctionBody>();
 /** Warns once if a function is treated as pure by default, but looks impure. */
 export function warnOfImpurity(fn: NamedFunctionBody): void { // hot: per task
   const call = fn.impurity;
-  if (call === undefined || warnedOfImpurity.has(fn)) return;
-  warnedOfImpurity.add(fn);
+  if (call === undefined || warnedOfImpurity.has(fn.code ?? fn)) return;
+  warnedOfImpurity.add(fn.code ?? fn);
   logger.warning(
     `"${fn.name}" calls ${call}, but the same function with the same arguments runs once, and all its Futures ` +
       `have that result. Use client.with({ pure: false }) to run it each time, or { pure: true } if this is intended`,
@@ -158,7 +158,7 @@ export class TaskSubmitter {
   submit(fn: TaskFunction, args: readonly unknown[]): Future<unknown> {
     checkArgument("Client.submit", "fn", fn, FUNCTION);
     const body = functionBody(fn, this.#host.later);
-    return this.#send(body, this.#prepare(body, this.#linked(args), false), false);
+    return this.#send(body, this.#prepare(body, this.#linked(argumentsFor(body, args)), false), false);
   }
 
   /**
@@ -258,7 +258,7 @@ export class TaskSubmitter {
     let index = 0;
     return (args) => { // hot: per task
       try {
-        const prepared = this.#prepare(body, this.#linked(args), true);
+        const prepared = this.#prepare(body, this.#linked(argumentsFor(body, args)), true);
         pace?.note(prepared.nbytes);
         index++;
         return prepared;

@@ -51,6 +51,17 @@ export function findSelfAssignment(fn: SyntaxNode): SyntaxNode | undefined {
   return targets.find((target) => variables.get(target) === variables.get(id));
 }
 
+/** Returns the first place at which a function assigns to one of the outer variables `names`. */
+export function findOuterAssignment(fn: SyntaxNode, names: readonly string[]): SyntaxNode | undefined {
+  if (names.length === 0) return undefined;
+  const variables = resolveVariables(fn);
+  return nodesIn(fn).filter(({ type }) => /^(?:Assignment|Update)Expression$|^For(?:In|Of)/.test(type))
+    .flatMap(writesOf).map(({ target }) => target)
+    .find((target) =>
+      target.type === "Identifier" && names.includes(String(target["name"])) && !variables.has(target)
+    );
+}
+
 /**
  * Returns one write for each target in a pattern. Targets inside a destructuring pattern get an unknown
  * value.

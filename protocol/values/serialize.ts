@@ -80,7 +80,7 @@ function bufferIfUsual(view: ArrayBufferView): ArrayBuffer | undefined {
 }
 
 function clonePayload(value: unknown, path: string, addressOf?: AddressOf): Serialized {
-  const { body, buffers } = encodeClone(value, path, addressOf);
+  const { body, buffers } = encodeClone(value, path, { addressOf });
   if (buffers.length === 0) return payloadOfKind(PayloadKind.javascript, body);
   return new Serialized({ "serializer": "javascript", "num-sub-frames": 1 + buffers.length }, [
     body,
@@ -275,7 +275,7 @@ export function deserializeArguments(args: Uint8Array | Serialized, actorAt?: Ac
 
 function deserializeWithActors(payload: Serialized, actorAt: ActorAt | undefined): unknown {
   if (payload.header["serializer"] !== "javascript") return deserializeValue(payload);
-  return fromJavascript(joinFrames(payload), (body, buffers) => decodeClone(body, buffers, actorAt));
+  return fromJavascript(joinFrames(payload), (body, buffers) => decodeClone(body, buffers, { actorAt }));
 }
 
 /**

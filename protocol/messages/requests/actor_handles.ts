@@ -131,6 +131,11 @@ export function handleOf(caller: ActorCaller): object {
   });
 }
 
+/** Whether an object is an actor handle. */
+export function isActor(object: object): boolean {
+  return (object as { readonly [ADDRESS]?: unknown })[ADDRESS] !== undefined;
+}
+
 /** Returns the result of {@linkcode ActorCaller.addressToSend} if an object is an actor handle. */
 export function sendActor(object: object): ActorAddress | undefined {
   return (object as { readonly [ADDRESS]?: () => ActorAddress })[ADDRESS]?.();

@@ -7,7 +7,7 @@
 
 import { codeOf, ownErrorClass } from "../../../internal/errors.ts";
 import { isNumberList } from "../../../internal/v8/float_arrays.ts";
-import { type ActorAt, CloneKind, damaged, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS } from "./format.ts";
+import { CloneKind, damaged, DECIMALS_MAX, type DecodeOptions, DENO_ERRORS, ERROR_FIELDS } from "./format.ts";
 import { markStored } from "./shared_result_views.ts";
 import { LONG_STRING_LENGTH, LongStrings } from "../../msgpack/long_strings.ts";
 import { expectElements } from "../../msgpack/containers.ts";
@@ -73,11 +73,14 @@ function makeView(
 /**
  * Decodes a value. It shares memory with each of `buffers` that fills its whole `ArrayBuffer`.
  *
- * @param actorAt Creates actor handles. Default: actors are rejected.
  * @throws {SerializationError} If the input is damaged.
  */
-export function decodeClone(body: Uint8Array, buffers: readonly Uint8Array[], actorAt?: ActorAt): unknown {
-  return decodeSeries(body, (input) => new CloneReader(input, body.length, actorAt).read(buffers, ownBytes));
+export function decodeClone(
+  body: Uint8Array,
+  buffers: readonly Uint8Array[],
+  options: DecodeOptions = {},
+): unknown {
+  return decodeSeries(body, (input) => new CloneReader(input, body.length, options).read(buffers, ownBytes));
 }
 
 /**
@@ -86,7 +89,7 @@ export function decodeClone(body: Uint8Array, buffers: readonly Uint8Array[], ac
  */
 export function decodeCloneWithViews(body: Uint8Array, buffers: readonly Uint8Array[]): unknown {
   const decoded = decodeSeries(body, (input) => {
-    const reader = new CloneReader(input, body.length);
+    const reader = new CloneReader(input, body.length, {});
     const value = reader.read(buffers, sharedBytes);
     return reader.exposesShared ? undefined : { value };
   });
@@ -109,7 +112,7 @@ class CloneReader {
   /** Whether the value has shared memory other than in typed arrays. */
   exposesShared = false;
   readonly #input: SeriesReader;
-  readonly #actorAt: ActorAt | undefined;
+  readonly #options: DecodeOptions;
   readonly #objects: object[] = [];
   readonly #kinds: unknown[] = [];
   readonly #shapes: Shape[] = [];
@@ -124,9 +127,9 @@ class CloneReader {
    */
   #elementsLeft: number;
 
-  constructor(input: SeriesReader, bodyBytes: number, actorAt?: ActorAt) {
+  constructor(input: SeriesReader, bodyBytes: number, options: DecodeOptions) {
     this.#input = input;
-    this.#actorAt = actorAt;
+    this.#options = options;
     this.#elementsLeft = bodyBytes;
   }
 
@@ -238,10 +241,13 @@ class CloneReader {
       case CloneKind.View:
         return this.#newView(textOf(this.#input.next()), this.#buffer(), indexOf(this.#input.next()));
       case CloneKind.Actor:
-        if (this.#actorAt === undefined) {
+        if (this.#options.actorAt === undefined) {
           throw damaged("an actor handle is only allowed in the arguments of a task");
         }
-        return this.#actorAt({ key: textOf(this.#primitive()), worker: textOf(this.#primitive()) });
+        return this.#options.actorAt({ key: textOf(this.#primitive()), worker: textOf(this.#primitive()) });
+      case CloneKind.Link:
+        if (this.#options.links === undefined) throw damaged("a function is only allowed in a closure");
+        return this.#options.links.at(indexOf(this.#input.next()));
       default:
         return missing(`type tag ${kind}`);
     }
@@ -281,6 +287,7 @@ class CloneReader {
     else if (kind === CloneKind.Map) this.#entries(object as Map<unknown, unknown>);
     else if (kind === CloneKind.Set) this.#members(object as Set<unknown>);
     else if (kind === CloneKind.Error) this.#errorFields(object as Error);
+    else if (kind === CloneKind.Link) this.#options.links?.capture(object, this.#value());
   }
 
   #elements(array: unknown[]): void {

@@ -12,10 +12,10 @@ import { classNameOf } from "../../../internal/short_names.ts";
 import { CloneBuffers } from "./buffers.ts";
 import {
   type ActorAddress,
-  type AddressOf,
   CloneKind,
   DECIMALS_MAX,
   DENO_ERRORS,
+  type EncodeOptions,
   ERROR_FIELDS,
 } from "./format.ts";
 import { isStoredView } from "./shared_result_views.ts";
@@ -88,6 +88,9 @@ interface ArrayParts {
   readonly names: readonly string[];
 }
 
+/** How an object's contents will be written. For a link, that is the variables that it captures. */
+type Layout = CloneKind | ArrayParts | { readonly captures: object | undefined };
+
 const NO_NAMES: readonly string[] = [];
 
 /** A reusable encoder; undefined while in use, because a getter could start another encode. */
@@ -96,13 +99,12 @@ let spare: Encoder | undefined = new Encoder(false);
 /**
  * Encodes `value`; `path` names it in errors.
  *
- * @param addressOf Recognizes actor handles. Default: they are rejected.
  * @throws {SerializationError} If it contains a value that structured clone does not support.
  */
-export function encodeClone(value: unknown, path: string, addressOf?: AddressOf): ClonedValue {
+export function encodeClone(value: unknown, path: string, options: EncodeOptions = {}): ClonedValue {
   const out = spare ?? new Encoder(false);
   spare = undefined;
-  const cloned = new CloneWriter(out, path, addressOf).write(value);
+  const cloned = new CloneWriter(out, path, options).write(value);
   spare = out;
   return cloned;
 }
@@ -110,11 +112,11 @@ export function encodeClone(value: unknown, path: string, addressOf?: AddressOf)
 class CloneWriter {
   readonly #out: Encoder;
   readonly #root: string;
-  readonly #addressOf: AddressOf | undefined;
+  readonly #options: EncodeOptions;
   readonly #ids = new Map<object, number>();
   readonly #objects: object[] = [];
   /** How the contents of each object are written. */
-  readonly #layouts: (CloneKind | ArrayParts)[] = [];
+  readonly #layouts: Layout[] = [];
   /** Where each object first occurred: its parent, and the step from there. Used for paths in errors. */
   readonly #parents: number[] = [];
   readonly #steps: Step[] = [];
@@ -124,10 +126,10 @@ class CloneWriter {
   #buffers: CloneBuffers | undefined = undefined;
   #strings: LongStrings | undefined = undefined;
 
-  constructor(out: Encoder, root: string, addressOf?: AddressOf) {
+  constructor(out: Encoder, root: string, options: EncodeOptions) {
     this.#out = out;
     this.#root = root;
-    this.#addressOf = addressOf;
+    this.#options = options;
   }
 
   write(value: unknown): ClonedValue {
@@ -167,7 +169,9 @@ class CloneWriter {
     else if (typeof value === "object") this.#object(value, parent, step);
     else if (value === undefined) this.#begin(CloneKind.Undefined);
     else if (typeof value === "bigint") this.#begin(CloneKind.BigInt, bigintText(value));
-    else {
+    else if (typeof value === "function" && this.#options.linkOf !== undefined) {
+      this.#object(value, parent, step);
+    } else {
       const name = typeof value === "function" && value.name !== "" ? ` "${value.name}"` : "";
       throw this.#refused(`a ${typeof value}${name} is not serializable`, parent, step);
     }
@@ -201,7 +205,12 @@ class CloneWriter {
   /**
    * Validates an object, and writes its type tag and the data needed to create it. Its contents follow later.
    */
-  #newObject(object: object, id: number): CloneKind | ArrayParts { // hot: per object
+  #newObject(object: object, id: number): Layout { // hot: per object
+    const link = this.#options.linkOf?.(object);
+    if (link !== undefined) {
+      this.#begin(CloneKind.Link, link.index);
+      return { captures: link.captures };
+    }
     const prototype = Object.getPrototypeOf(object) as object | null;
     if (Array.isArray(object)) {
       if (!Array.isArray(prototype)) throw this.#classLost(object, id);
@@ -213,7 +222,7 @@ class CloneWriter {
       return this.#begin(prototype === null ? CloneKind.Bare : CloneKind.Object);
     }
     if (ArrayBuffer.isView(object)) return this.#newView(object, id);
-    const address = this.#addressOf?.(object);
+    const address = this.#options.addressOf?.(object);
     if (address !== undefined) return this.#newActor(address);
     const tag = tagOf(object);
     if (tag === "Error") return this.#newError(object as Error, id);
@@ -332,6 +341,7 @@ class CloneWriter {
     const object = this.#objects[id] as object;
     const kind = this.#layouts[id];
     if (typeof kind === "object") {
+      if ("captures" in kind) return this.#slot(kind.captures, id, undefined);
       this.#elements(object as readonly unknown[], kind, id);
       // Write the named properties here, and not in `#elements`, where V8 would deoptimize the call after the
       // long loop.

@@ -86,6 +86,11 @@ export const CloneKind = {
   View: 19,
   /** An actor handle, only in arguments. Details: the actor's key, and the address of its worker. */
   Actor: 20,
+  /**
+   * A function, Future or actor among the values of a closure, and only there. Details: its index in the
+   * closure's list of links. Its contents are one slot: the variables that it captures, or undefined.
+   */
+  Link: 21,
 } as const;
 
 /** One of {@linkcode CloneKind}. */
@@ -110,6 +115,27 @@ export type AddressOf = (object: object) => ActorAddress | undefined;
 
 /** Creates the handle for an actor in a decoded value. */
 export type ActorAt = (address: ActorAddress) => object;
+
+/** What an encoder may write besides data. Default for each: such objects are rejected. */
+export interface EncodeOptions {
+  /** Recognizes actor handles. */
+  readonly addressOf?: AddressOf | undefined;
+  /** Recognizes the functions and objects that a closure sends outside of its data. Called once for each. */
+  readonly linkOf?: (object: object) => { readonly index: number; readonly captures?: object } | undefined;
+}
+
+/** What a decoder may read besides data. Default for each: such objects are rejected. */
+export interface DecodeOptions {
+  /** Creates actor handles. */
+  readonly actorAt?: ActorAt | undefined;
+  /** Resolves the links of a closure. */
+  readonly links?: {
+    /** Returns the function or object with this index. */
+    at(index: number): object;
+    /** Receives the variables that a function captures. They are complete once decoding has finished. */
+    capture(fn: object, variables: unknown): void;
+  };
+}
 
 /** Fields of an error that are encoded. */
 export const ERROR_FIELDS: readonly string[] = ["message", "stack", "cause", "errors"];

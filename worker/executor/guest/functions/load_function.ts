@@ -24,22 +24,12 @@ import { type ActorHost, THREAD } from "../actors/actor_host.ts";
 import { isStopPoints, type StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
 import { currentTask } from "../../current_task.ts";
 import { Reschedule } from "../../reschedule.ts";
-import { fetchModule } from "../modules/fetch_module.ts";
+import { loadClosure, type Part } from "./closure_function.ts";
 import { fusedFunction } from "./fused_function.ts";
-import { findLockedName } from "../modules/lock_file_imports.ts";
-import { explainImportError } from "../modules/import_errors.ts";
-import { suggestReadFolder } from "../guards/missing_permission.ts";
-import {
-  checkPresent,
-  importFailure,
-  type ModuleVersions,
-  setHooks,
-  versionedUrl,
-  withoutVersions,
-} from "../modules/module_versions.ts";
+import { type Imported, importerOf } from "./import_function.ts";
+import { FunctionLoadError } from "./load_error.ts";
 import { noteInsertions, PREFIX } from "./stack_positions.ts";
 import { CHECKS, type CheckSnippets, withChecks } from "./cancellation_checks.ts";
-import { checkImport, importsCheck, isWebPins, prepareWebModules } from "../modules/remote_module_hashes.ts";
 
 /** A function that tasks call. */
 export type TaskFunction = (...args: unknown[]) => unknown;
@@ -59,11 +49,10 @@ export function isForPython(fn: TaskFunction): boolean {
   return forPython.has(fn);
 }
 
-/** A function body is invalid. */
-export class FunctionLoadError extends Error {
-  /** Class name. */
-  override readonly name = "FunctionLoadError";
-}
+export { FunctionLoadError };
+
+/** The fields of a function body. */
+type Fields = Readonly<Record<string, unknown>>;
 
 /**
  * Decodes a function body (`docs/wire.md`), and returns the function.
@@ -80,26 +69,33 @@ export function loadFunction(
   hash?: string,
 ): TaskFunction {
   const fields = decodeBody(body);
-  const { kind, name, source, stops, id } = fields as Readonly<Record<string, unknown>>;
-  if (kind === "module") return moduleFunction(fields);
+  const { kind, id } = fields;
+  if (kind === "module") return preparedLater(importerOf(fields), fields);
+  if (kind === "closure") {
+    return preparedLater(() => loadClosure(fields, (part) => loadPart(part, checks)), fields);
+  }
   if (kind === "fused") return loadFused(fields["bodies"], checks);
   if (kind === "actor" && fields["body"] instanceof Uint8Array) {
     return place.makerOf(String(id), loadFunction(fields["body"], checks));
   }
   if (kind === "actor-call") return place.callerOf(String(id));
   if (kind === "actor-drop") return (dropped) => place.drop(String(dropped));
+  return loadSource(fields, checks, hash ?? hashOf(body));
+}
+
+function loadSource(fields: Fields, checks: CheckSnippets | undefined, hash: string): TaskFunction {
+  const { kind, name, source, stops } = fields;
   if (kind !== "source") {
     throw new FunctionLoadError(
       `Cannot load a function of kind "${
         String(kind)
-      }": this version knows "source", "module" and "fused"; use the same version on client and worker`,
+      }": this version knows "source", "module", "closure" and "fused"; use the same version on client and worker`,
     );
   }
   if (typeof name !== "string" || typeof source !== "string") {
     throw new FunctionLoadError(`Cannot load a function: its fields "name" and "source" must be strings`);
   }
-  const digest = hash ?? createHash("sha256").update(body).digest("hex");
-  const url = `task:${encodeURIComponent(name)}/${digest.slice(0, 16)}`;
+  const url = `task:${encodeURIComponent(name)}/${hash.slice(0, 16)}`;
   const names = TASK_NAME.test(source) ? TASK_NAMES : {};
   const made = checks !== undefined && isStopPoints(stops, source.length)
     ? evaluate(name, source, stops, checks, url, names)
@@ -129,7 +125,7 @@ function loadFused(bodies: unknown, checks: CheckSnippets | undefined): TaskFunc
   return fn;
 }
 
-function decodeBody(body: Uint8Array): Readonly<Record<string, unknown>> {
+function decodeBody(body: Uint8Array): Fields {
   let fields: unknown;
   try {
     fields = decodeMsgpack(body);
@@ -151,102 +147,55 @@ export function callImportedBy(later: typeof callLater): void {
   callLater = later;
 }
 
-/** Returns a function that imports its module on the first call. Later calls are direct. */
-function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
-  const { url, export: name, files, imports, scopes, texts, web } = body;
-  if (typeof url !== "string" || typeof name !== "string") {
-    throw new FunctionLoadError(`Cannot load a function: its fields "url" and "export" must be strings`);
-  }
-  const hasVersions = isRecord(files) && isRecord(imports);
-  if (web !== undefined && !(hasVersions && isWebPins(web))) {
-    throw new FunctionLoadError(
-      `Cannot load "${name}" of "${url}": the function's field "web" must have the maps "remote", "redirects" and ` +
-        `"specifiers" and the list "roots", and come with "files" and "imports"; use the same version on ` +
-        "client and worker",
-    );
-  }
-  const versions = hasVersions
-    ? {
-      files,
-      imports,
-      ...isRecord(scopes) && { scopes },
-      ...isRecord(texts) && { texts },
-      ...web !== undefined && { web },
-    } as ModuleVersions
-    : undefined;
-  let fn: TaskFunction | undefined;
-  let check: Imported["check"];
-  // Check the imported modules again when the function has finished, as only then are its dynamic imports
-  // known.
-  const checked = (result: unknown) =>
-    check !== undefined && result instanceof Promise ? result.finally(check) : result;
-  const prepare = async (args: readonly unknown[]) => {
+/**
+ * Returns a function that calls `prepare` on its first call, and then the function that it returns. Later
+ * calls are direct. A class is called with `new`, so that actors can be created from classes.
+ */
+function preparedLater(prepare: () => Promise<Imported>, body: Fields): TaskFunction {
+  let ready: TaskFunction | undefined;
+  const callFirst = async (args: readonly unknown[]) => {
     const callNow = callLater();
-    const imported = await importFunction(url, name, versions);
-    ({ fn, check } = imported);
-    return await callNow(() => checked(imported.fn(...args)));
+    const { fn: found, check } = await prepare();
+    const fn: TaskFunction = isClass(found) ? (...args) => new found(...args) : found;
+    // Check the imported modules again when the function has finished, as only then are its dynamic imports
+    // known.
+    const checked = ready = check === undefined ? fn : (...args) => {
+      const result = fn(...args);
+      return result instanceof Promise ? result.finally(check) : result;
+    };
+    return await callNow(() => checked(...args));
   };
-  const call: TaskFunction = (...args) => fn === undefined ? prepare(args) : checked(fn(...args));
+  const call: TaskFunction = (...args) => ready === undefined ? callFirst(args) : ready(...args);
   inputUses.set(call, { ...inputUseOf(body), sharing: "none" }); // its source was not analysed
   return call;
 }
 
-/** A function imported from a module. */
-interface Imported {
-  readonly fn: TaskFunction;
-  /** Verifies the remote modules imported so far against the lock file; undefined if there are none. */
-  readonly check: (() => Promise<void> | undefined) | undefined;
-}
-
-async function importFunction(
-  url: string,
-  name: string,
-  versions: ModuleVersions | undefined,
-): Promise<Imported> {
-  let exports: Readonly<Record<string, unknown>>;
-  let check: Imported["check"];
-  try {
-    if (versions === undefined) checkPresent(url);
-    const web = versions?.web;
-    // Prepare remote modules before calling `versionedUrl`, which may fetch them. The versions of a remote
-    // module's packages are fixed when it is fetched.
-    if (web !== undefined) {
-      setHooks();
-      await prepareWebModules(web);
-    }
-    const versioned = versions === undefined ? await findLockedName(url) : await versionedUrl(url, versions);
-    if (web !== undefined) {
-      checkImport(import.meta.url, versioned, web);
-      check = importsCheck(versioned, web);
-      // A module's source is final only once it is loaded. If loading fails, the import below reports why.
-      await fetchModule(versioned).then(check, () => {});
-    }
-    exports = await importModule(versioned);
-    await check?.();
-  } catch (failure) {
-    const cause = await importFailure(failure);
-    explainImportError(cause);
-    suggestReadFolder(cause, url, Object.keys(versions?.files ?? {}));
-    const description = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
-    const reason = description.replace(/^TypeError: Error: /, ""); // Deno wraps errors thrown by hooks
-    throw new FunctionLoadError(`Cannot import "${url}" on this worker: ${withoutVersions(reason)}`, {
-      cause,
-    });
-  }
-  const found = Object.hasOwn(exports, name) ? exports[name] : undefined;
-  if (typeof found === "function") {
-    return { fn: isClass(found) ? (...args) => new found(...args) : found as TaskFunction, check };
-  }
-  throw new FunctionLoadError(
-    `Cannot load "${name}" of "${url}": the module exports ${
-      found === undefined ? "nothing of that name" : "no function by that name"
-    } (it has ${Object.keys(exports).join(", ") || "no exports"})`,
-  );
-}
-
-/** Whether a function is a class, which needs `new`. Actors can be created from classes. */
 function isClass(fn: unknown): fn is new (...args: unknown[]) => unknown {
   return /^class\b/.test(Function.prototype.toString.call(fn));
+}
+
+/** Maximum number of entries in `classesByHash`. */
+const CLASSES_MAX = 1000;
+/** The classes that were sent as source. All functions get the same class, so that `instanceof` works. */
+const classesByHash = new Map<string, TaskFunction>();
+
+/** Loads a function or class that is part of another body, with everything that it imports. */
+async function loadPart(body: Uint8Array, checks: CheckSnippets | undefined): Promise<Part> {
+  const fields = decodeBody(body);
+  if (fields["kind"] === "module") return await importerOf(fields)();
+  const hash = hashOf(body);
+  const known = classesByHash.get(hash);
+  if (known !== undefined) return { fn: known };
+  const fn = loadSource(fields, checks, hash);
+  if (fields["returns"] !== "class") return { fn, isScope: fields["returns"] === "scope" };
+  if (classesByHash.size >= CLASSES_MAX) classesByHash.clear();
+  const made = fn() as TaskFunction;
+  classesByHash.set(hash, made);
+  return { fn: made };
+}
+
+function hashOf(body: Uint8Array): string {
+  return createHash("sha256").update(body).digest("hex");
 }
 
 /**

@@ -1,0 +1,166 @@
+/**
+ * Finds the module that exports a function, among the static imports of the calling files.
+ *
+ * A function matches only if it is the very object that a module exports: equal source proves nothing, since
+ * two closures of one factory have the same. `submit` is synchronous, so the exports are read with `require`,
+ * which returns the module that `import` has already evaluated.
+ *
+ * @module
+ */
+
+import { parse } from "acorn";
+import { createRequire } from "node:module";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { codeOf, messageOf } from "../../internal/errors.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import { tryResolveHere } from "../../internal/modules/import_module.ts";
+import { readText } from "../../internal/modules/local_files.ts";
+import { asNode, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
+import { callingFiles, occurrencesOf } from "./call_sites.ts";
+import { graphOfImport, type ModuleBody, moduleBody } from "./module_body.ts";
+import { resolveInProgram } from "./program_imports.ts";
+
+/** The result of {@linkcode findExport}. */
+export interface ExportSearch {
+  /** Whether the export was found. Default: false. */
+  readonly isExported?: boolean;
+  /** The reference to the export, if one was found that workers can import. */
+  readonly body?: ModuleBody;
+  /** Otherwise: why a module that may export the function can't be used, if there is one. */
+  readonly obstacle?: string | undefined;
+}
+
+/** A module that the program has loaded. */
+interface LoadedModule {
+  /** The URL or package specifier that workers import. */
+  readonly url: string;
+  /** The names that the importing file takes from it; undefined for all. */
+  readonly names: readonly string[] | undefined;
+}
+
+/** The imports of each file that was searched, by its URL. */
+const importsByFile = new Map<string, readonly LoadedModule[]>();
+/** The URLs of the modules whose files were found to be those that the program has loaded. */
+const unchanged = new Set<string>();
+
+/**
+ * Searches for the export that is `fn`.
+ *
+ * @param files The files whose imports are searched. Default: the user's files on the stack.
+ */
+export function findExport(fn: object, files: readonly string[] = callingFiles()): ExportSearch {
+  let obstacle: string | undefined;
+  for (const file of files) {
+    if (!importsByFile.has(file) && hasChanged(file)) {
+      obstacle ??= changeOf(file);
+      continue;
+    }
+    for (const module of importsOf(file)) {
+      const found = searchModule(fn, module);
+      if (found.isExported === true) return found;
+      obstacle ??= found.obstacle;
+    }
+  }
+  return { obstacle };
+}
+
+function searchModule(fn: object, { url, names }: LoadedModule): ExportSearch {
+  if (url === runtime.mainModule) return {};
+  let name: string | undefined;
+  try {
+    const exports = exportsOf(url);
+    // For a CommonJS module, `require` returns what `import` calls the default export.
+    const isDefault = (name: string) => name === "default" && exports === fn;
+    name = exports &&
+      (names ?? [...Object.keys(exports), "default"]).find((name) => isDefault(name) || exports[name] === fn);
+  } catch (error) {
+    const [occurrence] = occurrencesOf(Function.prototype.toString.call(fn), [url]);
+    if (occurrence === undefined) return {};
+    const isAsync = codeOf(error) === "ERR_REQUIRE_ASYNC_MODULE";
+    return { obstacle: isAsync ? `"${url}" or one of its imports has a top-level await` : messageOf(error) };
+  }
+  return name === undefined ? {} : { isExported: true, ...referenceTo(url, name) };
+}
+
+function referenceTo(url: string, name: string): ExportSearch {
+  const graph = graphOfImport(url);
+  const files = Object.keys(graph?.files ?? {});
+  if (files.includes(runtime.mainModule)) {
+    return { obstacle: `"${url}" imports the main module, which each worker would then run` };
+  }
+  // Workers get the files as they are now, but must run what this program has loaded.
+  const changed = unchanged.has(url) ? undefined : files.find(hasChanged);
+  if (changed !== undefined) return { obstacle: changeOf(changed) };
+  unchanged.add(url);
+  return { body: moduleBody(url, name, graph) };
+}
+
+/**
+ * Returns the exports of a loaded module; undefined if they can't be read synchronously or without a prompt.
+ */
+function exportsOf(url: string): Readonly<Record<string, unknown>> | undefined {
+  if (url.startsWith("node:")) return process.getBuiltinModule(url) as Record<string, unknown> | undefined;
+  // Require a package by its file, because its name may lead `require` to a build that is not loaded.
+  const file = url.startsWith("npm:") ? tryResolveHere(url) : url;
+  // `require` can't address a module whose URL has a query, and would load another instance of it.
+  if (file === undefined || !/^file:[^?#]*$/.test(file) || file.endsWith(".json")) return undefined;
+  return runtime.may({ name: "read", path: new URL(file) })
+    ? createRequire(file)(fileURLToPath(file))
+    : undefined;
+}
+
+/** Whether a local file was written while this program has been running. */
+function hasChanged(url: string): boolean {
+  if (!url.startsWith("file:") || !runtime.may({ name: "read", path: new URL(url) })) return false;
+  const info = process.getBuiltinModule("node:fs").statSync(new URL(url), { throwIfNoEntry: false });
+  // A time in the future comes from another machine's clock, and says nothing.
+  return info !== undefined && info.mtimeMs > performance.timeOrigin && info.mtimeMs <= Date.now() + 1;
+}
+
+function changeOf(url: string): string {
+  return `"${url}" has changed since this program started, so it may differ from the code that is running`;
+}
+
+function importsOf(file: string): readonly LoadedModule[] {
+  let modules = importsByFile.get(file);
+  if (modules === undefined) importsByFile.set(file, modules = readImports(file));
+  return modules;
+}
+
+/**
+ * Returns the modules from which a file imports names that its code uses. The compiler may drop any other
+ * import, such as that of a type, and then the module is not loaded.
+ */
+function readImports(file: string): LoadedModule[] {
+  const statements = nodesOf(parseFile(file)?.["body"]);
+  const code = statements.filter(({ type }) => type !== "ImportDeclaration")
+    .flatMap((statement) =>
+      statement.type.startsWith("Export") ? asNode(statement["declaration"]) ?? [] : statement
+    );
+  const used = new Set(code.flatMap((statement) => [...outerNamesOf(statement).keys()]));
+  return statements.filter(({ type }) => type === "ImportDeclaration").flatMap((declaration) => {
+    const specifiers = nodesOf(declaration["specifiers"])
+      .filter(({ local }) => used.has(String(asNode(local)?.["name"])));
+    if (specifiers.length === 0 || nodesOf(declaration["attributes"]).length > 0) return [];
+    const url = resolveInProgram(String(asNode(declaration["source"])?.["value"]), file);
+    const isWhole = specifiers.some(({ type }) => type === "ImportNamespaceSpecifier");
+    return url === undefined ? [] : { url, names: isWhole ? undefined : specifiers.map(importedName) };
+  });
+}
+
+function importedName({ imported }: SyntaxNode): string {
+  return String(asNode(imported)?.["name"] ?? asNode(imported)?.["value"] ?? "default");
+}
+
+function parseFile(url: string): SyntaxNode | undefined {
+  const text = readText(url);
+  if (text === undefined) return undefined;
+  try {
+    const code = /\.[cm]?ts$/.test(new URL(url).pathname) ? runtime.compile?.(text) ?? text : text;
+    return asNode(parse(code, { ecmaVersion: "latest", sourceType: "module" }));
+  } catch { // JSX, or TypeScript on a runtime that has no compiler
+    return undefined;
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * The errors for functions that can't be sent to a worker.
+ *
+ * @module
+ */
+
+import { posix } from "node:path";
+import { DISTRIBUTED } from "../../internal/errors.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import { callingFile, currentCall, occurrencesOf } from "./call_sites.ts";
+import { noteOnMinified } from "./injected_identifiers.ts";
+
+/** A position in a function's source. */
+export interface SourcePlace {
+  /** The identifier at this position. */
+  readonly name: string;
+  /** Line within the function, from 1. */
+  readonly line: number;
+  /** The source of that line. */
+  readonly text: string;
+}
+
+/** Maximum number of characters of a source line in an error message. */
+const LINE_SHOWN = 80;
+
+/**
+ * A function can't be run on a worker. The message says why, and what to do.
+ *
+ * ```ts
+ * import { Client, FunctionSourceError } from "jsr:@dask/distributed";
+ *
+ * await using client = await Client.connect();
+ * const factor = 3;
+ * try {
+ *   client.submit((x: number) => x * factor, 14);
+ * } catch (error) {
+ *   if (error instanceof FunctionSourceError) console.log(error.variable, error.line); // factor 1
+ * }
+ * ```
+ */
+export class FunctionSourceError extends TypeError {
+  /** A stable code for this kind of error. */
+  readonly code = "FUNCTION_SOURCE";
+  /** Class name. */
+  override readonly name = "FunctionSourceError";
+  /** The variable from the enclosing scope that the function uses, if that is the reason. */
+  readonly variable: string | undefined;
+  /**
+   * Line within the function, from 1; 0 if the whole function is refused. For TypeScript this is the line in
+   * the compiled JavaScript, so lines that contain only types do not count.
+   */
+  readonly line: number;
+
+  /** Creates the error. `place` sets `variable` and `line`. */
+  constructor(message: string, place?: SourcePlace, options?: ErrorOptions) {
+    super(message, options);
+    this.variable = place?.name;
+    this.line = place?.line ?? 0;
+  }
+}
+
+Object.defineProperty(FunctionSourceError.prototype, DISTRIBUTED, { value: true });
+
+/** Returns the line of `source` at `offset`. */
+export function placeIn(source: string, name: string, offset: number): SourcePlace {
+  const line = source.slice(0, offset).split("\n").length;
+  return { name, line, text: (source.split("\n")[line - 1] ?? "").trim().slice(0, LINE_SHOWN) };
+}
+
+/**
+ * Builds a `FunctionSourceError` whose message includes where the function was submitted. Many functions are
+ * anonymous, and programs often log only the message, so the function would otherwise be hard to find.
+ */
+export function refusal(message: string, place?: SourcePlace, options?: ErrorOptions): FunctionSourceError {
+  const call = currentCall();
+  return new FunctionSourceError(
+    call === undefined ? message : `${message}. Submitted at ${call}`,
+    place,
+    options,
+  );
+}
+
+/** Returns the error for a function, with the reason and the remedy. */
+export function refuse(name: string, why: string, whatToDo: string, cause?: unknown): FunctionSourceError {
+  const options = cause === undefined ? undefined : { cause };
+  return refusal(
+    `Cannot send function "${name}" to a worker: ${why}; ${whatToDo}`,
+    undefined,
+    options,
+  );
+}
+
+/** Returns the error for a function that has no source. */
+export function refuseNative(name: string): FunctionSourceError {
+  if (name.startsWith("bound ")) {
+    return refuse(
+      name,
+      "it is bound, and a bound function has no source",
+      "submit the unbound function, and pass the bound values as arguments",
+    );
+  }
+  return refuse(
+    name,
+    "it is native and has no source",
+    "call it in a function of your own: (x) => Math.sqrt(x)",
+  );
+}
+
+/** Returns the error for a use of `this`, `super`, `import.meta` or a relative import. */
+export function refuseBound(name: string, place: SourcePlace): FunctionSourceError {
+  const whatToDo = place.name === "this" || place.name === "super"
+    ? "pass the object's data as an argument"
+    : place.name === "import.meta"
+    ? "pass the values that you need from import.meta as arguments"
+    : "import an absolute URL";
+  return refusal(
+    `Cannot send function "${name}" to a worker: it uses ${shown(place.name, place)}, ` +
+      `which is not available there; ${whatToDo}`,
+    place,
+  );
+}
+
+/** The outer variables that each error of {@linkcode refuseFree} is about. */
+const freeNames = new WeakMap<FunctionSourceError, readonly string[]>();
+
+/** Returns the error for a function that uses outer variables. {@linkcode withLinesToWrite} completes it. */
+export function refuseFree(name: string, places: readonly SourcePlace[]): FunctionSourceError {
+  const names = places.map((place) => place.name);
+  const list = new Intl.ListFormat("en").format(names.map((name) => `"${name}"`));
+  const own =
+    `. If that is the function itself, write "function ${name}(…) {…}": only a named function can call itself`;
+  const error = refusal(
+    `Cannot send function "${name}" to a worker: it uses ${list}, which ${
+      names.length === 1 ? "is" : "are"
+    } ` +
+      `declared outside of it${names.includes(name) ? own : ""}${noteOnMinified(names)}`,
+    places[0],
+  );
+  freeNames.set(error, names);
+  return error;
+}
+
+/** The function that an error is about. */
+export interface RefusedFunction {
+  /** The function's own name; empty if it has none. */
+  readonly name: string;
+  /** The function's source. */
+  readonly text: string;
+  /** The names that were already given to `closure`. */
+  readonly given?: readonly string[];
+  /** Why a module that may export the function can't be used, if there is one. */
+  readonly obstacle?: string | undefined;
+}
+
+/** Adds the lines of code that solve the problem, if the function depends on its surroundings. */
+export function withLinesToWrite(error: FunctionSourceError, fn: RefusedFunction): FunctionSourceError {
+  if (error.variable === undefined && fn.obstacle === undefined) return error;
+  const isNamed = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u.test(fn.name);
+  const code = isNamed ? fn.name : fn.text.length <= LINE_SHOWN && !fn.text.includes("\n") ? fn.text : "…";
+  const names = freeNames.get(error);
+  const path = JSON.stringify(pathOfModule(fn.text) ?? "./tasks.ts");
+  const lines = [
+    error.message,
+    ...fn.obstacle === undefined ? [] : [`Its module can't be used automatically: ${fn.obstacle}.`],
+    ...names === undefined ? [] : [
+      "Pass the values as arguments, or send them with the function:",
+      `  closure({ ${[...fn.given ?? [], ...names].join(", ")} }, ${code})`,
+    ],
+    `${names === undefined ? "Let" : "Or let"} workers import the function from a module that exports it:`,
+    `  remoteModule<typeof import(${path})>(import.meta.resolve(${path}), { upload: true }).${
+      isNamed ? fn.name : "task"
+    }`,
+  ];
+  const { variable, line, cause } = error;
+  const place = variable === undefined ? undefined : { name: variable, line, text: "" };
+  return new FunctionSourceError(lines.join("\n"), place, cause === undefined ? undefined : { cause });
+}
+
+/** Returns the path from the calling file to the other local module that contains `text`, if there is one. */
+function pathOfModule(text: string): string | undefined {
+  const from = callingFile();
+  if (from === undefined) return undefined;
+  const [found, second] = occurrencesOf(text, [from]).take(2);
+  if (found === undefined || second !== undefined) return undefined;
+  if (found.file === from || found.file === runtime.mainModule) return undefined;
+  const path = posix.relative(new URL(".", from).pathname, new URL(found.file).pathname);
+  return path.startsWith("../") ? path : `./${path}`;
+}
+
+/** Formats an identifier with its source line. The line is omitted if it is the function's first. */
+export function shown(name: string, { line, text }: SourcePlace): string {
+  return line === 1 ? name : `${name} in "${text}"`;
+}

@@ -1,0 +1,201 @@
+/**
+ * Checks that the source of a function can be evaluated on a worker, and finds what the worker needs to know
+ * about it.
+ *
+ * @module
+ */
+
+import { findOuterAssignment, findSelfAssignment } from "../../internal/syntax/assignment_targets.ts";
+import type { SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { findDependencies, type NameUse } from "../../internal/syntax/free_variables.ts";
+import { findOwnProperties, type PropertyTest } from "../../internal/syntax/function_properties.ts";
+import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
+import { findSharing } from "../../internal/syntax/sharing_allow_list.ts";
+import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
+import type { StopPoints } from "../../protocol/messages/types/cancellation_points.ts";
+import type { Sharing } from "../../protocol/messages/types/input_access_mode.ts";
+import { findStopPoints } from "./cancellation_points.ts";
+import { NAME_KEEPER, withoutKeptNames } from "./esbuild_keep_names.ts";
+import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
+import {
+  placeIn,
+  refusal,
+  refuse,
+  refuseBound,
+  refuseFree,
+  refuseNative,
+  shown,
+} from "./function_refusals.ts";
+import { findImpurity } from "./impurity.ts";
+import { adviceForCompiled, isCompiledImport, withWrittenImports } from "./injected_identifiers.ts";
+
+/** What the client must know about a function's source, beyond what it sends. */
+export interface SourceFacts {
+  /** A call in the function that depends on time or randomness, if there is one. */
+  readonly impurity?: string | undefined;
+  /** Tests whether the function reads a given property of itself; absent if it reads none. */
+  readonly usesProperty?: PropertyTest | undefined;
+  /** A description of code in the function that behaves differently in strict mode, if there is any. */
+  readonly strictDifference?: string | undefined;
+  /**
+   * Undeclared names that the function uses only after `typeof`. They may be variables of the enclosing
+   * scope.
+   */
+  readonly testedNames?: readonly string[] | undefined;
+  /** The given outer variables that the function uses, sorted. */
+  readonly captured?: readonly string[] | undefined;
+}
+
+/** The analysis of a function that can be sent. */
+export interface Standalone extends SourceFacts {
+  /** An expression that evaluates to the function in any module that declares the `captured` variables. */
+  readonly source: string;
+  readonly captured: readonly string[];
+  /** The positions in the source where cancellation checks are inserted. */
+  readonly stops: StopPoints;
+  /** Which inputs the function's tasks can share without copying. */
+  readonly sharing: Sharing;
+}
+
+/**
+ * Analyses the source of a function.
+ *
+ * @param given Outer variables whose values are sent with the function.
+ * @throws {FunctionSourceError} If the function uses other outer variables, or is of a kind that can't be
+ * sent.
+ */
+export function standaloneSource(name: string, source: string, given: readonly string[] = []): Standalone {
+  if (/\{\s*\[native code\]\s*\}$/.test(source)) throw refuseNative(name);
+  if (!source.isWellFormed()) {
+    throw refuse(
+      name,
+      "its source has half of a surrogate pair",
+      String.raw`write it as an escape, such as \ud83d`,
+    );
+  }
+  const { node, offset } = parseSendable(name, source);
+  if (node["generator"] === true) {
+    throw refuse(
+      name,
+      "it is a generator, whose values can't be streamed from another process",
+      "return an array instead",
+    );
+  }
+  const { bound, free, tested } = findDependencies(node);
+  if (free.some((use) => use.name === NAME_KEEPER)) {
+    const text = withoutKeptNames(source, node, offset);
+    if (text !== source) return standaloneSource(name, text, given);
+  }
+  if (free.some((use) => isCompiledImport(use.name))) {
+    const text = withWrittenImports(source, node, offset, free);
+    if (text !== source) return standaloneSource(name, text, given);
+  }
+  const placeOf = ({ name, start }: NameUse) => placeIn(source, name, start - offset);
+  // Report compiler-injected names before any use of `this`, because the compiler may have injected `this`
+  // too.
+  for (const use of free) {
+    const advice = adviceForCompiled(source.slice(use.start - offset));
+    if (advice === undefined) continue;
+    throw refusal(
+      `Cannot send function "${name}" to a worker: it uses "${use.name}", ${advice}`,
+      placeOf(use),
+    );
+  }
+  const [use] = bound;
+  if (use !== undefined) throw refuseBound(name, placeOf(use));
+  const used = new Set([...free, ...tested].map((use) => use.name));
+  const captured = given.filter((name) => used.has(name) && !TASK_NAMES.has(name)).sort();
+  const isUnknown = ({ name }: NameUse) =>
+    !THREAD_GLOBALS.has(name) && !TASK_NAMES.has(name) && !captured.includes(name);
+  const unknown = free.filter(isUnknown);
+  if (unknown.length > 0) throw refuseFree(name, unknown.map(placeOf));
+  const assigned = findSelfAssignment(node);
+  if (assigned !== undefined) {
+    const place = placeOf({ name: String(assigned["name"]), start: assigned.start });
+    throw refusal(
+      `Cannot send function "${name}" to a worker: it assigns to its own name, ${
+        shown(`"${place.name}"`, place)
+      }, ` +
+        "which is a variable outside of it",
+      place,
+    );
+  }
+  const written = findOuterAssignment(node, captured);
+  if (written !== undefined) {
+    throw refuse(
+      name,
+      `it assigns to "${written["name"]}", but each task has its own copy of that variable`,
+      "return the new value instead",
+    );
+  }
+  const globals = new Set(free.map((use) => use.name)).difference(new Set(captured));
+  const [sent, shift] = node.type === "ArrowFunctionExpression" || offset === 1
+    ? [source, offset]
+    : asExpression(source, node, offset);
+  return {
+    source: sent,
+    captured,
+    stops: findStopPoints(node, shift),
+    sharing: findSharing(node),
+    testedNames: tested.filter(isUnknown).map((use) => use.name),
+    impurity: findImpurity(node, globals),
+    usesProperty: findOwnProperties(node),
+    strictDifference: node.type === "FunctionExpression" ? findStrictDifference(node) : undefined,
+  };
+}
+
+/**
+ * Rewrites a method as a function expression. Returns the new source, and the offset to subtract from
+ * positions in the parsed method to get positions in the new source. The expression is anonymous, because a
+ * method can't refer to itself by name.
+ */
+function asExpression(source: string, method: SyntaxNode, offset: number): [text: string, shift: number] {
+  const begin = `${method["async"] === true ? "async " : ""}function`;
+  return [begin + source.slice(method.start - offset), method.start - begin.length];
+}
+
+/**
+ * Parses a function's source. Throws a `FunctionSourceError` if it is not a kind of function that can be
+ * sent.
+ */
+function parseSendable(name: string, source: string): ParsedFunction {
+  let parsed: ParsedFunction | undefined;
+  try {
+    parsed = parseFunction(source);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    const [, field] = /^Private field '(#[^']+)'/.exec(error.message) ?? [];
+    if (field !== undefined) {
+      throw refuse(
+        name,
+        `it uses ${field}, which only its class has`,
+        "submit a function that takes the value",
+        error,
+      );
+    }
+    const why = `its source can't be parsed as strict JavaScript: ${error.message}`;
+    throw refuse(name, why, "rewrite it", error);
+  }
+  if (parsed === undefined) throw refuse(name, "its source is not a function", "submit a function");
+  if (parsed.node.type === "ClassExpression") {
+    throw refuse(
+      name,
+      "it is a class",
+      "submit a function that takes plain data, and declare the class inside it",
+    );
+  }
+  if (parsed.kind === "accessor") throw refuse(name, "it is a getter or setter", "submit a function");
+  return parsed;
+}
+
+/**
+ * Returns a call that depends on time or randomness, in the source of a function that need not be sendable.
+ */
+export function impurityOf(source: string): string | undefined {
+  try {
+    const node = parseFunction(source)?.node;
+    return node && findImpurity(node, new Set(findDependencies(node).free.map((use) => use.name)));
+  } catch { // a native function, or one that is not strict
+    return undefined;
+  }
+}

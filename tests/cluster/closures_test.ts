@@ -1,0 +1,136 @@
+/** Functions that use their surroundings compute on a worker what they compute locally. */
+
+import {
+  assertEquals,
+  assertNotEquals,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
+import { tokenizer } from "acorn";
+import { extname } from "node:path";
+import {
+  closure,
+  delayed,
+  FunctionSourceError,
+  readOnly,
+  remoteModule,
+  SerializationError,
+} from "../../mod.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import fileName, { double, price, Till, times, triple } from "../support/fixtures/pricing.ts";
+
+Deno.test("Closures and imported functions run on workers", async (t) => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const { client } = cluster;
+  const run = <R>(fn: () => R) => client.submit(fn).result();
+
+  await t.step("an imported function uses the helpers, constants and imports of its module", async () => {
+    assertEquals(await client.gather(client.map(price, [1, 2.5])), [3, 8]);
+    assertEquals(await client.submit(fileName, "/a/b.txt").result(), "b.txt");
+    assertEquals(await (await client.actor(Till)).add(2), 6);
+  });
+
+  await t.step(
+    "closures of one factory are told apart, and one that is not exported is refused",
+    async () => {
+      assertEquals(await client.gather([client.submit(double, 5), client.submit(triple, 5)]), [10, 15]);
+      const { message } = assertThrows(() => client.submit(times(4), 5), FunctionSourceError);
+      assertStringIncludes(message, 'remoteModule<typeof import("../support/fixtures/pricing.ts")>');
+    },
+  );
+
+  await t.step("the values may be data, functions, classes and closures, at any depth", async () => {
+    const limit = 5;
+    const { price: remote } = remoteModule<{ price: typeof price }>(
+      import.meta.resolve("../support/fixtures/pricing.ts"),
+    );
+    const above = closure({ price, limit }, (x: number) => price(x) > limit);
+    const steps = [{ above }, new Map([["half", (x: number) => x / 2]])] as const;
+    class Box {
+      items = [1];
+    }
+    const fn = closure({ steps, Box, Till, extname, tokenizer }, () => [
+      [1, 2].filter(steps[0].above),
+      steps[1].get("half")?.(3),
+      new Box().items,
+      new Till().add(1),
+      extname("a.ts"),
+      [...tokenizer("a + 1", { ecmaVersion: "latest" })].length,
+    ]);
+    assertEquals(await run(fn), fn());
+    assertEquals(await run(closure({ remote }, () => remote(2) + 1)), 7);
+  });
+
+  await t.step("closures share objects and call themselves as they do locally", async () => {
+    const log: number[] = [];
+    const note = closure({ log }, (x: number) => log.push(x));
+    const fn = closure({ log, note }, (x: number) => (note(x), log));
+    assertEquals(await client.gather(client.map(fn, [1, 2])), [[1], [2]]); // each task has its own copy
+    const fib = (n: number): number => n < 2 ? n : fib(n - 1) + fib(n - 2);
+    assertEquals(await client.submit(closure({ fib }, fib), 10).result(), 55);
+  });
+
+  await t.step("a key depends on the values as they are when the task is submitted", async () => {
+    const scaled = (options: { by: number }) => closure({ options }, (x: number) => x * options.by);
+    const options = { by: 2 };
+    const fn = scaled(options);
+    const [first, lazy] = [client.submit(fn, 1), delayed(fn)(10)];
+    assertEquals(client.submit(scaled({ by: 2 }), 1).key, first.key);
+    const marked = readOnly(fn);
+    options.by = 3;
+    assertNotEquals(client.submit(fn, 1).key, first.key);
+    const futures = [first, client.submit(fn, 1), client.submit(marked, 1), client.compute(lazy)];
+    assertEquals(await client.gather(futures), [2, 3, 3, 20]);
+  });
+
+  await t.step("Futures and actors among the values become inputs of the tasks", async () => {
+    const base = client.submit(() => 100);
+    const add = closure({ base }, async (...xs: number[]) => await base.result() + xs.length + (xs[0] ?? 0));
+    assertEquals(await client.gather(client.map(add, [1, 2])), [102, 103]);
+    const chain = delayed(add)(delayed(add)(delayed((x: number) => x)(0)));
+    assertEquals(await client.compute(chain, { fuse: true }).result(), 202);
+    const till = await client.actor(Till);
+    assertEquals(await run(closure({ add, till }, async () => till.add(await add()))), 300);
+    await assertRejects(() => run(closure({ base }, () => `${base}`)), Error, "await future.result()");
+    const failed = client.submit((): number => JSON.parse("{"));
+    await assertRejects(() => run(closure({ failed }, () => failed.result())), SyntaxError);
+  });
+
+  await t.step("Client.run and Client.actor take closures", async () => {
+    const step = 7;
+    assertEquals(Object.values(await client.run(closure({ step }, () => step))), [7]);
+    class Counter {
+      next = () => step;
+    }
+    assertEquals(await (await client.actor(closure({ step }, Counter))).next(), 7);
+  });
+
+  await t.step("an error in a closure has the line of the user's file", async () => {
+    const word = "no";
+    const here = new Error().stack?.match(/closures_test\.ts:(\d+)/)?.[1];
+    const fail = closure({ word }, () => {
+      throw new Error(word);
+    });
+    const { stack } = await assertRejects(() => run(fail), Error, "no");
+    assertStringIncludes(stack ?? "", `closures_test.ts:${Number(here) + 2}:13`);
+  });
+});
+
+Deno.test("closure refuses what would not work as it does locally", () => {
+  let count = 0;
+  const other = 1;
+  assertThrows(() => closure({ count }, () => count++), FunctionSourceError, 'it assigns to "count"');
+  assertThrows(
+    () => closure({ count }, () => count + other),
+    FunctionSourceError,
+    "closure({ count, other }, ()=>count + other)",
+  );
+  const helper = () => other;
+  assertThrows(() => closure({ helper }, () => helper()), FunctionSourceError, "closure({ other }, helper)");
+  const tagged = Object.assign(() => 1, { tag: 2 });
+  assertThrows(() => closure({ tagged }, () => tagged.tag), FunctionSourceError, "it has properties");
+  const data = { weak: new WeakMap() };
+  assertThrows(() => closure({ data }, () => data), SerializationError, '"closure.data.weak"');
+  assertThrows(() => closure([] as never, () => 1), TypeError, "must be a plain object");
+});

@@ -1,0 +1,108 @@
+/**
+ * Imports the functions that bodies of kind `module` refer to.
+ *
+ * @module
+ */
+
+import { importModule } from "../../../../internal/modules/import_module.ts";
+import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
+import { suggestReadFolder } from "../guards/missing_permission.ts";
+import { fetchModule } from "../modules/fetch_module.ts";
+import { explainImportError } from "../modules/import_errors.ts";
+import { findLockedName } from "../modules/lock_file_imports.ts";
+import {
+  checkPresent,
+  importFailure,
+  type ModuleVersions,
+  setHooks,
+  versionedUrl,
+  withoutVersions,
+} from "../modules/module_versions.ts";
+import { checkImport, importsCheck, isWebPins, prepareWebModules } from "../modules/remote_module_hashes.ts";
+import { FunctionLoadError } from "./load_error.ts";
+
+/** A function that is ready to be called. */
+export interface Imported {
+  readonly fn: (...args: unknown[]) => unknown;
+  /** Verifies the remote modules imported so far against the lock file; undefined if there are none. */
+  readonly check?: (() => Promise<void> | undefined) | undefined;
+}
+
+/**
+ * Validates a body of kind `module`. Returns a function that imports the export.
+ *
+ * @throws {FunctionLoadError} If the body is damaged.
+ */
+export function importerOf(body: Readonly<Record<string, unknown>>): () => Promise<Imported> {
+  const { url, export: name } = body;
+  if (typeof url !== "string" || typeof name !== "string") {
+    throw new FunctionLoadError(`Cannot load a function: its fields "url" and "export" must be strings`);
+  }
+  const versions = versionsOf(body, `"${name}" of "${url}"`);
+  return () => importFunction(url, name, versions);
+}
+
+function versionsOf(body: Readonly<Record<string, unknown>>, what: string): ModuleVersions | undefined {
+  const { files, imports, scopes, texts, web } = body;
+  const hasVersions = isRecord(files) && isRecord(imports);
+  if (web !== undefined && !(hasVersions && isWebPins(web))) {
+    throw new FunctionLoadError(
+      `Cannot load ${what}: the function's field "web" must have the maps "remote", "redirects" and ` +
+        `"specifiers" and the list "roots", and come with "files" and "imports"; use the same version on ` +
+        "client and worker",
+    );
+  }
+  return hasVersions
+    ? {
+      files,
+      imports,
+      ...isRecord(scopes) && { scopes },
+      ...isRecord(texts) && { texts },
+      ...web !== undefined && { web },
+    } as ModuleVersions
+    : undefined;
+}
+
+async function importFunction(
+  url: string,
+  name: string,
+  versions: ModuleVersions | undefined,
+): Promise<Imported> {
+  let exports: Readonly<Record<string, unknown>>;
+  let check: Imported["check"];
+  try {
+    if (versions === undefined) checkPresent(url);
+    const web = versions?.web;
+    // Prepare remote modules before calling `versionedUrl`, which may fetch them. The versions of a remote
+    // module's packages are fixed when it is fetched.
+    if (web !== undefined) {
+      setHooks();
+      await prepareWebModules(web);
+    }
+    const versioned = versions === undefined ? await findLockedName(url) : await versionedUrl(url, versions);
+    if (web !== undefined) {
+      checkImport(import.meta.url, versioned, web);
+      check = importsCheck(versioned, web);
+      // A module's source is final only once it is loaded. If loading fails, the import below reports why.
+      await fetchModule(versioned).then(check, () => {});
+    }
+    exports = await importModule(versioned);
+    await check?.();
+  } catch (failure) {
+    const cause = await importFailure(failure);
+    explainImportError(cause);
+    suggestReadFolder(cause, url, Object.keys(versions?.files ?? {}));
+    const description = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+    const reason = description.replace(/^TypeError: Error: /, ""); // Deno wraps errors thrown by hooks
+    throw new FunctionLoadError(`Cannot import "${url}" on this worker: ${withoutVersions(reason)}`, {
+      cause,
+    });
+  }
+  const found = Object.hasOwn(exports, name) ? exports[name] : undefined;
+  if (typeof found === "function") return { fn: found as Imported["fn"], check };
+  throw new FunctionLoadError(
+    `Cannot load "${name}" of "${url}": the module exports ${
+      found === undefined ? "nothing of that name" : "no function by that name"
+    } (it has ${Object.keys(exports).join(", ") || "no exports"})`,
+  );
+}
