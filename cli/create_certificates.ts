@@ -1,28 +1,59 @@
 /**
- * The `security/create` command: creates a CA and certificates for a cluster.
+ * The `dask certs` command, also the entry point `security/create`: creates a CA, and certificates and a
+ * configuration file for each role of a cluster.
  *
  * @module
  */
 
 import { isIP } from "node:net";
+import {
+  addressHostPort,
+  DEFAULT_PORT,
+  formatAddress,
+  isWildcard,
+  parseAddress,
+  withBrackets,
+} from "../comm/core/address.ts";
 import { toHex } from "../internal/bytes.ts";
 import { messageOf } from "../internal/errors.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
+import { shellWord } from "../internal/shell_word.ts";
+import { decodeTextFile } from "../internal/user_files.ts";
 import { Authority, CA_LIFETIMES, type Pair } from "../security/material/certificate_authority.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
 import type { CertificateContent } from "../security/x509/issue_certificate.ts";
 import { commandLine } from "./command_name.ts";
-import { type Flags, helpText, type ParsedFlags, parseFlags, UsageError, wholeNumber } from "./flags.ts";
+import {
+  type Flags,
+  helpText,
+  type ParsedFlags,
+  parseFlags,
+  UsageError,
+  valueFrom,
+  wholeNumber,
+} from "./flags.ts";
+import { roleConfigText, withCredentials } from "./role_config_file.ts";
 import { printText, VERSION } from "./run_as_process.ts";
 
 const ROLES = ["scheduler", "worker", "client"] as const;
 type Role = typeof ROLES[number];
 
+const LOOPBACK = "127.0.0.1";
+
 const FLAGS: Flags = {
+  address: {
+    type: "string",
+    value: "HOST[:PORT]",
+    help: "Where workers and clients reach the scheduler [127.0.0.1:8786]",
+  },
   name: { type: "string", value: "NAME", help: "Name of the cluster in the certificates [dask]" },
   days: { type: "string", value: "N", help: "Days for which the certificates are valid [365]" },
   shared: { type: "boolean", help: "Create one pair for all roles, cluster.pem and cluster.key" },
-  pair: { type: "string", value: "NAME", help: "Create only NAME.pem and NAME.key, signed by the CA in DIR" },
+  pair: {
+    type: "string",
+    value: "NAME",
+    help: "Create only NAME.pem, .key and .yaml, signed by the CA in DIR",
+  },
   role: { type: "string", value: "ROLE", help: "Role of --pair: scheduler, worker or client [NAME]" },
   uri: { type: "string", value: "URI", help: "URI in the certificate of --pair, such as a SPIFFE id" },
   dns: { type: "string", value: "NAME", help: "DNS name in the certificate of --pair" },
@@ -32,8 +63,7 @@ const FLAGS: Flags = {
   version: { type: "boolean", help: "Show the version and exit" },
 };
 
-const ABOUT =
-  "Makes a CA and a certificate with its key for scheduler, workers and clients in the folder DIR.";
+const ABOUT = "Makes a CA, and a certificate, key and configuration file for each role, in the folder DIR.";
 
 /** Parses the command line and writes the certificate files. */
 export async function createCertificates(args: readonly string[]): Promise<undefined> {
@@ -51,17 +81,28 @@ export async function createCertificates(args: readonly string[]): Promise<undef
   const days = wholeNumber("days", flags.text["days"] ?? "365", 1, 36_500);
   const force = flags.on["force"] === true;
   const wanted = wantedPair(flags);
+  const address = valueFrom("address", flags.text["address"] ?? LOOPBACK, schedulerAddress);
   checkPermissions(folder);
   if (wanted !== undefined) {
     const authority = await authorityOf(folder, days);
-    await writeFiles(folder, await makePair(authority, wanted), force);
-    printText(pairSummary(folder, wanted, authority.validTo));
+    const pair = await makePair(authority, wanted);
+    const files = [...filesOf(wanted.name, pair), ...await configOfPair(folder, wanted, pair)];
+    await writeFiles(folder, files, force);
+    printText(pairSummary(folder, wanted, files, authority.validTo));
     return;
   }
   const pairs = flags.on["shared"] === true ? SHARED : PER_ROLE;
-  const files = await makeFiles(flags.text["name"] ?? "dask", days, new Set(Object.values(pairs)));
+  const files = await makeFiles(flags.text["name"] ?? "dask", days, pairs, address);
   await writeFiles(folder, files, force);
-  printText(summary(folder, days, files, pairs));
+  printText(summary(folder, days, address));
+}
+
+/** Completes a host, with or without a scheme and a port, to the address of a scheduler. */
+function schedulerAddress(text: string): string {
+  const { scheme, host, port = DEFAULT_PORT } = parseAddress(withBrackets(text), "tls");
+  const isHost = !isWildcard(host) && (isIP(host) !== 0 || /^[\w.-]+$/.test(host));
+  if (scheme === "tls" && isHost && port !== 0) return formatAddress(scheme, host, port);
+  throw new Error(`workers can't connect to "${text}" over TLS: give the scheduler's host, such as 10.0.0.5`);
 }
 
 /** Base name of the certificate and key files of each role. */
@@ -83,8 +124,12 @@ interface WantedPair {
  * Returns the host names for a server's certificate. This package's roles only check the CA, but curl,
  * browsers and Prometheus also verify the host name.
  */
-function namesOfPlace(name: string): Names {
-  return { dnsNames: [name, "localhost"], ipAddresses: ["127.0.0.1", "::1"], uris: [] };
+function namesOfPlace(name: string, hosts: readonly string[] = []): Names {
+  return {
+    dnsNames: [...new Set([name, "localhost", ...hosts.filter((host) => isIP(host) === 0)])],
+    ipAddresses: [...new Set([LOOPBACK, "::1", ...hosts.filter((host) => isIP(host) !== 0)])],
+    uris: [],
+  };
 }
 
 function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
@@ -97,7 +142,7 @@ function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
     }
     return undefined;
   }
-  for (const flag of ["name", "shared"]) {
+  for (const flag of ["address", "name", "shared"]) {
     if ((text[flag] ?? on[flag]) !== undefined) {
       throw new UsageError(`--${flag} applies only when creating a new CA, but --pair uses the existing CA`);
     }
@@ -136,14 +181,23 @@ function filesOf(name: string, { cert, key }: Pair): NewFile[] {
   ];
 }
 
-async function makeFiles(name: string, days: number, pairs: ReadonlySet<string>): Promise<NewFile[]> {
+async function makeFiles(name: string, days: number, pairs: Pairs, address: string): Promise<NewFile[]> {
   // Add a random id to the CA's name, so that a new CA can be told apart from an old one.
   const id = toHex(crypto.getRandomValues(new Uint8Array(3)));
   const authority = await Authority.make([["O", name], ["CN", `${name} CA ${id}`]], days);
   const files = [filesOf("ca", { cert: authority.cert, key: await authority.key() })];
-  for (const pair of pairs) {
-    const names = pair === PER_ROLE.client ? {} : namesOfPlace(pair);
-    files.push(filesOf(pair, await authority.issue([["O", name], ["OU", pair], ["CN", pair]], names)));
+  for (const base of new Set(Object.values(pairs))) {
+    const hosts = base === pairs.scheduler ? [addressHostPort(address).host] : [];
+    const names = base === PER_ROLE.client ? {} : namesOfPlace(base, hosts);
+    const pair = await authority.issue([["O", name], ["OU", base], ["CN", base]], names);
+    const credentials = { "ca-file": authority.cert, ...pair };
+    const configs = ROLES.filter((role) => pairs[role] === base).map((role) => ({
+      name: `${role}.yaml`,
+      // Rules can't distinguish roles that share a certificate.
+      text: roleConfigText({ role, address, credentials, hasRules: pairs !== SHARED }),
+      isSecret: true,
+    }));
+    files.push(filesOf(base, pair), configs);
   }
   return files.flat();
 }
@@ -173,7 +227,7 @@ async function authorityOf(folder: string, days: number): Promise<Authority> {
 async function makePair(
   authority: Authority,
   { name, role, names }: WantedPair,
-): Promise<NewFile[]> {
+): Promise<Pair> {
   const { subject: ca, extensions } = parseCertificate(authority.cert);
   const organization = ca.filter(([type]) => type === "O");
   // Omit the default host names (such as `localhost`) if the CA has name constraints, which may forbid them.
@@ -189,14 +243,34 @@ async function makePair(
     ipAddresses: [...names.ipAddresses, ...place?.ipAddresses ?? []],
     uris: names.uris,
   };
-  return filesOf(name, await authority.issue(subject, all));
+  return await authority.issue(subject, all);
 }
 
-function pairSummary(folder: string, { name, role }: WantedPair, validTo: Date): string {
+/**
+ * Returns the configuration file for a new or renewed pair: its earlier file, or else that of its role, with
+ * the new credentials. Returns no file if the folder has neither, or if the user has written it.
+ */
+async function configOfPair(folder: string, { name, role }: WantedPair, pair: Pair): Promise<NewFile[]> {
   const at = path(folder);
-  return `Made ${name}.pem and ${name}.key in ${folder}, for a ${role}, until ${validTo.toISOString()}.
+  const model = at(`${await exists(at(`${name}.yaml`)) ? name : role}.yaml`);
+  if (!await exists(model)) return [];
+  const read = async (file: string) => decodeTextFile(await Deno.readFile(file));
+  const text = withCredentials(await read(model), { "ca-file": await read(at("ca.pem")), ...pair });
+  return text === undefined ? [] : [{ name: `${name}.yaml`, text, isSecret: true }];
+}
 
-  --tls-ca-file ${at("ca.pem")} --tls-cert ${at(`${name}.pem`)} --tls-key ${at(`${name}.key`)}
+function pairSummary(
+  folder: string,
+  { name, role }: WantedPair,
+  files: readonly NewFile[],
+  validTo: Date,
+): string {
+  const at = (file: string) => shellWord(path(folder)(file));
+  const names = files.map((file) => file.name);
+  const config = names.includes(`${name}.yaml`) ? `  --config ${at(`${name}.yaml`)}\nor\n` : "";
+  return `Made ${names.join(", ")} in ${folder}, for a ${role}, until ${validTo.toISOString()}.
+
+${config}  --tls-ca-file ${at("ca.pem")} --tls-cert ${at(`${name}.pem`)} --tls-key ${at(`${name}.key`)}
 `;
 }
 
@@ -242,49 +316,26 @@ async function exists(path: string): Promise<boolean> {
   }
 }
 
-function summary(folder: string, days: number, files: readonly NewFile[], pairs: Pairs): string {
-  const at = path(folder);
-  const secrets = files.filter(({ isSecret }) => isSecret).map(({ name }) => name).join(", ");
-  const yaml = ROLES.map((role) =>
-    `      ${role}:\n        cert: ${at(`${pairs[role]}.pem`)}\n        key: ${at(`${pairs[role]}.key`)}`
-  );
-  const flags = (role: Role) =>
-    `--tls-ca-file ${at("ca.pem")} --tls-cert ${at(`${pairs[role]}.pem`)} --tls-key ${
-      at(`${pairs[role]}.key`)
-    }`;
-  const lines = new Set([flags("scheduler"), flags("worker")]);
-  return `Made ${files.length} files in ${folder}, for ${
-    days === 1 ? "1 day" : `${days} days`
-  }; the CA holds for ${days * CA_LIFETIMES} days.
-Secret: ${secrets}. ca.key signs more certificates; keep it off the machines of the cluster.
+/** Returns what a new CA's files are for, and the commands that start the cluster. */
+function summary(folder: string, days: number, address: string): string {
+  const file = (role: Role) => path(folder)(`${role}.yaml`);
+  const { host, port } = addressHostPort(address);
+  const portFlag = port === DEFAULT_PORT ? "" : ` --port ${port}`;
+  const machines = host === LOOPBACK
+    ? "The address is this machine's. For a cluster on several machines, give --address HOST."
+    : "Copy each file to the machines of its role.";
+  return `Made certificates in ${folder}, for ${days === 1 ? "1 day" : `${days} days`}; the CA holds for ${
+    days * CA_LIFETIMES
+  } days.
+Each role's .yaml file has all that the role needs to reach ${address}, including its secret key.
+${machines}
+ca.key signs more certificates: keep it off the machines of the cluster.
 
-Flags of the scheduler, and of workers:
-${[...lines].map((line) => `  ${line}`).join("\n")}
+  ${commandLine("scheduler")} --config ${shellWord(file("scheduler"))}${portFlag}
+  ${commandLine("worker")} --config ${shellWord(file("worker"))}
 
-In a Deno program:
-  const security = {
-    tlsCaFile: "${at("ca.pem")}",
-    tlsClientCert: "${at(`${pairs.client}.pem`)}",
-    tlsClientKey: "${at(`${pairs.client}.key`)}",
-  };
+In a program:
 
-Dask's configuration, for Python and for Deno:
-distributed:
-  comm:
-    require-encryption: true
-    tls: # files are looked for from the folder in which a program starts
-      ca-file: ${at("ca.pem")}
-${yaml.join("\n")}
-${pairs === SHARED ? "" : AUTHORIZATION}`;
-}
-
-/**
- * Authorization rules for the certificates' organizational units. Not printed for `--shared`, because a
- * shared certificate can't distinguish roles.
- */
-const AUTHORIZATION = `      authorization: # who may do what; Python's Dask passes over it
-        rules:
-          - { ou: scheduler, role: scheduler }
-          - { ou: worker, role: worker }
-          - { ou: client, role: client, access: administer } # or submit, or observe
+  await using client = await Client.connect(undefined, { config: ${JSON.stringify(file("client"))} });
 `;
+}

@@ -7,6 +7,7 @@
 import { DistributedError } from "../internal/errors.ts";
 import { PATH, stringsByName, text, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
+import { shellWord } from "../internal/shell_word.ts";
 
 /**
  * Options for `ssh`. Unset options have the usual defaults of `ssh`, which uses `~/.ssh/config`, the agent
@@ -43,7 +44,7 @@ export function sshCommand(
   command: readonly string[],
   options: SSHConnectOptions,
 ): [string, ...string[]] {
-  return ["ssh", "-T", ...settingsOf(options), "--", host, command.map(quoted).join(" ")];
+  return ["ssh", "-T", ...settingsOf(options), "--", host, command.map(shellWord).join(" ")];
 }
 
 /**
@@ -94,9 +95,4 @@ function settingsOf(options: SSHConnectOptions): string[] {
 /** Quotes a path if needed, because `ssh` splits option values into words, as in `ssh_config`. */
 function onePath(path: string): string {
   return /[\s"']/.test(path) ? `"${path.replace(/["\\]/g, "\\$&")}"` : path;
-}
-
-/** Quotes a word for the POSIX shell that runs the command on the other machine. */
-function quoted(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { instanceOf, RECORD, STRING, type Validator } from "../../internal/options/validators.ts";
+import { instanceOf, PATH, RECORD, STRING, type Validator } from "../../internal/options/validators.ts";
 import { checkArgument, described } from "../../internal/options/options.ts";
 import { bytesText, parseBytes, parseTimedelta } from "../../internal/units.ts";
 import { DEFAULTS } from "./defaults.ts";
@@ -240,19 +240,19 @@ export function shown(value: unknown): string {
 }
 
 /**
- * The value of a `config` option: a whole {@linkcode Config}, or a plain object of settings that override the
- * default configuration, such as `{ "distributed.worker.tasks-per-thread": 10 }`. Names may be dotted or
- * nested.
+ * The value of a `config` option: a whole {@linkcode Config}; the path of a file to read in addition to
+ * Dask's own, as with `--config`; or a plain object of settings that override the default configuration, such
+ * as `{ "distributed.worker.tasks-per-thread": 10 }`. Names may be dotted or nested.
  */
-export type ConfigOption = Config | Readonly<Record<string, unknown>>;
+export type ConfigOption = Config | string | Readonly<Record<string, unknown>>;
 
 /** Validator for an argument that must be a {@linkcode Config}. */
 export const WHOLE_CONFIG: Validator = instanceOf(Config, "a Config, such as loadConfig returns");
 
 /** Validator for a {@linkcode ConfigOption}. */
 export const CONFIG: Validator = {
-  wanted: "a plain object of settings, or a Config",
+  wanted: "a plain object of settings, the path of a file, or a Config",
   accepts: (value) =>
-    value instanceof Config ||
+    value instanceof Config || PATH.accepts(value) ||
     (RECORD.accepts(value) && [Object.prototype, null].includes(Object.getPrototypeOf(value))),
 };

@@ -192,6 +192,7 @@ export function currentConfig(): Config {
  */
 export function configOf(option: ConfigOption | undefined, base?: Config): Config {
   if (option instanceof Config) return option;
+  if (typeof option === "string") return loadConfig({ path: option });
   if (option === undefined) return base ?? currentConfig();
   return base?.with(option) ?? loadConfig({ settings: option });
 }

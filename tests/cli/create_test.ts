@@ -1,8 +1,12 @@
-import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import { parse } from "@std/yaml/parse";
-import { Config } from "../../runtime/config/config.ts";
-import type { ConfigSection } from "../../runtime/config/settings_tree.ts";
-import { Client, CommAuthError, Scheduler, Worker } from "../../mod.ts";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertNotEquals,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
+import { Client, CommAuthError, loadConfig, Scheduler, Worker } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
 import { runToEnd } from "../support/processes.ts";
@@ -46,7 +50,7 @@ Deno.test("security/create generates working certificates for a whole cluster", 
       "30",
     );
     assertEquals(code, 0, stderr);
-    assertMatch(stdout, /--tls-ca-file .*ca\.pem --tls-cert .*scheduler\.pem/);
+    assertMatch(stdout, /worker --config .*certs\/worker\.yaml\n/);
     const at = (name: string) => `${folder}/certs/${name}`;
     const security = {
       tlsCaFile: at("ca.pem"),
@@ -67,14 +71,13 @@ Deno.test("security/create generates working certificates for a whole cluster", 
   });
 });
 
-Deno.test("security/create prints a configuration that works unchanged, with a role for each certificate", async () => {
+Deno.test("security/create writes a self-contained configuration file for each role, with a role for each certificate", async () => {
   await inFolder(async (folder) => {
-    const { stdout } = await create(folder, folder);
-    const settings = parse(stdout.slice(stdout.indexOf("distributed:"))) as ConfigSection;
-    const config = new Config([{ source: "pasted", settings }]);
-    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, config });
-    await using _worker = await Worker.start(scheduler.address, { nthreads: 1, config });
-    await using client = await Client.connect(scheduler.address, { config });
+    await create(folder, folder);
+    const file = (role: string) => `${folder}/${role}.yaml`;
+    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, config: file("scheduler") });
+    await using _worker = await Worker.start(scheduler.address, { nthreads: 1, config: file("worker") });
+    await using client = await Client.connect(scheduler.address, { config: file("client") });
     assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
     const grants = scheduler.links().flatMap(({ tls }) => tls?.peer.grant ?? []);
     assertEquals(new Set(grants.map(({ role }) => role)), new Set(["worker", "client"]));
@@ -87,8 +90,50 @@ Deno.test("security/create prints a configuration that works unchanged, with a r
     };
     await assertRejects(() => Worker.start(scheduler.address, { nthreads: 1, security: asWorker }));
     // One pair for all can't be told apart.
-    const shared = (await create(folder, `${folder}/shared`, "--shared")).stdout;
-    assert(!shared.includes("authorization"), shared);
+    await create(folder, `${folder}/shared`, "--shared");
+    assertEquals(setting(`${folder}/shared/worker.yaml`, "authorization"), undefined);
+  });
+});
+
+/** Returns a TLS setting of a configuration file. */
+function setting(path: string, name: string): unknown {
+  return loadConfig({ path, env: {} }).get(`distributed.comm.tls.${name}`) ?? undefined;
+}
+
+Deno.test("security/create --address goes into the files, the scheduler's certificate and the printed commands", async () => {
+  await inFolder(async (folder) => {
+    const certs = `${folder}/my certs`;
+    const { stdout, stderr } = await create(folder, certs, "--address", "[fd00::5]:9000");
+    assertStringIncludes(stdout, `/scheduler --config '${certs}/scheduler.yaml' --port 9000\n`, stderr);
+    const config = loadConfig({ path: `${certs}/worker.yaml`, env: {} });
+    assertEquals(config.text("scheduler-address"), "tls://[fd00::5]:9000");
+    assertEquals(setting(`${certs}/worker.yaml`, "scheduler.key"), undefined);
+    await openssl("verify", "-verify_ip", "fd00::5", "-CAfile", `${certs}/ca.pem`, `${certs}/scheduler.pem`);
+    for (const address of ["0.0.0.0", "tcp://head"]) {
+      const refused = await create(folder, folder, "--address", address);
+      assertEquals(refused.code, 2);
+      assertMatch(refused.stderr, /--address: workers can't connect to/);
+    }
+  });
+});
+
+Deno.test("security/create --pair renews the credentials in a role's file, and keeps the user's settings", async () => {
+  await inFolder(async (folder) => {
+    await create(folder, folder);
+    const file = `${folder}/worker.yaml`;
+    const edited = `${await Deno.readTextFile(file)}      ciphers: ECDHE+AESGCM\n`;
+    await Deno.writeTextFile(file, `\ufeff${edited.replaceAll("\n", "\r\n")}`);
+    await create(folder, folder, "--pair", "worker", "--force");
+    assertEquals(setting(file, "worker.key"), await Deno.readTextFile(`${folder}/worker.key`));
+    assertEquals(setting(file, "ciphers"), "ECDHE+AESGCM");
+
+    await create(folder, folder, "--pair", "ann", "--role", "client");
+    assertEquals(setting(`${folder}/ann.yaml`, "client.cert"), await Deno.readTextFile(`${folder}/ann.pem`));
+
+    const own = "distributed: {comm: {tls: {ca-file: ca.pem}}}\n";
+    await Deno.writeTextFile(file, own);
+    assertEquals((await create(folder, folder, "--pair", "worker", "--force")).code, 0);
+    assertEquals(await Deno.readTextFile(file), own);
   });
 });
 
@@ -111,8 +156,13 @@ Deno.test("security/create generates a CA that outlives the certificates it issu
 Deno.test("security/create makes keys readable only by their owner", async () => {
   await inFolder(async (folder) => {
     await create(folder, folder);
-    for (const name of ["ca", "scheduler", "worker", "client"]) {
-      const { mode } = await Deno.stat(`${folder}/${name}.key`);
+    for (
+      const name of [
+        "ca.key",
+        ...["scheduler", "worker", "client"].flatMap((role) => [`${role}.key`, `${role}.yaml`]),
+      ]
+    ) {
+      const { mode } = await Deno.stat(`${folder}/${name}`);
       if (mode !== null) assertEquals(mode & 0o777, 0o600, name);
     }
   });
@@ -191,16 +241,19 @@ Deno.test("security/create includes the local host's names, so that curl and bro
 
 Deno.test("security/create --shared generates one certificate and key for all roles of a cluster", async () => {
   await inFolder(async (folder) => {
-    const { code, stdout, stderr } = await create(folder, folder, "--shared");
+    const { code, stderr } = await create(folder, folder, "--shared");
     assertEquals(code, 0, stderr);
     assertEquals([...Deno.readDirSync(folder)].map(({ name }) => name).sort(), [
       "ca.key",
       "ca.pem",
+      "client.yaml",
       "cluster.key",
       "cluster.pem",
+      "scheduler.yaml",
+      "worker.yaml",
     ]);
     const [cert, key] = [`${folder}/cluster.pem`, `${folder}/cluster.key`];
-    assertMatch(stdout, new RegExp(`worker:\\n +cert: ${cert}\\n +key: ${key}`));
+    assertEquals(setting(`${folder}/worker.yaml`, "worker.cert"), await Deno.readTextFile(cert));
     const security = {
       tlsCaFile: `${folder}/ca.pem`,
       tlsSchedulerCert: cert,
@@ -271,7 +324,7 @@ Deno.test("security/create --pair --force renews a certificate and key, and leav
     const [ca, cert, key] = await Promise.all([read("ca.pem"), read("client.pem"), read("client.key")]);
     const refused = await create(folder, folder, "--pair", "client");
     assertEquals(refused.code, 1);
-    assertMatch(refused.stderr, /client\.pem, client\.key would be replaced/);
+    assertMatch(refused.stderr, /client\.pem, client\.key, client\.yaml would be replaced/);
     assertEquals((await create(folder, folder, "--pair", "client", "--force")).code, 0);
     assertEquals(await read("ca.pem"), ca);
     assertNotEquals(await read("client.pem"), cert);

@@ -1,0 +1,64 @@
+/**
+ * The text of a role's self-contained configuration file: the scheduler's address, the CA, and the role's
+ * certificate and key, in Dask's format.
+ *
+ * @module
+ */
+
+import type { TlsRole } from "../security/roles.ts";
+
+/** The PEM texts in a role's file, by the names of their settings. */
+export type Credentials = Readonly<Record<"ca-file" | "cert" | "key", string>>;
+
+/** The contents of a role's file. */
+export interface RoleConfig {
+  /** The role that reads the file. */
+  readonly role: TlsRole;
+  /** The scheduler's address. */
+  readonly address: string;
+  /** The CA, and the role's certificate and key. */
+  readonly credentials: Credentials;
+  /** Whether to restrict each certificate to the role in its organizational unit. */
+  readonly hasRules: boolean;
+}
+
+const RULES = `      authorization: # who may do what; Python's Dask ignores it
+        rules:
+          - { ou: scheduler, role: scheduler }
+          - { ou: worker, role: worker }
+          - { ou: client, role: client, access: administer } # or submit, or observe
+`;
+
+/** Returns the YAML of a role's file. */
+export function roleConfigText({ role, address, credentials, hasRules }: RoleConfig): string {
+  return `# Dask configuration of a ${role}. Keep it secret: it contains a private key.
+scheduler-address: ${JSON.stringify(address)}
+distributed:
+  comm:
+    require-encryption: true
+    tls:
+${block("      ", "ca-file", credentials)}      ${role}:
+${block("        ", "cert", credentials)}${block("        ", "key", credentials)}${hasRules ? RULES : ""}`;
+}
+
+/**
+ * Replaces the credentials in a role's file, and keeps everything that the user has added to it, such as
+ * revocations. Returns undefined unless the file has exactly one PEM block for each of the three settings.
+ */
+export function withCredentials(text: string, credentials: Credentials): string | undefined {
+  const found: string[] = [];
+  const replaced = text.replaceAll("\r\n", "\n").replace(
+    /^( +)(ca-file|cert|key): \|\n(?:\1 +.*(?:\n|$))+/gm,
+    (_, indent: string, name: keyof Credentials) => {
+      found.push(name);
+      return block(indent, name, credentials);
+    },
+  );
+  return found.sort().join() === "ca-file,cert,key" ? replaced : undefined;
+}
+
+/** Returns one setting as a literal block of YAML. */
+function block(indent: string, name: keyof Credentials, credentials: Credentials): string {
+  const lines = credentials[name].split("\n").map((line) => line.trim()).filter((line) => line !== "");
+  return `${indent}${name}: |\n${lines.map((line) => `${indent}  ${line}\n`).join("")}`;
+}

@@ -1,0 +1,10 @@
+/**
+ * Quoting for commands that a shell will read.
+ *
+ * @module
+ */
+
+/** Quotes a word for a POSIX shell, unless it needs no quotes. */
+export function shellWord(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}
