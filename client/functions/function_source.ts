@@ -5,13 +5,15 @@
  * @module
  */
 
+import { programUrl } from "../../internal/modules/local_files.ts";
 import { shortName } from "../../internal/short_names.ts";
 import { parseFunction } from "../../internal/syntax/parse_function.ts";
 import { findStaticProperties, type PropertyTest } from "../../internal/syntax/function_properties.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
-import { bodyHash } from "./body_hash.ts";
-import { type Later, rememberSite } from "./call_sites.ts";
+import { bodyHash, withFields } from "./body_hash.ts";
+import { callingFile, type Later, rememberSite } from "./call_sites.ts";
+import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { findExport } from "./exported_functions.ts";
 import { FunctionSourceError, placeIn, refuse, refuseFree, withLinesToWrite } from "./function_refusals.ts";
 import { impurityOf, type SourceFacts, standaloneSource } from "./standalone_source.ts";
@@ -28,6 +30,8 @@ export interface NamedFunctionBody extends FunctionBody, SourceFacts {
   readonly name: string;
   /** The Futures and actors among the values of a closure, if it has any; see {@linkcode argumentsFor}. */
   readonly inputs?: readonly object[] | undefined;
+  /** The bare specifiers that the source imports, if there are any. */
+  readonly imports?: readonly BareImport[] | undefined;
   /** For a closure: the body of its code alone, which closures with other values share. */
   readonly code?: NamedFunctionBody | undefined;
 }
@@ -148,12 +152,32 @@ export function sourceBody(fn: AnyFunction, options: SourceOptions): NamedFuncti
     );
   }
   checkTestedNames(made, text);
+  if (made.imports !== undefined) made = withImports(made, made.imports, text);
   rememberSite(made.hash, text, entry, later, scopeOf(made.captured)[0].length + before.length);
   return made;
 }
 
+/** For each body with bare specifiers: its resolved variants, by the file that submitted it. */
+const resolved = new WeakMap<NamedFunctionBody, Map<string, NamedFunctionBody>>();
+
+function withImports(
+  plain: NamedFunctionBody,
+  imports: readonly BareImport[],
+  text: string,
+): NamedFunctionBody {
+  const caller = callingFile() ?? programUrl();
+  const byCaller = resolved.get(plain) ?? new Map<string, NamedFunctionBody>();
+  let made = byCaller.get(caller);
+  if (made === undefined) {
+    const specifiers = resolveImports(imports, text, caller);
+    made = specifiers.length === 0 ? plain : withFields(plain, { specifiers });
+    resolved.set(plain, byCaller.set(caller, made));
+  }
+  return made;
+}
+
 function makeBody(name: string, text: string, given: readonly string[], isClass: boolean): NamedFunctionBody {
-  const { source, stops, sharing, ...facts } = standaloneSource(name, text, given);
+  const { source, stops, sharing, imports: found, ...facts } = standaloneSource(name, text, given);
   const [before, after] = scopeOf(facts.captured);
   const body = encodeMsgpack({ // undefined fields are omitted
     kind: "source",
@@ -165,7 +189,10 @@ function makeBody(name: string, text: string, given: readonly string[], isClass:
     shares: sharing === "none" || before !== "" ? undefined : sharing,
     returns: before !== "" ? "scope" : isClass ? "class" : undefined,
   });
-  return { hash: bodyHash(body), body, name, ...facts };
+  const imports = found.map(([start, end, name]) =>
+    [start + before.length, end + before.length, name] as const
+  );
+  return { hash: bodyHash(body), body, name, ...facts, imports: imports.length > 0 ? imports : undefined };
 }
 
 /**

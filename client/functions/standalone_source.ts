@@ -15,6 +15,7 @@ import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
 import type { StopPoints } from "../../protocol/messages/types/cancellation_points.ts";
 import type { Sharing } from "../../protocol/messages/types/input_access_mode.ts";
 import { findStopPoints } from "./cancellation_points.ts";
+import { type BareImport, findBareImports } from "./dynamic_imports.ts";
 import { NAME_KEEPER, withoutKeptNames } from "./esbuild_keep_names.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
 import {
@@ -53,6 +54,8 @@ export interface Standalone extends SourceFacts {
   readonly captured: readonly string[];
   /** The positions in the source where cancellation checks are inserted. */
   readonly stops: StopPoints;
+  /** The bare specifiers that the function imports. */
+  readonly imports: readonly BareImport[];
   /** Which inputs the function's tasks can share without copying. */
   readonly sharing: Sharing;
 }
@@ -136,6 +139,7 @@ export function standaloneSource(name: string, source: string, given: readonly s
     source: sent,
     captured,
     stops: findStopPoints(node, shift),
+    imports: findBareImports(node, shift),
     sharing: findSharing(node),
     testedNames: tested.filter(isUnknown).map((use) => use.name),
     impurity: findImpurity(node, globals),

@@ -3,6 +3,7 @@
  */
 
 import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
+import { version } from "acorn";
 import { Scheduler, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
 
@@ -40,6 +41,11 @@ Deno.writeTextFileSync(new URL("edited.ts", import.meta.url), "const one = 2; ex
 const refusals = [late, circular, stale, own].map(refusal);
 const futures = [
   client.submit(tasks.price, 10),
+  client.submit(async () => {
+    const [{ version }, { RATE }] = [await import("parser"), await import("@/rate.ts")];
+    for (let i = 0; i < 2; i++) if (i === RATE + 1) await import("unmapped");
+    return [version, RATE];
+  }),
 ];
 for (const name of ["rate.ts", "tasks.ts"]) Deno.removeSync(new URL(name, import.meta.url));
 console.log(JSON.stringify({ results: await client.gather(futures), key: futures[0].key, refusals }));`,
@@ -61,7 +67,7 @@ Deno.test("A program's imports reach a worker that lacks its files and its impor
     return JSON.parse(stdout); // fails if the program ran twice, or loaded the module of types
   };
   const [first, second] = [await runWith(2), await runWith(3)];
-  assertEquals([first.results, second.results], [[20], [30]]);
+  assertEquals([first.results, second.results], [[20, [version, 2]], [30, [version, 3]]]);
   assertNotEquals(first.key, second.key);
   const [late, circular, stale, own] = first.refusals;
   assertMatch(

@@ -6,7 +6,7 @@
  */
 
 import { decodeClone } from "../../../../protocol/values/clone/decode.ts";
-import type { Imported } from "./import_function.ts";
+import { allChecks, type Imported } from "./import_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
 
 /** A function among the values of a closure. */
@@ -38,11 +38,10 @@ export async function loadClosure(
   }
   const links: Link[] = [];
   for (const link of given) links.push(isBytes(link) ? await loadPart(link) : link);
-  const checks = links.flatMap((link) => typeof link === "string" ? [] : link.check ?? []);
   const hasInputs = links.some((link) => typeof link === "string");
   return {
     fn: (...args) => instantiate(links, hasInputs ? args.pop() as unknown[] : [], body, buffers)(...args),
-    check: checks.length === 0 ? undefined : async () => void await Promise.all(checks.map((run) => run())),
+    check: allChecks(links.filter((link) => typeof link !== "string")),
   };
 }
 

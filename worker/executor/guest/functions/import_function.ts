@@ -42,6 +42,12 @@ export function importerOf(body: Readonly<Record<string, unknown>>): () => Promi
   return () => importFunction(url, name, versions);
 }
 
+/** Combines the checks of several imports into one; undefined if none of them has one. */
+export function allChecks(imports: readonly Pick<Imported, "check">[]): Imported["check"] {
+  const checks = imports.flatMap(({ check }) => check ?? []);
+  return checks.length === 0 ? undefined : async () => void await Promise.all(checks.map((check) => check()));
+}
+
 function versionsOf(body: Readonly<Record<string, unknown>>, what: string): ModuleVersions | undefined {
   const { files, imports, scopes, texts, web } = body;
   const hasVersions = isRecord(files) && isRecord(imports);
@@ -63,6 +69,61 @@ function versionsOf(body: Readonly<Record<string, unknown>>, what: string): Modu
     : undefined;
 }
 
+/**
+ * Prepares the import of a module that a client has resolved. The module is not evaluated.
+ *
+ * @param target The module's `url`, with the fields that a body of kind `module` has for it.
+ * @throws {FunctionLoadError} If the fields are damaged, or the module's packages can't be fetched.
+ */
+export async function prepareImport(target: Readonly<Record<string, unknown>>): Promise<Located> {
+  const url = String(target["url"]);
+  const versions = versionsOf(target, `"${url}"`);
+  try {
+    return await locate(url, versions);
+  } catch (failure) {
+    throw await importError(failure, url, versions);
+  }
+}
+
+/** A module that can be imported in the version that the client saw. */
+export interface Located extends Pick<Imported, "check"> {
+  /** The specifier to import. */
+  readonly specifier: string;
+}
+
+async function locate(url: string, versions: ModuleVersions | undefined): Promise<Located> {
+  if (versions === undefined) checkPresent(url);
+  const web = versions?.web;
+  // Prepare remote modules before calling `versionedUrl`, which may fetch them. The versions of a remote
+  // module's packages are fixed when it is fetched.
+  if (web !== undefined) {
+    setHooks();
+    await prepareWebModules(web);
+  }
+  const specifier = versions === undefined ? await findLockedName(url) : await versionedUrl(url, versions);
+  if (web === undefined) return { specifier };
+  checkImport(import.meta.url, specifier, web);
+  const check = importsCheck(specifier, web);
+  // A module's source is final only once it is loaded. If loading fails, the import reports why.
+  await fetchModule(specifier).then(check, () => {});
+  return { specifier, check };
+}
+
+async function importError(
+  failure: unknown,
+  url: string,
+  versions: ModuleVersions | undefined,
+): Promise<FunctionLoadError> {
+  const cause = await importFailure(failure);
+  explainImportError(cause);
+  suggestReadFolder(cause, url, Object.keys(versions?.files ?? {}));
+  const description = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+  const reason = description.replace(/^TypeError: Error: /, ""); // Deno wraps errors thrown by hooks
+  return new FunctionLoadError(`Cannot import "${url}" on this worker: ${withoutVersions(reason)}`, {
+    cause,
+  });
+}
+
 async function importFunction(
   url: string,
   name: string,
@@ -71,32 +132,12 @@ async function importFunction(
   let exports: Readonly<Record<string, unknown>>;
   let check: Imported["check"];
   try {
-    if (versions === undefined) checkPresent(url);
-    const web = versions?.web;
-    // Prepare remote modules before calling `versionedUrl`, which may fetch them. The versions of a remote
-    // module's packages are fixed when it is fetched.
-    if (web !== undefined) {
-      setHooks();
-      await prepareWebModules(web);
-    }
-    const versioned = versions === undefined ? await findLockedName(url) : await versionedUrl(url, versions);
-    if (web !== undefined) {
-      checkImport(import.meta.url, versioned, web);
-      check = importsCheck(versioned, web);
-      // A module's source is final only once it is loaded. If loading fails, the import below reports why.
-      await fetchModule(versioned).then(check, () => {});
-    }
-    exports = await importModule(versioned);
+    const located = await locate(url, versions);
+    check = located.check;
+    exports = await importModule(located.specifier);
     await check?.();
   } catch (failure) {
-    const cause = await importFailure(failure);
-    explainImportError(cause);
-    suggestReadFolder(cause, url, Object.keys(versions?.files ?? {}));
-    const description = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
-    const reason = description.replace(/^TypeError: Error: /, ""); // Deno wraps errors thrown by hooks
-    throw new FunctionLoadError(`Cannot import "${url}" on this worker: ${withoutVersions(reason)}`, {
-      cause,
-    });
+    throw await importError(failure, url, versions);
   }
   const found = Object.hasOwn(exports, name) ? exports[name] : undefined;
   if (typeof found === "function") return { fn: found as Imported["fn"], check };

@@ -28,6 +28,7 @@ import { loadClosure, type Part } from "./closure_function.ts";
 import { fusedFunction } from "./fused_function.ts";
 import { type Imported, importerOf } from "./import_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
+import { withSpecifiers } from "./resolved_specifiers.ts";
 import { noteInsertions, PREFIX } from "./stack_positions.ts";
 import { CHECKS, type CheckSnippets, withChecks } from "./cancellation_checks.ts";
 
@@ -71,8 +72,8 @@ export function loadFunction(
   const fields = decodeBody(body);
   const { kind, id } = fields;
   if (kind === "module") return preparedLater(importerOf(fields), fields);
-  if (kind === "closure") {
-    return preparedLater(() => loadClosure(fields, (part) => loadPart(part, checks)), fields);
+  if (kind === "closure" || fields["specifiers"] !== undefined) {
+    return preparedLater(() => loadPart(body, checks), fields);
   }
   if (kind === "fused") return loadFused(fields["bodies"], checks);
   if (kind === "actor" && fields["body"] instanceof Uint8Array) {
@@ -179,19 +180,21 @@ const CLASSES_MAX = 1000;
 /** The classes that were sent as source. All functions get the same class, so that `instanceof` works. */
 const classesByHash = new Map<string, TaskFunction>();
 
-/** Loads a function or class that is part of another body, with everything that it imports. */
+/** Loads a function or class, with everything that it needs to import first. */
 async function loadPart(body: Uint8Array, checks: CheckSnippets | undefined): Promise<Part> {
   const fields = decodeBody(body);
   if (fields["kind"] === "module") return await importerOf(fields)();
+  if (fields["kind"] === "closure") return await loadClosure(fields, (part) => loadPart(part, checks));
   const hash = hashOf(body);
+  const { fields: resolved, check } = await withSpecifiers(fields);
   const known = classesByHash.get(hash);
-  if (known !== undefined) return { fn: known };
-  const fn = loadSource(fields, checks, hash);
-  if (fields["returns"] !== "class") return { fn, isScope: fields["returns"] === "scope" };
+  if (known !== undefined) return { fn: known, check };
+  const fn = loadSource(resolved, checks, hash);
+  if (fields["returns"] !== "class") return { fn, check, isScope: fields["returns"] === "scope" };
   if (classesByHash.size >= CLASSES_MAX) classesByHash.clear();
   const made = fn() as TaskFunction;
   classesByHash.set(hash, made);
-  return { fn: made };
+  return { fn: made, check };
 }
 
 function hashOf(body: Uint8Array): string {

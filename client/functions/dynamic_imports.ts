@@ -1,0 +1,60 @@
+/**
+ * Resolves the bare specifiers in a function's `import()` calls as the program does, because a worker need
+ * not have the program's import map or packages.
+ *
+ * @module
+ */
+
+import { PACKAGE } from "../../internal/modules/package_files.ts";
+import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { occurrencesOf } from "./call_sites.ts";
+import { graphOfImport } from "./module_body.ts";
+import { resolveInProgram } from "./program_imports.ts";
+
+/** A bare specifier in a function's source: the offsets of its literal, and its value. */
+export type BareImport = readonly [start: number, end: number, name: string];
+
+/**
+ * Returns the bare specifiers that a function imports, in the order of the source.
+ *
+ * @param shift Offset in the parsed string at which the sent source starts.
+ */
+export function findBareImports(fn: SyntaxNode, shift: number): BareImport[] {
+  return nodesIn(fn).flatMap((node): BareImport[] => {
+    const literal = node.type === "ImportExpression" ? asNode(node["source"]) : undefined;
+    const name = literal && valueOf(literal);
+    if (literal === undefined || typeof name !== "string") return [];
+    return URL.canParse(name) || /^\.{0,2}\//.test(name)
+      ? []
+      : [[literal.start - shift, literal.end - shift, name]];
+  }).sort(([a], [b]) => a - b);
+}
+
+function valueOf(literal: SyntaxNode): unknown {
+  if (literal.type !== "TemplateLiteral") return literal["value"];
+  const [first, second] = nodesOf(literal["quasis"]);
+  return second === undefined ? (first?.["value"] as { readonly cooked?: string }).cooked : undefined;
+}
+
+/**
+ * Returns the field `specifiers` of a function's body (`docs/wire.md`). It leaves out the names that the
+ * program can't resolve, which the worker then tries itself.
+ *
+ * @param text The function's source.
+ * @param caller URL of the file that submits the function.
+ * @throws {TypeError} If a name leads to a local module, and the version of a package in it is unknown.
+ */
+export function resolveImports(imports: readonly BareImport[], text: string, caller: string): unknown[] {
+  const [occurrence] = occurrencesOf(text, [caller]); // scopes of the import map apply to the function's file
+  return imports.flatMap(([start, end, name]) => {
+    const url = resolveInProgram(name, occurrence?.file ?? caller);
+    if (url === undefined || isOwnEntry(url)) return [];
+    const isPackageFile = url.includes("/node_modules/");
+    return [[start, end, { url, ...isPackageFile ? undefined : graphOfImport(url) }]];
+  });
+}
+
+/** Whether a URL is an entry point of this package, of which each worker has its own copy. */
+function isOwnEntry(url: string): boolean {
+  return url.startsWith(PACKAGE.href) && !url.includes("/", PACKAGE.href.length);
+}
