@@ -192,6 +192,22 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       }
     },
   },
+  "later steps are urgent": {
+    workers: 4,
+    threads: 2,
+    run(job): void {
+      let level = job.submit(times(200, () => job.task("load", 0.1, 4 * MB)));
+      for (const priority of [1, 2]) {
+        const inputs = level;
+        const nbytes = priority === 1 ? 4 * MB : KB;
+        level = job.submit(inputs.map((input) => job.task(`step${priority}`, 0.1, nbytes, [input])), {
+          priority,
+        });
+        job.release(inputs);
+      }
+      job.wait(level);
+    },
+  },
   "resources": {
     workers: 2,
     threads: 8,

@@ -22,7 +22,7 @@ import { isDrained } from "./handlers/drained_workers.ts";
 import type { Extension } from "./model/extension.ts";
 import { type Afterwards, SchedulerMachine, type SchedulerStateOptions } from "./model/state_machine_data.ts";
 import { heartbeatInterval } from "./handlers/worker_membership.ts";
-import { totalOccupancy } from "./placement/placement.ts";
+import { totalOccupancy } from "./placement/worker_load.ts";
 import { sendFollowers } from "./dispatch/chain_pipelining.ts";
 import { mayHaveFreed, willFree } from "./dispatch/worker_accounting.ts";
 import { RequestError } from "./model/extension_requests.ts";
@@ -32,7 +32,6 @@ import { drainedWorkers, finishRetirement, retirementDeadline, workersToRetire }
 import type { RetireOptions } from "./model/retirement.ts";
 import { removeSilent, silenceDeadline, silentWorkers } from "./handlers/worker_ttl.ts";
 import { type SchedulerSnapshot, snapshot } from "./views/snapshot.ts";
-import { recallForFreedThreads } from "./placement/eager_load_balancing.ts";
 import { stealTasks } from "./stealing/stealing.ts";
 import { unrunnableByReason, warnOfUnrunnable } from "./model/unrunnable_tasks.ts";
 import { causeOf, handleClient, handleStimulus } from "./handlers/stimuli.ts";
@@ -83,7 +82,6 @@ export class SchedulerState {
     if (now >= m.pauses.deadline) this.#settle(startDueRetries(m, now));
     answerWaits(m, now);
     this.#tickExtensions(now);
-    if (m.freedThreads.length > 0) recallForFreedThreads(m);
     stealTasks(m, now);
     warnOfUnrunnable(m, now);
     checkIdle(m, now);
@@ -124,7 +122,7 @@ export class SchedulerState {
       m.requests.deadline,
       m.extensions.deadline,
       idleDeadline(m),
-      m.nextStealAt,
+      m.stealing.deadline,
       m.stranded.checkAt,
     );
     assert(!Number.isNaN(next), "The next deadline is NaN");

@@ -14,7 +14,7 @@ import type {
 } from "../../../protocol/messages/types/dashboard_data.ts";
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { memoryOf } from "../../state/model/worker_memory.ts";
-import { occupancy } from "../../state/placement/placement.ts";
+import { occupancy } from "../../state/placement/worker_load.ts";
 import { unrunnableByReason, unrunnableCount } from "../../state/model/unrunnable_tasks.ts";
 import { State } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";

@@ -10,7 +10,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskExplanation, TaskReason } from "../../../protocol/messages/types/cluster_info.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
-import { isWorkerFull } from "../../state/placement/placement.ts";
+import { isWorkerFull } from "../../state/placement/worker_load.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { reasonOf } from "../../state/model/unrunnable_tasks.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";

@@ -15,7 +15,7 @@ import { Entries } from "../../../protocol/framing/incremental_encoding.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { scheduleUnrunnable } from "../../state/handlers/worker_membership.ts";
-import { totalOccupancy, updateOverclaimed } from "../../state/placement/placement.ts";
+import { totalOccupancy, updateOverclaimed } from "../../state/placement/worker_load.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { workersToClose } from "../../state/handlers/retire.ts";
 import { State } from "../../state/model/task_state.ts";

@@ -17,13 +17,14 @@ import { sendTask } from "./task_messages.ts";
 import { mustNotBeBatched, State, type TaskState, tickOf } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { mayRun, validatePlacement } from "../placement/constraints.ts";
+import { fetchTime } from "../placement/start_time.ts";
 import { isUnconstrained } from "../model/task_classification.ts";
 
 /**
- * Maximum bytes of inputs that a task may have to fetch if it is sent ahead. A task that needs more may be
- * better placed on the worker that holds those inputs.
+ * Maximum seconds that a task may spend on fetching its other inputs if it is sent ahead. A task that needs
+ * longer may be better placed on the worker that holds those inputs.
  */
-const FETCH_BYTES_MAX = 64 * 1024;
+const FETCH_SECONDS_MAX = 0.002;
 /** Maximum number of inputs of a task that is sent ahead. They are scanned at each step of the chain. */
 const INPUTS_MAX = 8;
 /** Tasks shorter than `SHORT_SECONDS` are sent `SHORT_FACTOR` times as far ahead, to cover a round trip. */
@@ -70,15 +71,9 @@ function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean
   if (ts.state !== State.WAITING || ts.waitingOn.size !== 1) return false;
   if (!mayRun(m, ts, ws) || mustNotBeBatched(ts)) return false;
   if (!isUnconstrained(ts) || m.pauses.has(ts)) return false;
-  return ts.dependencies.size === 1 || hasLittleToFetch(ts, ws);
-}
-
-/** Whether a worker holds the finished inputs of a task, or can fetch them cheaply. */
-function hasLittleToFetch(ts: TaskState, ws: WorkerState): boolean {
-  if (ts.dependencies.size > INPUTS_MAX || ts.unreachableHolders !== null) return false;
-  let nbytes = 0;
-  for (const dts of ts.dependencies.list) if (dts.whoHas.size > 0 && !dts.whoHas.has(ws)) nbytes += dts.size;
-  return nbytes <= FETCH_BYTES_MAX;
+  if (ts.dependencies.size === 1) return true;
+  return ts.dependencies.size <= INPUTS_MAX && ts.unreachableHolders === null &&
+    fetchTime(m, ts, ws) <= FETCH_SECONDS_MAX;
 }
 
 /**

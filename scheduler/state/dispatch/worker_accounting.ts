@@ -8,7 +8,7 @@
 import { assert } from "../../../internal/assert.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
-import { checkIdleSaturated, updateOverclaimed } from "../placement/placement.ts";
+import { checkIdleSaturated, updateOverclaimed } from "../placement/worker_load.ts";
 import { Claims } from "../model/load/resource_demand.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -168,8 +168,8 @@ export function addToProcessing(m: SchedulerMachine, ts: TaskState, ws: WorkerSt
   ws.processing.add(ts);
   if (ts.isActor) ws.actors.add(ts);
   ts.processingOn = ws;
-  if (ws.busy <= ws.nthreads) ws.progressAt = m.now;
   countTask(ts, ws);
+  if (ws.busy <= ws.nthreads) noteProgress(m, ws);
   if (ts.resources !== null) {
     (ws.claims ??= new Claims()).add(ts, ts.resources, m.now);
     updateOverclaimed(ws);
@@ -184,6 +184,12 @@ export function addToProcessing(m: SchedulerMachine, ts: TaskState, ws: WorkerSt
     }
   }
   checkIdleSaturated(m, ws);
+}
+
+/** Records that a thread of a worker has just become free, or has got a task. */
+export function noteProgress(m: SchedulerMachine, ws: WorkerState): void { // hot: per task
+  ws.progressAt = m.now;
+  ws.urgencyAtProgress = ws.urgencyCounts.most;
 }
 
 /** Records that a task has seceded: it left its worker's thread pool, and keeps running. */

@@ -14,7 +14,6 @@ export function noteTime(m: SchedulerMachine, now: number): void {
   const back = m.latest - now;
   m.latest = now;
   if (back > 0) setBack(m, back);
-  assert(m.lastStealAt <= now, "The time of the last work-stealing scan is in the future");
   assert(m.generationTime <= now, "The time of the last graph is in the future");
 }
 
@@ -32,14 +31,12 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   m.lastTtlCheck -= seconds;
   // Clamp to the current time, because rounding in the subtraction could give a time in the future.
   m.generationTime = Math.min(m.generationTime - seconds, m.latest);
-  m.nextStealAt -= seconds;
+  m.stealing.setBack(seconds);
   m.stranded.checkAt -= seconds;
-  m.lastStealAt = Math.min(m.lastStealAt - seconds, m.latest);
   if (m.idleSince !== null) m.idleSince -= seconds;
   for (const ws of m.workers.values()) {
     ws.lastSeen -= seconds;
     ws.progressAt -= seconds;
-    ws.overtakenAt -= seconds;
     ws.reportedAt -= seconds;
     ws.claims?.setBack(seconds);
     for (const order of ws.freeing.values()) order.time -= seconds;

@@ -15,14 +15,13 @@ import { handOverInlined } from "../dispatch/inlined_inputs.ts";
 import { KilledWorker } from "../model/errors.ts";
 import { EVENT_KEYS_MAX } from "../model/extension.ts";
 import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
-import { checkIdleSaturated } from "../placement/placement.ts";
+import { checkIdleSaturated } from "../placement/worker_load.ts";
 import { removeReplica } from "../dispatch/worker_accounting.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { transition } from "../transitions/transitions.ts";
 import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
 import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
-import { haveSameConstraints, isPossibleWorker } from "../placement/constraints.ts";
-import { mustRunAlone } from "../placement/suspects.ts";
+import { haveSameConstraints, isPossibleWorker, mustRunAlone } from "../placement/constraints.ts";
 
 /**
  * Range of bandwidths that are accepted from workers' reports, in bytes per second. A bandwidth near zero

@@ -34,9 +34,8 @@ import { TaskTooLarge } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { noteMissedTurn } from "../placement/queue_starvation.ts";
 import { COUNT_OF_FREES } from "../model/outbox.ts";
-import { promisedWorker } from "../placement/high_priority_tasks.ts";
-import { checkIdleSaturated } from "../placement/placement.ts";
-import { decideOtherWorker } from "../placement/thieves.ts";
+import { checkIdleSaturated } from "../placement/worker_load.ts";
+import { decideOtherWorker } from "../placement/placement.ts";
 import {
   addReplica,
   addToLongRunning,
@@ -46,6 +45,7 @@ import {
   isConfirmed,
   isFreeing,
   isToFetch,
+  noteProgress,
   noteTakenOver,
   removeReplica,
 } from "../dispatch/worker_accounting.ts";
@@ -55,7 +55,6 @@ import { mayRetry } from "../model/retries.ts";
 import type { Unsendable } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { transition } from "../transitions/transitions.ts";
-import { mayShare } from "../placement/suspects.ts";
 import { place } from "../transitions/assign_and_finish.ts";
 import { heartbeatInterval, scheduleUnrunnable } from "./worker_membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -143,13 +142,9 @@ function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): vo
   if (wasFetched) return inputUnreadable(m, ts, ws, message);
   if (ts?.sentAheadTo === ws) return takeBack(m, ts);
   if (ts === undefined || ts.state !== State.PROCESSING || ts.processingOn !== ws) return;
-  ws.progressAt = m.now;
-  ws.pool.warm = null;
-  if (ts.runId !== message.run_id) {
-    transition(m, ts, State.RELEASED);
-    return;
-  }
-  failTask(m, ts, ws, message);
+  if (ts.runId === message.run_id) failTask(m, ts, ws, message);
+  else transition(m, ts, State.RELEASED);
+  noteProgress(m, ws);
 }
 
 /** Run id that Python workers report for a key that they fetched rather than ran (`RUN_ID_SENTINEL`). */
@@ -289,8 +284,8 @@ function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): 
   assert(ts.state === State.PROCESSING, "A rescheduled task is not in the state `processing`");
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
-  const other = isRecalled ? promisedWorker(m, ts, ws) ?? decideOtherWorker(m, ts, ws) : null;
-  if (other === null || !mayShare(m, ts, other)) {
+  const other = isRecalled ? decideOtherWorker(m, ts, ws) : null;
+  if (other === null) {
     m.recommendations.add(ts, State.RELEASED);
     return;
   }
@@ -317,7 +312,7 @@ function stealResponse(
   assert(ts.processingOn === ws, "A recalled task is not assigned to the worker that was asked for it");
   if (UNKNOWN.includes(state)) m.recommendations.add(ts, State.RELEASED);
   if (!NOT_STARTED.includes(state)) {
-    ws.addRecalled(ts, { to: null, scan: m.stealScans });
+    ws.addRecalled(ts, { to: null, scan: m.stealing.scans });
     return;
   }
   reschedule(m, ws, { op: "reschedule", key, run_id: ts.runId, stimulus_id });

@@ -23,7 +23,7 @@ import { OutboxBuilder } from "./outbox.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import { LatestFailures } from "./recent_failures.ts";
 import { Pool } from "./worker_pool.ts";
-import { DeferredPlacements } from "./deferred_placements.ts";
+import { StealingSchedule } from "./stealing_schedule.ts";
 import { Reachability } from "./reachability.ts";
 import type { Retirement, RetireRequest } from "./retirement.ts";
 import { RetryDelays } from "./retries.ts";
@@ -49,7 +49,7 @@ export interface SchedulerStateOptions {
   /**
    * A worker may get more tasks than `workerSaturation` allows, as long as all its tasks are expected to
    * finish within this number of seconds. 0 turns this off. Default: 0.1. See `isWorkerFull` in
-   * `placement.ts`.
+   * `worker_load.ts`.
    */
   readonly workerQueueTime?: number;
   /** Assumed seconds per task until the first one has run, by key prefix. */
@@ -62,8 +62,8 @@ export interface SchedulerStateOptions {
    */
   readonly allowedFailures?: number;
   /**
-   * Seconds between work-stealing scans (`work-stealing-interval`). `Infinity` turns off work stealing, and
-   * `eager_load_balancing.ts` with it (`work-stealing`). Default: 0.1.
+   * Seconds between periodic work-stealing scans (`work-stealing-interval`). With `Infinity`, tasks never
+   * move away from their inputs (`work-stealing`). Default: 0.1.
    */
   readonly stealingInterval?: number;
   /**
@@ -241,17 +241,6 @@ export class SchedulerMachine {
   /** Number of tasks with a {@linkcode TaskState.sentAheadTo}. */
   followerCount = 0;
   /**
-   * Workers on which a thread ran out of work in this batch, once per thread; see `eager_load_balancing.ts`.
-   */
-  readonly freedThreads: WorkerState[] = [];
-  /** Ready tasks whose placement is postponed until the other ready tasks of their group are placed. */
-  readonly postponed: DeferredPlacements = new DeferredPlacements();
-  /**
-   * Seconds that high-priority tasks waited on workers before they were recalled; see
-   * `high_priority_tasks.ts`.
-   */
-  readonly urgentWaits: WeakMap<TaskState, number> = new WeakMap();
-  /**
    * Tasks placed during the current stimulus whose dependent may be sent ahead; see `chain_pipelining.ts`.
    */
   placed: TaskState[] = [];
@@ -259,22 +248,12 @@ export class SchedulerMachine {
   readonly pauses: RetryDelays = new RetryDelays();
   /** Tasks and graphs that no worker can run. */
   readonly stranded: UnrunnableWarnings = new UnrunnableWarnings();
-  /** Time of the next work-stealing scan; `Infinity` while no worker could steal. */
-  nextStealAt: number = Infinity;
-  /** Time of the last work-stealing scan. */
-  lastStealAt: number = -Infinity;
-  /**
-   * Minimum seconds from the last work-stealing scan to the next. The initial value is deliberately not an
-   * integer: if a field starts as an integer and later gets a fraction, V8 recompiles all code that uses this
-   * class.
-   */
-  stealingPause = 0.1;
+  /** Times of work-stealing scans. */
+  readonly stealing: StealingSchedule;
   /** Time of the last check for silent workers; -1 if there was none. */
   lastTtlCheck = -1;
   /** Time since which no task has been waiting or running; null while there is work. */
   idleSince: number | null = null;
-  /** Number of work-stealing scans so far. */
-  stealScans = 0;
   /** Totals of the tasks that were recalled from workers by work stealing. */
   readonly moves: MoveTotals = new MoveTotals();
 
@@ -308,6 +287,7 @@ export class SchedulerMachine {
     this.workerQueueTime = Math.max(options.workerQueueTime ?? 0.1, 0);
     this.allowedFailures = options.allowedFailures ?? 3;
     this.stealingInterval = options.stealingInterval ?? 0.1;
+    this.stealing = new StealingSchedule(this.stealingInterval);
     this.transitionCounterMax = options.transitionCounterMax ?? 0;
     this.memoryMeasure = options.memoryMeasure ?? "optimistic";
     this.recentToOldTime = options.recentToOldTime ?? 30;

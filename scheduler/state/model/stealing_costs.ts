@@ -7,13 +7,6 @@
 import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "./state_machine_data.ts";
 import type { TaskState } from "./task_state.ts";
-import type { WorkerState } from "./worker_state.ts";
-
-/**
- * Minimum duration, in seconds, of a task that is worth taking back from its worker. A recall takes three
- * messages, so a shorter task finishes sooner if it stays where it is.
- */
-export const RECALL_SECONDS_MIN = 0.005;
 
 /** Dask's cost levels: the factor by which a task takes longer if its inputs must be fetched first. */
 export const COST_MULTIPLIERS: readonly number[] = Array.from(
@@ -36,23 +29,6 @@ export class MoveTotals {
   }
 }
 
-/**
- * Returns the seconds for which no task has started or ended on a worker, beyond the usual duration of its
- * tasks. The worker is expected to stay stuck for as long again.
- *
- * @param occupancy Seconds of work assigned to the worker.
- */
-export function stuckSeconds(m: SchedulerMachine, ws: WorkerState, occupancy: number): number {
-  return ws.busy === 0 ? 0 : Math.max(m.now - ws.progressAt - occupancy / ws.busy, 0);
-}
-
-/** Returns the seconds to fetch the inputs of a task that a worker lacks. */
-export function secondsToFetch(m: SchedulerMachine, { dependencies }: TaskState, ws: WorkerState): number {
-  let nbytes = 0;
-  for (const dts of dependencies.list) if (!ws.hasWhat.has(dts)) nbytes += dts.size;
-  return nbytes / m.bandwidth;
-}
-
 /** Returns the cost level of moving a task, an index into `COST_MULTIPLIERS`; 0 if it has no inputs. */
 export function levelOf(m: SchedulerMachine, { dependencies, group }: TaskState): number {
   let nbytes = 0;
@@ -60,18 +36,4 @@ export function levelOf(m: SchedulerMachine, { dependencies, group }: TaskState)
   if (nbytes === 0) return 0;
   const ratio = nbytes / m.bandwidth / Math.max(group.prefix.duration, 1e-6);
   return Math.min(Math.max(Math.round(Math.log2(ratio) + 6), 1), COST_MULTIPLIERS.length - 1);
-}
-
-/**
- * Records that a task is recalled for the worker `to`. It would have taken `seconds` on its current worker.
- */
-export function noteRecall(
-  m: SchedulerMachine,
-  ts: TaskState,
-  to: WorkerState,
-  seconds: number = ts.group.prefix.duration,
-): void {
-  assert(ts.processingOn !== null, "Cannot recall a task that is not assigned to a worker");
-  ts.processingOn.addRecalled(ts, { to, scan: m.stealScans });
-  m.moves.add(levelOf(m, ts), seconds);
 }

@@ -1,5 +1,5 @@
 /**
- * Classifies tasks for placement: whether a task is unconstrained, root-ish or movable. These tests need only
+ * Classifies tasks for placement: whether a task is unconstrained or root-ish. These tests need only
  * the task itself; `placement/constraints.ts` matches tasks with workers.
  *
  * @module
@@ -14,11 +14,6 @@ import { inputBytes, type TaskState } from "./task_state.ts";
  * bytes. Dask has no such limit.
  */
 const PRODUCER_INPUT_BYTES_MAX = 2 ** 16;
-/**
- * Maximum number of inputs of a task that may be moved to another worker. The inputs are scanned once for
- * each candidate worker.
- */
-const MOVABLE_INPUTS_MAX = 32;
 
 /** Returns the pool of workers that can run a task. */
 export function poolOf(ts: TaskState): Pool {
@@ -46,15 +41,4 @@ export function isRootish(ts: TaskState): boolean {
   let tasks = 0;
   for (const group of dependencies) tasks += group.size;
   return tasks < rules.rootishTasks;
-}
-
-/** Whether a task has few inputs and is tied to no worker. It may still need resources. */
-export function isMovable(ts: TaskState): boolean {
-  return ts.dependencies.size <= MOVABLE_INPUTS_MAX && !ts.isActor && ts.restrictions === null &&
-    ts.unreachableHolders === null;
-}
-
-/** Whether a task has few inputs, and any worker with a thread may run it. */
-export function isMovableAnywhere(ts: TaskState): boolean {
-  return isUnconstrained(ts) && isMovable(ts);
 }

@@ -61,7 +61,7 @@ export class TaskGroup {
   dependencies: readonly TaskGroup[] = NO_GROUPS;
   /**
    * The worker that got the group's most recently placed task, if the next tasks of the group should go
-   * there, too. Written by `placement.ts` if queuing is off, and by `sibling_batching.ts` otherwise.
+   * there, too. Written by `root_tasks.ts` if queuing is off, and by `sibling_batching.ts` otherwise.
    */
   lastWorker: WorkerState | null = null;
   /** Number of further tasks of this group that may still go to `lastWorker`. */

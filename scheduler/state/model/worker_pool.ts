@@ -5,7 +5,6 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { Isolation } from "./isolation.ts";
 import { TaskQueue } from "./task_queue.ts";
@@ -34,9 +33,7 @@ export class Pool {
   readonly crowded: WorkerSet = new WorkerSet(this, 16);
   /** Workers whose tasks need more of a resource than the worker has. */
   readonly overclaimed: WorkerSet = new WorkerSet(this, 32);
-  /**
-   * Workers where a task may be waiting behind a running task of lower priority. Pruned by stealing scans.
-   */
+  /** Crowded workers whose tasks differ in user priority, so that one may wait for a less urgent one. */
   readonly overtaken: WorkerSet = new WorkerSet(this, 64);
   /**
    * Workers that must take a queued task although they are full, to prevent starvation. A worker is listed
@@ -70,15 +67,8 @@ export class Pool {
   networkBytes = 0;
   /** Number of assignments of tasks to workers so far. */
   placements = 0;
-  /**
-   * Number of tasks that were placed on the same worker as the previous task of their group
-   * (`sibling_batching.ts`). These placements don't advance the round-robin order of workers.
-   */
-  joined = 0;
-  /** The worker that reported the last result, unless a task was placed or has failed since. */
-  warm: WorkerState | null = null;
-  /** Key of the result that `warm` reported. */
-  warmKey = "" as Key;
+  /** Number of samples of workers taken so far, which decides where the next one starts. */
+  samples = 0;
 
   constructor(runtime: Runtime) {
     this.runtime = runtime;
@@ -107,8 +97,6 @@ export class Pool {
     assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool while in the running set`);
     this.nthreads -= ws.nthreads;
     this.resourceWorkersCache = null;
-    this.overtaken.delete(ws);
-    if (this.warm === ws) this.warm = null;
     this.workers = this.workers.filter((other) => other !== ws);
     assert(this.running.size <= this.workers.length, "A pool has more running workers than workers");
     assert(this.workers.length > 0 || this.nthreads === 0, "A pool without workers has threads");

@@ -53,7 +53,7 @@ export type WorkerInfo =
 export interface Move {
   /** The worker that would start the task earlier; null if the current worker has refused to give it back. */
   readonly to: WorkerState | null;
-  /** Number of the work-stealing scan that made the request. */
+  /** Number of periodic work-stealing scans before the request. */
   readonly scan: number;
 }
 
@@ -175,11 +175,8 @@ export class WorkerState {
   marks = 0;
   /** Time at which this worker last started or ended a task, as far as known, in seconds since the epoch. */
   progressAt: number;
-  /**
-   * Time at which this worker, while it had no free thread, last got a task with a higher priority than all
-   * its other tasks.
-   */
-  overtakenAt = -Infinity;
+  /** The `urgency` of its most urgent task at `progressAt`, which presumably got the free thread then. */
+  urgencyAtProgress = 0;
   /** Tasks in `processing` that the worker was asked to give back. It keeps those that it has started. */
   recalled: Map<TaskState, Move> = NO_MOVES;
   /** Number of tasks in `processing` by prefix, without long-running tasks. */

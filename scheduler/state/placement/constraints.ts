@@ -98,14 +98,22 @@ export function largestIfTooSmall(m: SchedulerMachine, ts: TaskState): WorkerSta
   return largest;
 }
 
+/** Whether a task was on dying workers, and the next death would fail it (`suspects.ts`). */
+export function mustRunAlone(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+  return ts.suspicious > 0 && ts.suspicious >= m.allowedFailures;
+}
+
 /**
- * Whether a suspect (a task that was on a worker when it died) would be sent together with other tasks. If it
- * crashed this worker too, they would all become suspects, and eventually fail with it. So a suspect is not
- * sent beyond `worker-saturation`, and no part of its chain is sent ahead.
+ * Whether a task that was on a dying worker would share this worker with too many others. If it crashed this
+ * one too, they would all be suspected, and eventually fail with it. So such a task is not sent beyond
+ * `worker-saturation`, no part of its chain is sent ahead, and its last attempt runs alone.
  */
 function endangersOthers(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  if (ws.pool.isolation.isIsolated(ws)) return true;
   if (ts.waitingOn.size > 0) return ts.suspicious > 0 || ts.waitingOn.list.some((dts) => dts.suspicious > 0);
-  return ts.suspicious > 0 && isRootish(ts) && ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads);
+  if (ts.suspicious === 0) return false;
+  if (mustRunAlone(m, ts)) return ws.busy > 0;
+  return isRootish(ts) && ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads);
 }
 
 /** Whether a worker holds or can fetch each finished input of a task, as far as known. */
@@ -198,12 +206,12 @@ function matchableNames(m: SchedulerMachine, names: readonly string[]): Iterable
 }
 
 /** Returns the names of the only workers that may run a task; null if it has no such list, or a loose one. */
-export function hardRestrictions(ts: TaskState): readonly string[] | null {
+function hardRestrictions(ts: TaskState): readonly string[] | null {
   return ts.looseRestrictions ? null : ts.restrictions;
 }
 
 /** Whether a task has constraints that can exclude workers, as opposed to mere preferences. */
-export function hasHardConstraints(ts: TaskState): boolean {
+function hasHardConstraints(ts: TaskState): boolean {
   return hardRestrictions(ts) !== null || ts.resources !== null;
 }
 
@@ -211,21 +219,4 @@ export function hasHardConstraints(ts: TaskState): boolean {
 export function haveSameConstraints(left: TaskState, right: TaskState): boolean {
   return left.restrictions === right.restrictions && left.resources === right.resources &&
     left.looseRestrictions === right.looseRestrictions;
-}
-
-/** Caches one value for all tasks that share their hard constraints, as the tasks of a graph do. */
-export class ConstraintCache<Value> {
-  readonly #values = new Map<TaskState["restrictions"], Map<TaskState["resources"], Value>>();
-
-  /** Returns the value for the constraints of a task; undefined if none is cached. */
-  get(ts: TaskState): Value | undefined {
-    return this.#values.get(hardRestrictions(ts))?.get(ts.resources);
-  }
-
-  /** Caches a value for the constraints of a task. */
-  set(ts: TaskState, value: Value): void {
-    const restrictions = hardRestrictions(ts);
-    const byResources = this.#values.get(restrictions) ?? new Map<TaskState["resources"], Value>();
-    this.#values.set(restrictions, byResources.set(ts.resources, value));
-  }
 }

@@ -12,7 +12,7 @@ import {
   status,
 } from "../../../tests/support/scheduler_fixture.ts";
 import { type GraphRowSpec, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
-import { MANY_WORKERS } from "./placement.ts";
+import { MANY_WORKERS } from "./candidates.ts";
 
 Deno.test("SchedulerState looks up default durations by key prefix", () => {
   const fixture = new SchedulerFixture({ defaultTaskDurations: { load: 7 } });

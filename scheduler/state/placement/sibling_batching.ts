@@ -1,5 +1,6 @@
 /**
- * Batches short tasks of one function onto the same worker.
+ * Keeps related tasks on one worker: short tasks of one function (siblings), and tasks whose large results
+ * are used together (partners).
  *
  * A batch to a worker and its reply cost the scheduler as much as several tasks do. If tasks were distributed
  * one by one among many workers, each task would need its own batch.
@@ -8,9 +9,11 @@
  */
 
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import { isRootish } from "../model/task_classification.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { mustNotBeBatched, State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { mayRun } from "./constraints.ts";
 
 /** Seconds that the scheduler spends on one batch to a worker and on its reply. */
 const BATCH_SECONDS = 100e-6;
@@ -18,6 +21,15 @@ const BATCH_SECONDS = 100e-6;
 const HANDLING_SECONDS = 20e-6;
 /** Minimum number of workers that share the tasks, if there are enough workers and tasks. */
 const WORKERS_MIN = 20;
+/** Partners are placed together only if their results have this number of bytes. */
+const PARTNER_BYTES_MIN = 2 ** 20;
+/**
+ * The inputs of a task are computed on one worker (`joinPartner`) only if there are at most this number of
+ * them.
+ */
+const PARTNERS_MAX = 4;
+/** Ignore the transfer cost of a result if computing it takes this many times longer than moving it. */
+const COMPUTE_TO_TRANSFER_RATIO = 10;
 
 /**
  * Returns the worker that is being sent a batch of tasks from the group of `ts`, if the batch has room for
@@ -28,9 +40,8 @@ export function joinSiblings(m: SchedulerMachine, ts: TaskState): WorkerState | 
   const ws = group.lastWorker;
   if (ws === null || group.lastWorkerTasksLeft <= 0 || m.workerSaturation === Infinity) return null;
   if (ws.outbox.length === 0) return null; // the batch was already sent
-  if (!ws.pool.notFull.has(ws) || mustNotBeBatched(ts)) return null;
+  if (!ws.pool.notFull.has(ws) || mustNotBeBatched(ts) || !mayRun(m, ts, ws)) return null;
   group.lastWorkerTasksLeft--;
-  ws.pool.joined++;
   return ws;
 }
 
@@ -42,8 +53,33 @@ export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState
   ts.group.lastWorkerTasksLeft = Math.max(left, 0);
 }
 
+/**
+ * Returns the worker that has a partner of `ts`, if `ts` should run there too; else null. Partners are
+ * root-ish tasks that feed the same single dependent. If they were distributed one by one, most of their
+ * results would have to be transferred. The worker may be full: the first partner found room there, and only
+ * a few follow it.
+ */
+// hot: per task
+export function joinPartner(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
+  const { largestBytes, prefix } = ts.group;
+  if (largestBytes < PARTNER_BYTES_MIN || ts.dependents.size !== 1 || mustNotBeBatched(ts)) return null;
+  if (prefix.duration > COMPUTE_TO_TRANSFER_RATIO * largestBytes / m.bandwidth || !mayGoTogether(m, pool)) {
+    return null;
+  }
+  // Don't add to one worker's load if the queue is short, because other threads could be left without work.
+  if (pool.queued.size <= pool.nthreads) return null;
+  const inputs = ts.dependents.list[0]?.dependencies.list;
+  if (inputs === undefined || inputs.length > PARTNERS_MAX) return null;
+  for (const other of inputs) {
+    const ws = other.processingOn;
+    if (ws === null || !mayRun(m, ts, ws) || ws.nthreads === 0) continue;
+    if (other.dependents.size === 1 && isRootish(other) && !mustNotBeBatched(other)) return ws;
+  }
+  return null;
+}
+
 /** Whether related tasks may be batched onto one worker of this pool, although others have less work. */
-export function mayGoTogether(m: SchedulerMachine, { runtime }: Pool): boolean { // hot: per task
+function mayGoTogether(m: SchedulerMachine, { runtime }: Pool): boolean { // hot: per task
   // Batching needs work stealing. A batched task can take much longer than expected, and only stealing would
   // then move the rest of its batch to idle workers.
   if (m.stealingInterval === Infinity || m.workerSaturation === Infinity) return false;

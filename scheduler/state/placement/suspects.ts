@@ -5,6 +5,8 @@
  * worker. Without this rule, tasks that are placed next to the guilty one every time would fail with it, as
  * they do in Dask. Earlier attempts still share a worker, because most deaths are not caused by a task.
  *
+ * `constraints.ts` enforces the rule. This module tracks the workers and the waiting tasks.
+ *
  * @module
  */
 
@@ -13,22 +15,18 @@ import { poolOf } from "../model/task_classification.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import type { WorkerState } from "../model/worker_state.ts";
-import { isPossibleWorker, possibleWorkers } from "./constraints.ts";
+import { mayRun, mustRunAlone, possibleWorkers } from "./constraints.ts";
 
-/** Whether a task is a suspect: it was on dying workers, and the next death would fail it. */
-export function mustRunAlone(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
-  return ts.suspicious > 0 && ts.suspicious >= m.allowedFailures;
+/** Records that a task is placed on a worker, which then takes no others if the task must run alone. */
+export function noteIsolated(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
+  if (mustRunAlone(m, ts)) ws.pool.isolation.workers.set(ws, ts);
 }
 
-/** Whether a task may be added to the tasks that a worker has now. */
-export function mayShare(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
-  return mustRunAlone(m, ts) ? ws.busy === 0 : !ws.pool.isolation.isIsolated(ws);
-}
-
-/** Returns the possible workers of a task for which {@linkcode mayShare} holds. */
-export function workersToShare(m: SchedulerMachine, ts: TaskState): Set<WorkerState> {
-  const possible = possibleWorkers(m, ts) ?? poolOf(ts).running;
-  return new Set(possible.values().filter((ws) => mayShare(m, ts, ws)));
+/** Records a ready task that found no worker, if this rule may be the reason. */
+export function noteHeldBack(m: SchedulerMachine, ts: TaskState): void { // hot: per task
+  const { isolation } = poolOf(ts);
+  if (mustRunAlone(m, ts)) isolation.suspects.add(ts);
+  else if (isolation.workers.size > 0 && ts.state === State.NO_WORKER) isolation.heldBack.add(ts);
 }
 
 /** Whether a task in the state `no-worker` has a suitable worker, and waits only because of this rule. */
@@ -55,7 +53,7 @@ export function placeHeldBack(
     for (const ts of suspects) {
       if (ts.state !== State.NO_WORKER && ts.state !== State.QUEUED) suspects.delete(ts);
       else if (ws.busy > 0) break;
-      else if (isPossibleWorker(m, ts, ws)) {
+      else if (mayRun(m, ts, ws)) {
         m.recommendations.add(ts, State.PROCESSING);
         runTransitions(m);
       }

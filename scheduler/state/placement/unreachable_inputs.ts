@@ -9,11 +9,12 @@
 import { assert } from "../../../internal/assert.ts";
 import { InputUnreachable } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
-import { threadsInUse } from "./placement.ts";
+import { decideOtherWorker } from "./placement.ts";
+import { hasFreeThread } from "./start_time.ts";
+import { threadsInUse } from "./worker_load.ts";
 import type { Reader } from "../model/reachability.ts";
 import type { Unreachable } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import { decideOtherWorker } from "./thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { poolOf } from "../model/task_classification.ts";
 import { possibleWorkers } from "./constraints.ts";
@@ -42,7 +43,9 @@ export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
   // A worker that holds an unreachable input is the last choice, because other workers could not fetch the
   // new result from it either. But it is better than waiting for busy workers, whose tasks may never end.
   const others = able.filter((ws) => !doubtful.some((dts) => dts.whoHas.has(ws)));
-  if (others.some(hasFreeThread) || (others.length > 0 && !isOtherFree)) return { workers: new Set(others) };
+  if (others.some((ws) => hasFreeThread(ws)) || (others.length > 0 && !isOtherFree)) {
+    return { workers: new Set(others) };
+  }
   if (able.length > 0 && !isOtherFree) return { workers: new Set(able) };
   const again = inputsToComputeAgain(m, ts, allowed);
   assert(
@@ -68,7 +71,7 @@ function inputsToComputeAgain(
   allowed: readonly WorkerState[],
 ): readonly TaskState[] | null {
   assert(allowed.length > 0, "Cannot recompute inputs for a task that no worker may run");
-  const free = allowed.filter(hasFreeThread);
+  const free = allowed.filter((ws) => hasFreeThread(ws));
   for (const workers of free.length > 0 ? [free, allowed] : [allowed]) {
     let fewest: readonly TaskState[] | null = null;
     for (const ws of workers) {
@@ -113,10 +116,6 @@ export function canRunElsewhere(m: SchedulerMachine, ts: TaskState, ws: WorkerSt
   if (detour === null || "error" in detour) return false;
   // Moving to a busy worker helps only if the current worker starts no tasks at all.
   return "again" in detour || (threadsInUse(ws) === 0 && detour.workers.difference(new Set([ws])).size > 0);
-}
-
-function hasFreeThread({ busy, nthreads }: WorkerState): boolean {
-  return busy < nthreads;
 }
 
 /**

@@ -163,7 +163,7 @@ const SHARED: readonly Shared[] = [
     inputs: { a: 5, b: 1 },
     held: [["a"], ["a", "b"], []],
     tasks: [Array<string>(6).fill("a"), ["b"], []],
-    after: [4, 3, 0],
+    after: [3, 4, 0],
   },
 ];
 

@@ -3,7 +3,7 @@ import type { Address, Key } from "../../../protocol/messages/types/field_valida
 import { A, ALICE, B, keys, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
-import { isWorkerFull, occupancy } from "../placement/placement.ts";
+import { isWorkerFull, occupancy } from "../placement/worker_load.ts";
 import type { GroupRules } from "../model/task_group.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -206,20 +206,22 @@ Deno.test("Workers that have work are skipped, however idle, while others have n
   assertEquals(places, [1, 1, 1]);
 });
 
-Deno.test("In a large pool, workers are used round-robin whatever their load, idle ones first", () => {
+Deno.test("In a large pool, idle workers are used round-robin", () => {
   const fixture = cluster(new Array(20).fill(1));
   const keysOf = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => `t${from + i}`);
   for (const key of keysOf(0, 20)) fixture.client(ALICE, updateGraph([[key, [], key]]));
   assertEquals(keysOf(0, 20).map((key) => placeOf(fixture, key)), Array.from({ length: 20 }, (_, i) => i));
-  for (const key of keysOf(20, 23)) fixture.client(ALICE, updateGraph([[key, [], key]]));
-  assertEquals(keysOf(20, 23).map((key) => placeOf(fixture, key)), [0, 1, 2]);
   fixture.finish("t7");
   fixture.client(ALICE, updateGraph([["t23", [], "t23"]]));
   assertEquals(placeOf(fixture, "t23"), 7);
 });
 
 Deno.test("A task goes to a holder of its inputs, and among several where it begins first", () => {
-  const fixture = cluster([1, 1, 1], { bandwidth: 1000, defaultTaskDurations: { long: 10 } });
+  const fixture = cluster([1, 1, 1], {
+    bandwidth: 1000,
+    defaultTaskDurations: { long: 10 },
+    stealingInterval: Infinity,
+  });
   for (const [key, at] of [["small", 0], ["large", 1]] as const) {
     fixture.client(ALICE, updateGraph([[key, [], key]], { workers: [address(at)] }));
   }

@@ -75,3 +75,19 @@ Deno.test("Actors whose constructors failed don't count", () => {
   }
   assertEquals(workers.map((_, i) => cluster.run("Counter", i, { actor: true })), workers);
 });
+
+Deno.test("Kept results are spread over a small or large pool, whatever its workers hold", () => {
+  for (const count of [3, 30]) {
+    const cluster = new SchedulerFixture();
+    const workers = Array.from({ length: count }, (_, i) => `tls://10.0.1.1:${1000 + i}` as Address);
+    for (const worker of workers) cluster.addWorker(worker);
+    for (const [i, worker] of workers.slice(1).entries()) cluster.give(worker, `a${i}`, `b${i}`);
+    const used = workers.map((_, i) => {
+      cluster.client(ALICE, updateGraph([[`f${i}`, [], `f${i}`]]));
+      const worker = cluster.state.runnerOf(`f${i}` as Key);
+      cluster.finish(`f${i}`);
+      return worker;
+    });
+    assertEquals(new Set(used).size, count);
+  }
+});

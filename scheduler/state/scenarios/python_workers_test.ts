@@ -310,6 +310,6 @@ Deno.test("Branches fill free threads of Python's workers, if they are long and 
   };
   assertEquals(moved("numpy.ndarray", 0.02), 2);
   assertEquals(moved("sqlite3.Connection", 0.02), 0);
-  assertEquals(moved("int", 0.003), 0);
+  assertEquals(moved("int", 0.001), 0);
   assertEquals(moved("int", 0.02, "root"), 0, "their duration is unknown");
 });

@@ -39,7 +39,7 @@ import { keySplit } from "../../../protocol/messages/types/key_split.ts";
 import { type Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import { addWorker, removeWorker } from "../handlers/worker_membership.ts";
 import { COUNT_OF_FREES } from "../model/outbox.ts";
-import { occupancy, totalOccupancy } from "../placement/placement.ts";
+import { occupancy, totalOccupancy } from "../placement/worker_load.ts";
 import { updatePythonGraph } from "../handlers/python_graph.ts";
 import { isToFetch } from "../dispatch/worker_accounting.ts";
 import { stealTasks } from "../stealing/stealing.ts";
@@ -133,7 +133,7 @@ class Replay {
     const options = {
       validate: true,
       workerQueueTime: 0, // Dask's rule for full workers, and nothing else
-      // Its second branch would go to the idle worker; see eager_load_balancing.ts.
+      // Its second branch would go to the idle worker; see `earlierThanHolder` in placement.ts.
       ...(vector.id === "diamond" && runtime === "deno" ? { stealingInterval: Infinity } : {}),
       ...(allowedFailures === undefined ? {} : { allowedFailures }),
       ...(saturation === "inf" ? { workerSaturation: Infinity } : {}),

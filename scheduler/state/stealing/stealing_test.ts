@@ -88,7 +88,7 @@ Deno.test("A task that only its worker may run is not moved", () => {
 
 Deno.test("A task whose inputs take longer to move than it has waited is not moved", () => {
   const fixture = crowded("input");
-  fixture.finish("input", 250e6); // 2.5 s at 100 MB/s
+  fixture.finish("input", 220e6); // 2.2 s at 100 MB/s
   fixture.client(ALICE, updateGraph([["x", ["input"]], ["y", ["input"]]]));
   assertEquals([wait(fixture), wait(fixture)], [[], []]);
   assertEquals(wait(fixture), [`${A} recall-tasks y`]);
@@ -105,8 +105,7 @@ Deno.test("A worker without a thread gets tasks only if there is no other, and g
   assertEquals(fixture.stateOf("x"), "processing");
   fixture.addWorker(B);
   assertEquals(fixture.client(ALICE, updateGraph([["y"]])).at(-1), `${B} compute-task y`);
-  fixture.finish("y");
-  assertEquals(wait(fixture), [`${A} recall-tasks x`]);
+  assertEquals(fixture.finish("y")[0], `${A} recall-tasks x`);
   threads(99);
   assertEquals(fixture.state.ncores().get(A), 1, "no more than it registered with");
 });
@@ -146,21 +145,18 @@ Deno.test("A task that was given back goes to a worker that can have its inputs"
   }
 });
 
-Deno.test("A worker that is finishing tasks keeps its waiting tasks briefly, and is then scanned again", () => {
+Deno.test("Short tasks stay on a worker whose reports are a little late, but leave one that is stuck", () => {
   const fixture = new SchedulerFixture({ workerSaturation: Infinity, defaultTaskDurations: { t: 0.001 } });
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["t-0"], ["t-1"], ["t-2"]]));
+  fixture.now--; // at the same time
   fixture.addWorker(B);
-  fixture.flush();
-  const joined = fixture.now - 1;
-  const recalled = (now: number): number => {
-    fixture.state.tick(now);
-    return fixture.flush().length;
+  fixture.now--;
+  const recalledAfter = (seconds: number): number => {
+    fixture.advance(seconds);
+    return fixture.flush().filter((line) => line.includes("recall-tasks")).length;
   };
-  fixture.now = joined + 0.08;
-  fixture.finish("t-0");
-  assertEquals([recalled(joined + 0.1), fixture.state.nextDeadline], [0, joined + 0.1 + 0.1]);
-  assertEquals([recalled(joined + 0.19), recalled(joined + 0.2)], [0, 1]);
+  assertEquals([recalledAfter(0.09), recalledAfter(0.12)], [0, 1]);
 });
 
 Deno.test("Tasks don't circulate between workers that are stuck and have less work than others", () => {
@@ -206,18 +202,16 @@ Deno.test("A scan of few tasks on several workers does not delay the next scan",
   fixture.state.addWorker({ ...worker, address: B, name: B }, fixture.now++);
   assertEquals(wait(fixture).filter((line) => line.includes("recall-tasks")).length, 4);
   const scannedAt = fixture.now - 1;
-  const { nextDeadline } = fixture.state.handle([], scannedAt);
-  assertEquals(nextDeadline, scannedAt + fixture.state.machine.stealingInterval);
+  assertEquals(fixture.state.nextDeadline, scannedAt + fixture.state.machine.stealingInterval);
 });
 
-Deno.test("A scan that is scheduled for much later comes sooner when something happens", () => {
+Deno.test("A task with a large input moves as soon as an idle worker has a copy of that", () => {
   const fixture = crowded("input");
   fixture.finish("input", 25e9); // 250 s at 100 MB/s
   fixture.client(ALICE, updateGraph([["x", ["input"]], ["y", ["input"]]]));
   assertEquals(wait(fixture), []);
   fixture.copy(B, "input");
-  fixture.worker(B, { op: "keep-alive" });
-  assertEquals(wait(fixture), [`${A} recall-tasks y`]);
+  assertEquals(fixture.worker(B, { op: "keep-alive" }), [`${A} recall-tasks y`]);
 });
 
 Deno.test("No task is stolen if stealing is off, not even in a first scan", () => {

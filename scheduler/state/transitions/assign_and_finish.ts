@@ -14,11 +14,10 @@ import { computeAgain, findDetour } from "../placement/unreachable_inputs.ts";
 import { notePlaced, promoteFollower } from "../dispatch/chain_pipelining.ts";
 import { largestIfTooSmall, validatePlacement } from "../placement/constraints.ts";
 import { noteMissedTurn } from "../placement/queue_starvation.ts";
-import { noteOvertaking, overtakes, spreadUrgent } from "../placement/high_priority_tasks.ts";
-import { decideWorker, decideWorkerNonRootish, decideWorkerRootish } from "../placement/placement.ts";
-import { addReplica, addToProcessing, exitProcessing } from "../dispatch/worker_accounting.ts";
+import { decideWorker, decideWorkerNonRootish } from "../placement/placement.ts";
+import { decideWorkerRootish } from "../placement/root_tasks.ts";
+import { addReplica, addToProcessing, exitProcessing, noteProgress } from "../dispatch/worker_accounting.ts";
 import { inMemoryReport, reportToWanters, sendTask } from "../dispatch/task_messages.ts";
-import { noteFreedThread, spread } from "../placement/eager_load_balancing.ts";
 import {
   inputBytes,
   runsBefore,
@@ -27,8 +26,7 @@ import {
   type TaskState,
   tickOf,
 } from "../model/task_state.ts";
-import { mayShare, mustRunAlone, workersToShare } from "../placement/suspects.ts";
-import { noteWarm } from "../placement/warm_worker.ts";
+import { noteHeldBack, noteIsolated } from "../placement/suspects.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
 
@@ -47,12 +45,8 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
     else m.recommendations.add(ts, m.workerSaturation === Infinity ? State.NO_WORKER : State.QUEUED);
   } else {
     const ws = decideWorkerNonRootish(m, ts);
-    if (ws === null) return m.recommendations.add(ts, State.NO_WORKER);
-    if (overtakes(ts, ws)) return place(m, ts, spreadUrgent(m, ts, ws));
-    // If other tasks of this group are postponed, postpone this one, too.
-    if (!m.postponed.isEmpty && m.postponed.offer(ts, ws)) return;
-    const to = spread(m, ts, ws);
-    if (to === ws || !m.postponed.offer(ts, ws)) place(m, ts, to);
+    if (ws === null) m.recommendations.add(ts, State.NO_WORKER);
+    else place(m, ts, ws);
   }
 }
 
@@ -63,7 +57,7 @@ export function waitingQueued(m: SchedulerMachine, ts: TaskState): void {
   ts.setState(State.QUEUED);
   const { queued, workers } = poolOf(ts);
   queued.push(ts);
-  if (mustRunAlone(m, ts)) poolOf(ts).isolation.suspects.add(ts);
+  noteHeldBack(m, ts);
   if (workers.length === 0) m.stranded.hasChanged = true;
 }
 
@@ -73,7 +67,7 @@ export function waitingNoWorker(m: SchedulerMachine, ts: TaskState): void {
   ts.setState(State.NO_WORKER);
   m.stranded.hasChanged = true;
   poolOf(ts).unrunnable.add(ts);
-  if (mustRunAlone(m, ts)) poolOf(ts).isolation.suspects.add(ts);
+  noteHeldBack(m, ts);
 }
 
 /** Sends a queued task if a worker has room. */
@@ -89,7 +83,7 @@ export function queuedProcessing(m: SchedulerMachine, ts: TaskState): void {
 export function noWorkerProcessing(m: SchedulerMachine, ts: TaskState): void {
   if (failsForSize(m, ts) || takesDetour(m, ts)) return;
   const ws = decideWorkerNonRootish(m, ts);
-  if (ws === null) return;
+  if (ws === null) return noteHeldBack(m, ts);
   assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
   place(m, ts, ws);
 }
@@ -142,26 +136,14 @@ function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Erro
   m.recommendations.add(ts, State.ERRED);
 }
 
-/** Places a task that may not share the worker chosen for it on another worker, or sets it aside. */
-function placeElsewhere(m: SchedulerMachine, ts: TaskState): void {
-  const others = workersToShare(m, ts);
-  const ws = others.size === 0 ? null : decideWorker(m, ts, others);
-  if (ws !== null) return place(m, ts, ws);
-  waitingNoWorker(m, ts);
-  if (!mustRunAlone(m, ts)) poolOf(ts).isolation.heldBack.add(ts);
-}
-
-/** Assigns a task to a worker, and sends it. The rule of `suspects.ts` overrides the choice of worker. */
+/** Assigns a task to a worker that may run it, and sends it. */
 export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   assert(ws.pool.running.has(ws), "A task is placed on a worker that is not running");
   assert(ts.waitingOn.size === 0, "A task is placed before its inputs are ready");
-  if (!mayShare(m, ts, ws)) return placeElsewhere(m, ts);
-  if (mustRunAlone(m, ts)) ws.pool.isolation.workers.set(ws, ts);
   validatePlacement(m, ts, ws);
+  noteIsolated(m, ts, ws);
   ws.pool.placements++;
-  ws.pool.warm = null;
   ts.setState(State.PROCESSING);
-  noteOvertaking(m, ts, ws);
   addToProcessing(m, ts, ws);
   sendTask(m, ts, ws);
   notePlaced(m, ts);
@@ -183,12 +165,10 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
     prefix.waits.add(secondsBetween(ts.readyAt, tickOf(m.now)) - (stop - start));
   }
   spanOfTask(m, ts)?.addResult(finished);
-  ws.progressAt = m.now;
-  noteWarm(ws, ts);
   m.turns.ended(ts);
   ts.setNbytes(Math.max(finished.nbytes, 0));
   exitProcessing(m, ts);
-  noteFreedThread(m, ws);
+  noteProgress(m, ws);
   noteMissedTurn(ts, ws);
   assert(ts.waitingOn.size === 0, "A task finished before its inputs were ready");
   assert(ts.whoHas.size === 0, "A task that just finished already has holders");

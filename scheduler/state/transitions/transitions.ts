@@ -13,7 +13,7 @@ import { InvalidTransition, TRANSITION } from "../../../internal/machine/story.t
 import { TransitionTable } from "../../../internal/machine/transition_table.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
-import { mayOvertake } from "../placement/placement.ts";
+import { mayOvertake } from "../placement/root_tasks.ts";
 import { placeHeldBack } from "../placement/suspects.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { State, STATE_NAMES, stateName, type TaskState } from "../model/task_state.ts";
@@ -120,10 +120,6 @@ function noteTransition(
 export function runTransitions(m: SchedulerMachine): void {
   for (;;) {
     const ts = m.recommendations.pop();
-    if (m.postponed.areDueBefore(ts)) {
-      placePostponed(m);
-      if (ts === undefined) continue;
-    }
     if (ts === undefined) break;
     const finish = m.recommendations.take(ts);
     if (finish !== NO_STATE) transition(m, ts, finish);
@@ -132,18 +128,6 @@ export function runTransitions(m: SchedulerMachine): void {
     for (const ts of m.touched) validateTask(m, ts);
     m.touched.clear();
   }
-}
-
-function placePostponed(m: SchedulerMachine): void {
-  m.postponed.placeAll((ts) => {
-    transition(m, ts, State.PROCESSING);
-    // Placing a task can recommend the state `erred` for it. Apply that immediately, because the failure of
-    // the next postponed task could otherwise replace this task's recommended state.
-    if (ts.recommended === State.ERRED) {
-      m.recommendations.take(ts);
-      transition(m, ts, State.ERRED);
-    }
-  });
 }
 
 /** Sends queued tasks to workers while a worker has room, the most urgent first. */

@@ -8,7 +8,7 @@ import { AssertionError } from "../../../internal/assert.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { Check } from "../model/extension.ts";
-import { isWorkerFull } from "../placement/placement.ts";
+import { isWorkerFull } from "../placement/worker_load.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import type { TaskGroup } from "../model/task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";

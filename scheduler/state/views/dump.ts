@@ -11,7 +11,7 @@ import type { ClientState } from "../model/client_state.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { isActorOf } from "../handlers/worker_membership.ts";
 import { memoryOf } from "../model/worker_memory.ts";
-import { occupancy } from "../placement/placement.ts";
+import { occupancy } from "../placement/worker_load.ts";
 import type { TaskFailure } from "../model/task_options_and_failures.ts";
 import type { TaskGroup } from "../model/task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";

@@ -26,6 +26,11 @@ export class UrgencyCounts {
     return Math.max(this.#ofFirst > 0 ? this.#first : -Infinity, this.#others[0]?.urgency ?? -Infinity);
   }
 
+  /** The urgency of the most urgent task; `Infinity` without tasks. */
+  get most(): number { // hot: per task
+    return Math.min(this.#ofFirst > 0 ? this.#first : Infinity, this.#others.at(-1)?.urgency ?? Infinity);
+  }
+
   /** Returns the number of tasks that are at least as urgent as `urgency`. May stop counting at `enough`. */
   countUpTo(urgency: number, enough: number = Infinity): number {
     let count = this.#first <= urgency ? this.#ofFirst : 0;

@@ -1,3 +1,5 @@
+/** Where urgent tasks run, while tasks of a lower priority keep all workers busy. */
+
 import { assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
@@ -11,20 +13,17 @@ const NAMES = new Map([[A, "A"], [B, "B"], [C, "C"]]);
 interface Case {
   /** Size of the input, which is on A. */
   readonly inputBytes?: number;
-  /** What is known of urgent tasks. */
-  readonly resultBytes?: number;
-  readonly seconds?: number;
   readonly options?: SchedulerStateOptions;
 }
 
 /** Three workers with one thread, which have just begun a long queue of tasks of 1,000 s. */
 class Batch extends SchedulerFixture {
-  constructor({ inputBytes = 8, resultBytes = 8, seconds = 10, options }: Case = {}) {
+  constructor({ inputBytes = 8, options }: Case = {}) {
     super({ stealingInterval: 0.1, workerTtl: Infinity, ...options });
     this.addWorker(A);
     this.client(ALICE, updateGraph([["input"], ["urgent-0", [], "urgent"], ["batch-0", [], "batch"]]));
     this.finish("input", inputBytes);
-    this.finish("urgent-0", resultBytes, seconds);
+    this.finish("urgent-0", 8, 10);
     this.finish("batch-0", 8, 1000);
     this.addWorker(B);
     this.addWorker(C);
@@ -49,7 +48,7 @@ class Batch extends SchedulerFixture {
     const sent = workers.flatMap((worker) =>
       this.finish(this.state.processing().get(worker)?.[0] ?? "", 8, 1000)
     );
-    for (const name of ["x", "y"]) sent.push(...this.give(A, name)); // a look follows a stimulus
+    for (const name of ["x", "y"]) sent.push(...this.give(A, name)); // a scan follows a stimulus
     return sent.filter((line) => line.includes("recall-tasks")).flatMap((line) => line.split(" ").slice(2));
   }
 
@@ -72,10 +71,10 @@ Deno.test("Urgent branches spread over busy workers, and others don't", () => {
   assertEquals(new Batch().fork(3, { priority: 0 }), "AAA");
 });
 
-Deno.test("Urgent branches stay with their input if that or their results are large", () => {
-  assertEquals(new Batch({ inputBytes: 2.2e7 }).fork(2), "AA");
-  assertEquals(new Batch({ inputBytes: 2.2e7 }).fork(3), "AAB", "more tasks share the cost");
-  assertEquals(new Batch({ resultBytes: 2e7 }).fork(2), "AA");
+Deno.test("Urgent branches stay with their input if that is large", () => {
+  const batch = new Batch({ inputBytes: 1e10 });
+  assertEquals(batch.fork(2), "AA");
+  assertEquals(batch.progress(10), []);
 });
 
 Deno.test("Urgent tasks go to the worker whose task is nearly done, unless that is long overdue", () => {
@@ -103,10 +102,10 @@ Deno.test("Urgent tasks never move if they name their worker, or without work st
   }
 });
 
-Deno.test("An urgent task is recalled once, when it would wait less than half as long elsewhere", () => {
+Deno.test("An urgent task behind a straggler is recalled, but only once", () => {
   const batch = new Batch();
   assertEquals(batch.fork(1), "A");
-  assertEquals(batch.progress(2500, B, C), []);
+  assertEquals(batch.progress(500, B, C), []);
   assertEquals(batch.progress(2500, B, C), ["urgent-1"]);
   assertEquals(batch.progress(10_000, B, C), []);
 });
@@ -122,21 +121,19 @@ Deno.test("A recalled task goes to the worker whose task is nearly done, unless 
   }
 });
 
-Deno.test("Tasks that are recalled together go to several workers", () => {
-  const batch = new Batch({ resultBytes: 2e7 });
-  batch.fork(2);
-  batch.progress(2000, B);
-  batch.progress(0, C);
-  assertEquals(batch.progress(900).map((key) => batch.giveBack(key)).sort(), ["B", "C"]);
-});
-
-Deno.test("A task that has moved stays as long as it has waited, as estimates may be wrong", () => {
-  const batch = new Batch();
+Deno.test("An urgent task gets a thread although all running tasks take ten times as long as expected", () => {
+  const batch = new Batch({ options: { validate: false } });
+  const { runs } = batch.state.tasks.get("batch-1" as Key)?.group.prefix ?? {};
+  for (let i = 0; i < 10_000; i++) runs?.add(100); // so the mean stays far too low
   batch.fork(1);
-  assertEquals(batch.progress(10_000, B), ["urgent-1"]);
-  assertEquals(batch.giveBack("urgent-1"), "B");
-  assertEquals(batch.progress(9000, A), []);
-  assertEquals(batch.progress(2000, A), ["urgent-1"]);
+  // The workers end their tasks in turn. So there is always one that seems to be nearly done.
+  for (let turn = 0; turn < 12; turn++) {
+    const worker = [B, C, A][turn % 3] as Address;
+    for (let i = 0; i < 10; i++) for (const key of batch.progress(33)) batch.giveBack(key);
+    if (batch.workerOf("urgent-1") === NAMES.get(worker)) return;
+    for (const key of batch.progress(0, worker)) batch.giveBack(key);
+  }
+  throw new Error("The task left each worker before its thread was free");
 });
 
 Deno.test("A busy worker gets the steps of an urgent chain ahead, as long as their priority is the same", () => {

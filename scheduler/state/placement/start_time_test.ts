@@ -1,11 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
+import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import { levelOf } from "../model/stealing_costs.ts";
-import { MANY_WORKERS } from "./placement.ts";
 import type { TaskState } from "../model/task_state.ts";
-import { decideOtherWorker, Thief, Thieves } from "./thieves.ts";
+import { decideOtherWorker } from "./placement.ts";
+import { Plan, startTime } from "./start_time.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;
@@ -44,42 +44,27 @@ class Fixture extends SchedulerFixture {
   }
 }
 
-Deno.test("Thief fetches an input once for all its tasks, which saves other thieves nothing", () => {
-  const fixture = new Fixture();
-  const [one, other] = [B, C].map((address) => {
-    fixture.addBusy(address);
-    return new Thief(fixture.state.machine, fixture.at(address));
-  });
-  assert(one !== undefined && other !== undefined);
-  const y = fixture.task("y");
-  one.give(y);
-  assertEquals([one, other].map((thief) => Math.round(thief.startOf(y) - thief.delay)), [0, 10]);
-});
-
-Deno.test("Thieves gives a task only to a worker that has the resources for it", () => {
+Deno.test("startTime adds the wait for a thread and the fetch, and counts a planned fetch only once", () => {
   const fixture = new Fixture();
   fixture.addWorker(B);
-  const worker = { address: C, name: C, status: "running", nthreads: 1, memory_limit: null } as const;
-  fixture.state.addWorker({ ...worker, resources: { GPU: 1 } }, fixture.now++);
-  fixture.client(ALICE, updateGraph([["z"]], { resources: { GPU: 1 } }));
-  const best = (...among: Address[]) =>
-    new Thieves(fixture.state.machine, among.map((address) => fixture.at(address))).best(fixture.task("z"));
-  assertEquals([best(B)?.worker.address, best(B, C)?.worker.address], [undefined, C]);
+  const start = (plan?: Plan) =>
+    Math.round(startTime(fixture.state.machine, fixture.task("y"), fixture.at(B), plan));
+  assertEquals(start(), 10);
+  fixture.client(ALICE, updateGraph([["z", [], "h"]], { workers: [B] }));
+  assertEquals(start(), 1 + 10);
+  const plan = new Plan();
+  plan.add(fixture.task("y"), fixture.at(B));
+  assertEquals(start(plan), 2 + 10);
 });
 
-Deno.test("Thieves rotates through the holders of an input, if there are too many to compare", () => {
+Deno.test("startTime expects an overdue task to need as long again, and a paused worker to start nothing", () => {
   const fixture = new Fixture();
-  const holders = Array.from({ length: MANY_WORKERS + 5 }, (_, i) => `tls://10.0.1.${i}:1` as Address);
-  for (const address of [B, ...holders]) fixture.addWorker(address); // B is idle all along, and lacks x
-  for (const address of holders) fixture.copy(address, "x");
-  const thieves = new Thieves(fixture.state.machine, [B, ...holders].map((address) => fixture.at(address)));
-  const chosen = holders.map(() => {
-    const thief = thieves.best(fixture.task("y"));
-    assert(thief !== undefined);
-    thieves.give(thief, fixture.task("y"));
-    return thief.worker.address;
-  });
-  assertEquals(chosen.toSorted(), holders.toSorted());
+  const start = () => startTime(fixture.state.machine, fixture.task("y"), fixture.at(A));
+  fixture.now += 30;
+  fixture.worker(A, { op: "keep-alive" });
+  assertEquals(start(), 1 + 30);
+  fixture.worker(A, status("paused"));
+  assertEquals(start(), Infinity);
 });
 
 Deno.test("decideOtherWorker prefers a busy worker to one without threads", () => {

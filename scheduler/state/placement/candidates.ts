@@ -1,0 +1,120 @@
+/**
+ * Chooses among workers by the estimate of `start_time.ts`: which workers are compared for a task, which of
+ * them is best, and whether it is enough better to move the task there.
+ *
+ * @module
+ */
+
+import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import { poolOf } from "../model/task_classification.ts";
+import type { TaskState } from "../model/task_state.ts";
+import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+import { mayRun } from "./constraints.ts";
+import { NO_MOVES, type Plan, startTime, transferCost } from "./start_time.ts";
+import { occupancy } from "./worker_load.ts";
+
+/** Maximum number of workers that are compared for a task, besides the holders of its inputs. */
+export const MANY_WORKERS = 20;
+/** A wait of this number of seconds is worth avoiding, even if that takes large transfers. */
+export const LONG_WAIT_SECONDS = 0.5;
+/**
+ * A move must gain this multiple of its transfer cost. The factor is high, because a transfer also takes CPU
+ * time and memory on two workers, and delays other transfers.
+ */
+const GAIN_PER_COST = 20;
+
+/** Returns `workers`, or if there are many, a window of them that moves on with each call. */
+export function sample(pool: Pool, workers: readonly WorkerState[]): readonly WorkerState[] {
+  if (workers.length <= MANY_WORKERS) return workers;
+  const begin = (pool.samples++ * MANY_WORKERS) % workers.length;
+  const window = workers.slice(begin, begin + MANY_WORKERS);
+  return window.concat(workers.slice(0, MANY_WORKERS - window.length));
+}
+
+/** Returns the holders of a task's inputs; only a sample of an input's holders if it has many. */
+export function holdersOfInputs(ts: TaskState): readonly WorkerState[] { // hot: per task
+  const pool = poolOf(ts);
+  const inputs = ts.dependencies.list;
+  if (inputs.length === 1) return sample(pool, (inputs[0] as TaskState).whoHas.list);
+  const holders = new Set<WorkerState>();
+  for (const dts of inputs) for (const ws of sample(pool, dts.whoHas.list)) holders.add(ws);
+  return [...holders];
+}
+
+/** Returns a sample of `among`. For null, it is of the idle workers, or of all if none is idle. */
+export function someWorkers(pool: Pool, among: ReadonlySet<WorkerState> | null): readonly WorkerState[] {
+  return sample(pool, among === null && pool.idle.size === 0 ? pool.workers : [...among ?? pool.idle]);
+}
+
+/**
+ * Returns the candidate that may run a task and would start it first; null if none may. Ties go to the worker
+ * with less work, and then to the one that holds fewer bytes (`distributed/scheduler.py`,
+ * `worker_objective`).
+ */
+// hot: per task
+export function earliest(
+  m: SchedulerMachine,
+  ts: TaskState,
+  candidates: readonly WorkerState[],
+): WorkerState | null {
+  let found: WorkerState | null = null;
+  let foundStart = Infinity;
+  for (const ws of candidates) {
+    if (!mayRun(m, ts, ws)) continue;
+    const start = candidates.length === 1 ? 0 : startTime(m, ts, ws);
+    if (found === null || start < foundStart || (start === foundStart && isLessLoaded(m, ws, found))) {
+      found = ws;
+      foundStart = start;
+    }
+  }
+  return found;
+}
+
+function isLessLoaded(m: SchedulerMachine, ws: WorkerState, other: WorkerState): boolean {
+  const difference = occupancy(m, ws) * other.nthreads - occupancy(m, other) * ws.nthreads;
+  return (difference || ws.nbytes - other.nbytes) < 0;
+}
+
+/**
+ * Returns the candidate that would start a task first, if that is clearly earlier than `start`; else null.
+ * The candidates must be workers that may run the task.
+ */
+export function clearlyEarlier(
+  m: SchedulerMachine,
+  ts: TaskState,
+  start: number,
+  candidates: readonly WorkerState[],
+  plan: Plan = NO_MOVES,
+): WorkerState | null {
+  let found: WorkerState | null = null;
+  let foundStart = Infinity;
+  for (const ws of candidates) {
+    const own = startTime(m, ts, ws, plan);
+    if (own >= foundStart || start - own < minimumGain(m, ts, ws, plan)) continue;
+    found = ws;
+    foundStart = own;
+  }
+  return found;
+}
+
+/**
+ * Returns the seconds by which a task must start earlier on `ws` to be moved there. As in Dask, that is at
+ * least half of its duration: a task that is moved for less would soon be moved back. The gain must also
+ * justify the transfer, which a long wait always does if the new worker is idle.
+ */
+function minimumGain(m: SchedulerMachine, ts: TaskState, ws: WorkerState, plan: Plan): number {
+  const most = ws.pool.idle.has(ws) ? LONG_WAIT_SECONDS : Infinity;
+  return Math.max(
+    ts.group.prefix.duration / 2,
+    Math.min(GAIN_PER_COST * transferCost(m, ts, ws, plan), most),
+  );
+}
+
+/**
+ * Whether the estimates for a task are good enough to move it as soon as they show a gain. Its duration must
+ * have been measured. Python tasks never qualify: they are grouped by name, which predicts less.
+ */
+export function isPredictable({ group, pool }: TaskState): boolean { // hot: per task
+  return group.prefix.hasLearned && pool?.runtime === "deno";
+}
