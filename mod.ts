@@ -87,6 +87,7 @@ export { type WaitOptions } from "./internal/options/wait_options.ts";
 export { type CancelOptions, fireAndForget, Future } from "./client/futures/future.ts";
 export { type ErrorClass, registerErrorClass } from "./client/futures/error_class_registry.ts";
 export { closure } from "./client/submit/closure.ts";
+export { registerClass, type RegisterClassOptions } from "./client/functions/registered_classes.ts";
 export { readOnly } from "./client/functions/read_only_inputs.ts";
 export {
   type RemoteModule,

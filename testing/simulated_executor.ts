@@ -17,7 +17,11 @@ import {
   typenameOf,
 } from "../protocol/values/serialize.ts";
 import { ActorHost } from "../worker/executor/guest/actors/actor_host.ts";
-import { loadFunction, type TaskFunction } from "../worker/executor/guest/functions/load_function.ts";
+import {
+  classesOf,
+  loadFunction,
+  type TaskFunction,
+} from "../worker/executor/guest/functions/load_function.ts";
 import { cleanStack } from "../worker/executor/guest/functions/stack_positions.ts";
 import { placeCarried, placeInputs } from "../worker/executor/substitute_dependencies.ts";
 import { TaskActors } from "../worker/executor/guest/actors/actor_handles.ts";
@@ -194,10 +198,12 @@ export class TaskRunner implements Executor {
   async #call(run: TaskRun, after: number): Promise<void> {
     let outcome: ExecutionOutcome;
     try {
-      const value = runIn(
-        run,
-        () => this.#functionOf(run.request)(...argumentsOf(run.request, this.#called.at)),
-      );
+      const value = runIn(run, () => {
+        const fn = this.#functionOf(run.request);
+        const call = () => fn(...argumentsOf(run.request, this.#called.at));
+        const classes = classesOf(fn);
+        return classes === undefined ? call() : classes.run(call);
+      });
       outcome = this.#success(run, isPromiseLike(value) ? await run.wait(value) : value);
     } catch (error) {
       outcome = this.#failure(run, error);

@@ -24,8 +24,8 @@ import { resolveInProgram } from "./program_imports.ts";
 
 /** The result of {@linkcode findExport}. */
 export interface ExportSearch {
-  /** Whether the export was found. Default: false. */
-  readonly isExported?: boolean;
+  /** Whether the export was found; `"maybe"` if its source is in a module that can't be searched. */
+  readonly isExported?: true | "maybe";
   /** The reference to the export, if one was found that workers can import. */
   readonly body?: ModuleBody;
   /** Otherwise: why a module that may export the function can't be used, if there is one. */
@@ -45,16 +45,24 @@ const importsByFile = new Map<string, readonly LoadedModule[]>();
 /** The URLs of the modules whose files were found to be those that the program has loaded. */
 const unchanged = new Set<string>();
 
+/** The files that registered each class. */
+const homes = new WeakMap<object, readonly string[]>();
+
 /**
- * Searches for the export that is `fn`.
- *
- * @param files The files whose imports are searched. Default: the user's files on the stack.
+ * Makes later searches for `fn` begin at the files that register it. The first of them may also export it.
  */
-export function findExport(fn: object, files: readonly string[] = callingFiles()): ExportSearch {
+export function noteHome(fn: object, files: readonly string[]): void {
+  homes.set(fn, files);
+}
+
+/** Searches for the export that is `fn`, among the imports of the user's files on the stack. */
+export function findExport(fn: object): ExportSearch {
+  const home = homes.get(fn) ?? [];
   let obstacle: string | undefined;
-  for (const file of files) {
+  let changed: string | undefined;
+  for (const file of new Set([...home, ...callingFiles()])) {
     if (!importsByFile.has(file) && hasChanged(file)) {
-      obstacle ??= changeOf(file);
+      changed ??= changeOf(file);
       continue;
     }
     for (const module of importsOf(file)) {
@@ -63,7 +71,9 @@ export function findExport(fn: object, files: readonly string[] = callingFiles()
       obstacle ??= found.obstacle;
     }
   }
-  return { obstacle };
+  const own = home[0] === undefined ? {} : searchModule(fn, { url: home[0], names: undefined });
+  if (own.isExported === true) return own;
+  return obstacle === undefined ? { obstacle: changed } : { obstacle, isExported: "maybe" };
 }
 
 function searchModule(fn: object, { url, names }: LoadedModule): ExportSearch {
@@ -77,7 +87,7 @@ function searchModule(fn: object, { url, names }: LoadedModule): ExportSearch {
       (names ?? [...Object.keys(exports), "default"]).find((name) => isDefault(name) || exports[name] === fn);
   } catch (error) {
     const [occurrence] = occurrencesOf(Function.prototype.toString.call(fn), [url]);
-    if (occurrence === undefined) return {};
+    if (occurrence === undefined || occurrence.file === runtime.mainModule) return {};
     const isAsync = codeOf(error) === "ERR_REQUIRE_ASYNC_MODULE";
     return { obstacle: isAsync ? `"${url}" or one of its imports has a top-level await` : messageOf(error) };
   }

@@ -10,9 +10,10 @@ import { shortName } from "../../internal/short_names.ts";
 import { parseFunction } from "../../internal/syntax/parse_function.ts";
 import { findStaticProperties, type PropertyTest } from "../../internal/syntax/function_properties.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { taskClasses } from "../../protocol/values/clone/value_types.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
-import { callingFile, type Later, rememberSite } from "./call_sites.ts";
+import { callingFile, type Later, rememberSite, shareSite } from "./call_sites.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { findExport } from "./exported_functions.ts";
 import { FunctionSourceError, placeIn, refuse, refuseFree, withLinesToWrite } from "./function_refusals.ts";
@@ -32,7 +33,7 @@ export interface NamedFunctionBody extends FunctionBody, SourceFacts {
   readonly inputs?: readonly object[] | undefined;
   /** The bare specifiers that the source imports, if there are any. */
   readonly imports?: readonly BareImport[] | undefined;
-  /** For a closure: the body of its code alone, which closures with other values share. */
+  /** The body of the code alone, if this body also has values or classes. */
   readonly code?: NamedFunctionBody | undefined;
 }
 
@@ -58,7 +59,29 @@ const TEXTS_LENGTH_MAX = 10_000_000;
  * it, or if it is of a kind that can't be sent.
  */
 export function functionBody(fn: AnyFunction, later: Later = queueMicrotask): NamedFunctionBody { // hot
-  return ownBody(fn, functionBody, later);
+  const body = ownBody(fn, functionBody, later);
+  const classes = taskClasses()?.field ?? ownClasses(); // a task passes its program's classes on
+  return classes === undefined ? body : withClasses(body, classes);
+}
+
+let ownClasses = (): Uint8Array | undefined => undefined;
+
+/** Sets the function that returns the field `classes` of all bodies from now on. */
+export function sendClassesBy(classes: () => Uint8Array): void {
+  ownClasses = classes;
+}
+
+/** The latest variant of each body with classes. */
+const withTheirClasses = new WeakMap<NamedFunctionBody, readonly [Uint8Array, NamedFunctionBody]>();
+
+function withClasses(plain: NamedFunctionBody, classes: Uint8Array): NamedFunctionBody {
+  const known = withTheirClasses.get(plain);
+  if (known?.[0] === classes) return known[1];
+  // The allow-list for shared inputs assumes that every method is a built-in, which no longer holds.
+  const made = { ...withFields(plain, { classes, shares: undefined }), code: plain.code ?? plain };
+  shareSite(made.hash, plain.hash);
+  withTheirClasses.set(plain, [classes, made]);
+  return made;
 }
 
 /**

@@ -12,7 +12,6 @@ import {
   isClass,
   type NamedFunctionBody,
   nameOf,
-  orExport,
   ownBody,
   sourceBody,
 } from "./function_source.ts";
@@ -49,14 +48,21 @@ const valueBodies = new WeakMap<AnyFunction, NamedFunctionBody>();
 export function valueBody(fn: AnyFunction, entry: AnyFunction): NamedFunctionBody {
   if (!isClass(fn) && !hasProperties(fn)) return ownBody(fn, entry);
   let body = valueBodies.get(fn);
-  // Prefer the export even for a self-contained class, so that it is the class that its module's functions
-  // use.
-  body ??= findExport(fn).body ?? orExport(fn, () => {
-    if (!isClass(fn)) throw refuseProperties(fn);
-    return sourceBody(fn, { entry, asClass: "itself" });
-  });
-  valueBodies.set(fn, body);
+  if (body === undefined) valueBodies.set(fn, body = exportOrClass(fn, entry));
   return body;
+}
+
+/**
+ * Prefers the export even for a self-contained class, so that it is the class that its module's code uses.
+ */
+function exportOrClass(fn: AnyFunction, entry: AnyFunction): NamedFunctionBody {
+  const { body, isExported, obstacle } = findExport(fn);
+  if (body !== undefined) return body;
+  if (isExported !== undefined) {
+    throw refuse(nameOf(fn), `its module can't be used: ${obstacle}`, "move it to a module of its own");
+  }
+  if (!isClass(fn)) throw refuseProperties(fn);
+  return sourceBody(fn, { entry, asClass: "itself" });
 }
 
 /** Refuses a closure that other code could not use as it does locally. */

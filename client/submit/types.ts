@@ -21,6 +21,8 @@ export type WholeValue =
   | null
   | undefined
   | Date
+  | URL
+  | Blob
   | ArrayBuffer
   | ArrayBufferView
   | ((...args: never[]) => unknown);

@@ -612,5 +612,13 @@ export function decodeMsgpack(bytes: Uint8Array): unknown { // hot: per task
 
 /** See {@linkcode Decoder.decodeSeries}. `read` must not start another decode. */
 export function decodeSeries<T>(bytes: Uint8Array, read: (input: SeriesReader) => T): T {
-  return shared.decodeSeries(bytes, read);
+  const decoder = idleInSeries.pop() ?? new Decoder();
+  try {
+    return decoder.decodeSeries(bytes, read);
+  } finally {
+    idleInSeries.push(decoder);
+  }
 }
+
+/** Decoders for {@linkcode decodeSeries} that are not in use. Its callback may decode something else. */
+const idleInSeries: Decoder[] = [];

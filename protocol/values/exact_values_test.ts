@@ -161,7 +161,7 @@ const REFUSED: Readonly<Record<string, readonly [value: unknown, path: string, r
   "memory that was transferred": [[moved], "value[0]", /transferred/],
   "a view of memory that was transferred": [view, "value", /transferred/],
   "memory that can be resized": [[new ArrayBuffer(4, { maxByteLength: 8 })], "value[0]", /resizable/],
-  "a URL": [[new URL("file:///a")], "value[0]", /"URL"/],
+  "a URLSearchParams": [[new URLSearchParams()], "value[0]", /"URLSearchParams"/],
   "a WeakMap": [new WeakMap(), "value", /"WeakMap"/],
   "an iterator": [[[1].values()], "value[0]", /would lose/],
   "what a getter throws": [[{ a: 1, f: { g: new Set([new Point()]) } }], "value[0].f.g.values[0]", /"Point"/],

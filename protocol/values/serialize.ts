@@ -1,7 +1,7 @@
 /**
  * The entry point of value serialization: picks a format for each value (plain MessagePack, columnar, typed
  * array or structured clone), and deserializes the serializer families of `docs/wire.md`. Payloads for Python
- * are created in `python_payloads.ts`. To add a value type, start at `protocol/values/clone/format.ts`.
+ * are created in `python_payloads.ts`. To add a value type, start at `protocol/values/clone/value_types.ts`.
  *
  * @module
  */

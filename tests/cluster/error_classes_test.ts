@@ -31,7 +31,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "runtime/plugins/plugin_set.ts RemovedEarly",
     "scheduler/state/model/errors.ts",
     "scheduler/state/model/extension_requests.ts RequestError",
-    "worker/executor/guest/functions/load_function.ts FunctionLoadError",
+    "worker/executor/guest/functions/load_error.ts FunctionLoadError",
     "worker/executor/processes/permission_error.ts",
     "worker/executor/processes/process_executor.ts",
     "worker/executor/threads/thread_executor.ts ThreadEndedError",

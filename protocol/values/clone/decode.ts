@@ -1,13 +1,23 @@
 /**
- * Decodes the output of `encode.ts`. It creates only builtin objects and this package's errors, and
- * never runs code named by the input.
+ * Decodes the output of `encode.ts`. It creates only builtin objects, this package's errors and instances of
+ * registered classes, and never runs code from the input.
  *
  * @module
  */
 
-import { codeOf, ownErrorClass } from "../../../internal/errors.ts";
+import { codeOf, messageOf, ownErrorClass } from "../../../internal/errors.ts";
 import { isNumberList } from "../../../internal/v8/float_arrays.ts";
-import { CloneKind, damaged, DECIMALS_MAX, type DecodeOptions, DENO_ERRORS, ERROR_FIELDS } from "./format.ts";
+import {
+  CloneKind,
+  damaged,
+  DECIMALS_MAX,
+  type DecodeOptions,
+  DENO_ERRORS,
+  ERROR_FIELDS,
+  NESTING_MAX,
+} from "./format.ts";
+import { classNamed, platformType, type ValueType } from "./value_types.ts";
+import { SerializationError } from "../../msgpack/serialized.ts";
 import { markStored } from "./shared_result_views.ts";
 import { LONG_STRING_LENGTH, LongStrings } from "../../msgpack/long_strings.ts";
 import { expectElements } from "../../msgpack/containers.ts";
@@ -248,6 +258,12 @@ class CloneReader {
       case CloneKind.Link:
         if (this.#options.links === undefined) throw damaged("a function is only allowed in a closure");
         return this.#options.links.at(indexOf(this.#input.next()));
+      case CloneKind.Platform:
+        return decodeWith(platformTypeNamed(textOf(this.#primitive())), this.#input.next());
+      case CloneKind.Instance:
+        return Object.create(registeredClass(textOf(this.#primitive()), false).Class.prototype as object);
+      case CloneKind.Encoded:
+        return decodeWith(registeredClass(textOf(this.#primitive()), true), this.#input.next());
       default:
         return missing(`type tag ${kind}`);
     }
@@ -287,6 +303,7 @@ class CloneReader {
     else if (kind === CloneKind.Map) this.#entries(object as Map<unknown, unknown>);
     else if (kind === CloneKind.Set) this.#members(object as Set<unknown>);
     else if (kind === CloneKind.Error) this.#errorFields(object as Error);
+    else if (kind === CloneKind.Instance) this.#properties(object);
     else if (kind === CloneKind.Link) this.#options.links?.capture(object, this.#value());
   }
 
@@ -375,6 +392,55 @@ class CloneReader {
     }
     restoreClass(error);
   }
+}
+
+function platformTypeNamed(name: string): ValueType {
+  const type = platformType(name);
+  if (type !== undefined) return type;
+  throw new SerializationError(`Cannot read an instance of "${name}": this runtime has no such class`);
+}
+
+function registeredClass(name: string, hasCodec: boolean): ValueType {
+  const type = classNamed(name);
+  if (type !== undefined && (type.codec !== undefined) === hasCodec) return type;
+  throw new SerializationError(
+    `Cannot read an instance of "${name}": ` +
+      (type === undefined
+        ? `call registerClass(${name}) in the program, before it submits or reads the task. Python can't read it`
+        : `it was written ${
+          hasCodec ? "with" : "without"
+        } "encode", but the class is registered differently here`),
+  );
+}
+
+/** Number of codecs whose data is being decoded. */
+let nesting = 0;
+
+/** Creates an object from the data of its codec. */
+function decodeWith({ name, Class, codec }: ValueType, written: unknown): object {
+  if (nesting === NESTING_MAX) throw damaged("its instances of classes are nested too deeply");
+  let data = written;
+  if (typeof written !== "string") {
+    const [body, ...buffers] = listOf(written);
+    if (!isBytes(body) || !buffers.every(isBytes)) throw damaged(`the data of "${name}" is not binary`);
+    nesting++;
+    try {
+      data = decodeClone(body, buffers);
+    } finally {
+      nesting--;
+    }
+  }
+  try {
+    const object = codec?.decode(data as never, Class as never);
+    if (typeof object === "object" && object !== null) return object;
+    throw new TypeError('"decode" returned no object');
+  } catch (cause) {
+    throw new SerializationError(`Cannot read an instance of "${name}": ${messageOf(cause)}`, "", { cause });
+  }
+}
+
+function isBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array;
 }
 
 /** Resolves the entries of the buffer table, which are inline bytes or frame indexes, to buffers. */

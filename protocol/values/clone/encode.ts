@@ -1,11 +1,12 @@
 /**
  * Encodes all values that structured clone supports: the family `javascript`. Decoding restores them exactly,
- * including identity, cycles, holes, `undefined`, `-0` and bigints. Methods and instances of classes are
- * refused. The format is that of `format.ts`.
+ * including identity, cycles, holes, `undefined`, `-0` and bigints. Instances of classes are refused, unless
+ * `value_types.ts` knows them. The format is that of `format.ts`.
  *
  * @module
  */
 
+import { messageOf } from "../../../internal/errors.ts";
 import { isNumberList } from "../../../internal/v8/float_arrays.ts";
 import { nameOn } from "../../../internal/v8/non_index_properties.ts";
 import { classNameOf } from "../../../internal/short_names.ts";
@@ -17,6 +18,7 @@ import {
   DENO_ERRORS,
   type EncodeOptions,
   ERROR_FIELDS,
+  NESTING_MAX,
 } from "./format.ts";
 import { isStoredView } from "./shared_result_views.ts";
 import { LONG_STRING_LENGTH, LongStrings } from "../../msgpack/long_strings.ts";
@@ -32,6 +34,7 @@ import {
 import { type RecordShape, shapeCacheFor } from "../../msgpack/record_shapes.ts";
 import { SerializationError, shownPath, Written } from "../../msgpack/serialized.ts";
 import { adviceFor } from "./error_hints.ts";
+import { classWithPrototype, type Codec, platformType, type ValueType } from "./value_types.ts";
 
 /** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
 const HOLES_MAX = 64;
@@ -93,8 +96,10 @@ type Layout = CloneKind | ArrayParts | { readonly captures: object | undefined }
 
 const NO_NAMES: readonly string[] = [];
 
-/** A reusable encoder; undefined while in use, because a getter could start another encode. */
-let spare: Encoder | undefined = new Encoder(false);
+/** Reusable encoders that are not in use. A getter or a codec can start another encode. */
+const spares: Encoder[] = [new Encoder(false)];
+/** Number of codecs whose data is being encoded. */
+let nesting = 0;
 
 /**
  * Encodes `value`; `path` names it in errors.
@@ -102,10 +107,9 @@ let spare: Encoder | undefined = new Encoder(false);
  * @throws {SerializationError} If it contains a value that structured clone does not support.
  */
 export function encodeClone(value: unknown, path: string, options: EncodeOptions = {}): ClonedValue {
-  const out = spare ?? new Encoder(false);
-  spare = undefined;
+  const out = spares.pop() ?? new Encoder(false);
   const cloned = new CloneWriter(out, path, options).write(value);
-  spare = out;
+  spares.push(out);
   return cloned;
 }
 
@@ -212,6 +216,9 @@ class CloneWriter {
       return { captures: link.captures };
     }
     const prototype = Object.getPrototypeOf(object) as object | null;
+    const isCommon = prototype === Object.prototype || prototype === Array.prototype || prototype === null;
+    const registered = isCommon || this.#options.isBasic === true ? undefined : classWithPrototype(prototype);
+    if (registered !== undefined) return this.#newInstance(object, registered, id);
     if (Array.isArray(object)) {
       if (!Array.isArray(prototype)) throw this.#classLost(object, id);
       return this.#newArray(object);
@@ -226,6 +233,12 @@ class CloneWriter {
     if (address !== undefined) return this.#newActor(address);
     const tag = tagOf(object);
     if (tag === "Error") return this.#newError(object as Error, id);
+    const type = this.#options.isBasic === true ? undefined : platformType(tag);
+    if (type?.codec !== undefined && type.Class.prototype === prototype) {
+      const [name] = Object.keys(object);
+      if (name !== undefined) throw this.#refused(withoutProperties(tag), id, name);
+      return this.#newEncoded(CloneKind.Platform, object, tag, type.codec, id);
+    }
     if (!isPlainPrototype(Object.getPrototypeOf(prototype))) throw this.#classLost(object, id);
     const kind = this.#newBuiltin(object, tag, id);
     if (tag !== "ArrayBuffer") this.#checkSymbols(object, id); // Node puts symbols on its Buffers' memory
@@ -233,6 +246,43 @@ class CloneWriter {
     const characters = tag === "String" ? String(object).length : 0;
     const name = Object.keys(object)[characters];
     if (name !== undefined) throw this.#refused(withoutProperties(tag), id, name);
+    return kind;
+  }
+
+  #newInstance(object: object, { name, codec }: ValueType, id: number): CloneKind {
+    if (codec !== undefined) return this.#newEncoded(CloneKind.Encoded, object, name, codec, id);
+    const lost = Reflect.ownKeys(object).find((key) => !isOrdinaryProperty(object, key));
+    if (lost !== undefined) {
+      const reason = "it is an accessor, a symbol or not enumerable, so registerClass needs the options " +
+        `"encode" and "decode" for "${name}"`;
+      throw this.#refused(reason, id, lost);
+    }
+    this.#begin(CloneKind.Instance);
+    this.#text(name);
+    return CloneKind.Instance;
+  }
+
+  /** Writes an object as the data that its codec returns. That data is a value of its own. */
+  #newEncoded(kind: CloneKind, object: object, name: string, codec: Codec, id: number): CloneKind {
+    if (nesting === NESTING_MAX) {
+      throw this.#refusedAt(`"${name}" contains itself, or is nested deeper than ${NESTING_MAX} levels`, id);
+    }
+    this.#begin(kind);
+    this.#text(name);
+    nesting++;
+    try {
+      const data = codec.encode(object as never);
+      if (typeof data === "string" && data.isWellFormed()) this.#out.value(data);
+      else {
+        const { body, buffers } = encodeClone(data, `encode(${name})`);
+        this.#out.value([body, ...buffers]);
+      }
+    } catch (cause) {
+      if (cause instanceof SerializationError) throw cause;
+      throw this.#refusedAt(`encoding the ${name} failed: ${messageOf(cause)}`, id);
+    } finally {
+      nesting--;
+    }
     return kind;
   }
 
@@ -350,6 +400,7 @@ class CloneWriter {
     else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
     else if (kind === CloneKind.Set) this.#members(object as ReadonlySet<unknown>, id);
     else if (kind === CloneKind.Error) this.#errorFields(object as Error, id);
+    else if (kind === CloneKind.Instance) this.#properties(object, Object.keys(object), id);
   }
 
   #elements(array: readonly unknown[], { length, hasHoles }: ArrayParts, id: number): void {
@@ -444,10 +495,13 @@ class CloneWriter {
     const advice = adviceFor(object);
     if (advice !== undefined) return this.#refusedAt(advice, id);
     const name = classNameOf(object);
-    const what = name === "Object"
-      ? "it would lose its prototype"
-      : `an instance of "${name}" would lose its class`;
-    return this.#refusedAt(what + copyAdvice(object), id);
+    if (name === "Object") return this.#refusedAt("it would lose its prototype", id);
+    return this.#refused(
+      `an instance of "${name}" would lose its class${copyAdvice(object)}`,
+      this.#parents[id] ?? -1,
+      this.#steps[id],
+      `send plain data, or call registerClass(${name}) in the program before it submits the task`,
+    );
   }
 
   #checkView(view: ArrayBufferView, id: number): void {
@@ -460,14 +514,19 @@ class CloneWriter {
     return this.#refused(reason, this.#parents[id] ?? -1, this.#steps[id]);
   }
 
-  #refused(reason: string, parent: number, step: Step): SerializationError {
+  #refused(
+    reason: string,
+    parent: number,
+    step: Step,
+    advice = "send plain data, or what structured clone supports",
+  ): SerializationError {
     let path = "";
     for (let id = parent, next = step; id >= 0; next = this.#steps[id], id = this.#parents[id] ?? -1) {
       path = stepText(this.#objects[id] as object, next) + path;
     }
     path = this.#root + path;
     return new SerializationError(
-      `Cannot serialize "${shownPath(path)}": ${reason}; send plain data, or what structured clone supports`,
+      `Cannot serialize "${shownPath(path)}": ${reason}; ${advice}`,
       path,
     );
   }
@@ -554,6 +613,12 @@ function mayBeInPool(view: ArrayBufferView): view is Uint8Array {
   const { poolSize } = Reflect.get(globalThis, "Buffer") as { readonly poolSize: number };
   const { byteLength } = view.buffer; // a pool may have a few extra bytes for alignment
   return view.byteLength < poolSize / 2 && byteLength >= poolSize && byteLength < 2 * poolSize;
+}
+
+/** Whether a property is what an assignment creates, apart from being frozen. */
+function isOrdinaryProperty(object: object, key: PropertyKey): boolean {
+  const descriptor = Object.getOwnPropertyDescriptor(object, key);
+  return typeof key === "string" && descriptor?.enumerable === true && "value" in descriptor;
 }
 
 function isEnumerable(object: object, name: PropertyKey): boolean {

@@ -12,8 +12,8 @@
  * A boolean, number or string is its own slot. Any other slot is nil, then a {@linkcode CloneKind}, then the
  * *details* of that kind. *Properties* are written as their count, then two slots for each: name and value.
  *
- * To add a value type, add a {@linkcode CloneKind}, write it in `encode.ts` and read it in
- * `decode.ts`. `protocol/values/python/convert.ts` converts values for Python.
+ * To add a value type, add a row to the table in `value_types.ts`. `protocol/values/python/convert.ts`
+ * converts values for Python.
  *
  * @module
  */
@@ -91,6 +91,15 @@ export const CloneKind = {
    * closure's list of links. Its contents are one slot: the variables that it captures, or undefined.
    */
   Link: 21,
+  /**
+   * An instance of one of the platform's classes in `value_types.ts`. Details: the name of the class, then
+   * its *data*: a string, or a list with the body and the buffers of another clone.
+   */
+  Platform: 22,
+  /** An instance of a registered class. Details: the name of the class. Its contents are its properties. */
+  Instance: 23,
+  /** An instance of a registered class with a codec. Details: as for `Platform`. */
+  Encoded: 24,
 } as const;
 
 /** One of {@linkcode CloneKind}. */
@@ -116,8 +125,10 @@ export type AddressOf = (object: object) => ActorAddress | undefined;
 /** Creates the handle for an actor in a decoded value. */
 export type ActorAt = (address: ActorAddress) => object;
 
-/** What an encoder may write besides data. Default for each: such objects are rejected. */
+/** What an encoder may write. Without its option, an actor or a link is rejected. */
 export interface EncodeOptions {
+  /** Whether the types of `value_types.ts` are rejected, which not every reader knows. Default: false. */
+  readonly isBasic?: boolean;
   /** Recognizes actor handles. */
   readonly addressOf?: AddressOf | undefined;
   /** Recognizes the functions and objects that a closure sends outside of its data. Called once for each. */
@@ -149,6 +160,9 @@ export const DENO_ERRORS: Readonly<Record<string, new (message?: string) => Erro
  * because parsing decimal takes quadratic time.
  */
 export const DECIMALS_MAX = 1000;
+
+/** Maximum number of clones that are nested in each other, as the data of codecs. */
+export const NESTING_MAX = 100;
 
 /** Returns the error for a body that can't be read. */
 export function damaged(reason: string, cause?: unknown): SerializationError {

@@ -321,7 +321,7 @@ function attributeOf(info: RemoteErrorInfo): Record<string, unknown> {
 }
 
 function clonedFrames(value: unknown): Uint8Array[] {
-  const { body, buffers } = encodeClone(value, "error");
+  const { body, buffers } = encodeClone(value, "error", { isBasic: true });
   return [body, ...buffers];
 }
 

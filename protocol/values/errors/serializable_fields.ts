@@ -7,10 +7,13 @@
 
 import { encodeClone } from "../clone/encode.ts";
 
-/** Returns the serialized size of a value in bytes; `Infinity` if it can't be serialized. */
+/**
+ * Returns the serialized size of a value in bytes; `Infinity` if it can't be serialized. Only types that
+ * every peer can read count, because one unreadable field would hide the whole error.
+ */
 export function sizeOf(value: unknown): number {
   try {
-    const { body, buffers } = encodeClone(value, "field");
+    const { body, buffers } = encodeClone(value, "field", { isBasic: true });
     return buffers.reduce((sum, buffer) => sum + buffer.byteLength, body.byteLength);
   } catch {
     return Infinity;

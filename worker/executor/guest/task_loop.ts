@@ -20,7 +20,7 @@ import { Inbox } from "./batch_queue.ts";
 import { type Batch, Job, TaskInfo } from "./task/thread_task_state.ts";
 import { isLargeString, shareString } from "./inputs/large_strings.ts";
 import { GcTrigger } from "./inputs/gc_trigger.ts";
-import { callImportedBy } from "./functions/load_function.ts";
+import { callImportedBy, classesOf } from "./functions/load_function.ts";
 import { LoadedFunctions } from "./functions/function_cache.ts";
 import { explainImportError } from "./modules/import_errors.ts";
 import { explainPermissionError } from "./guards/missing_permission.ts";
@@ -424,13 +424,21 @@ export class TaskLoop<Large> {
     this.#current = job;
     this.#noteRunner();
     try {
-      const value = this.#call(job);
+      const value = this.#callWithClasses(job);
       if (!isPromiseLike(value)) return this.#succeed(job, value);
       this.#current = undefined;
       void this.#await(job, value);
     } catch (error) {
       this.#fail(job, error);
     }
+  }
+
+  /** Calls the task's function, once the classes that its arguments may have are loaded. */
+  #callWithClasses(job: Job): unknown { // hot: per task
+    const classes = classesOf(functionOf(job));
+    if (classes === undefined) return this.#call(job);
+    const call = () => job.isEnded ? undefined : this.#call(job);
+    return this.#inContext(job, () => classes.run(call, () => this.#parts.inputs.clear()));
   }
 
   /**

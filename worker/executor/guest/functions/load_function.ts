@@ -29,6 +29,7 @@ import { fusedFunction } from "./fused_function.ts";
 import { type Imported, importerOf } from "./import_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
 import { withSpecifiers } from "./resolved_specifiers.ts";
+import { ProgramClasses } from "./task_classes.ts";
 import { noteInsertions, PREFIX } from "./stack_positions.ts";
 import { CHECKS, type CheckSnippets, withChecks } from "./cancellation_checks.ts";
 
@@ -70,18 +71,65 @@ export function loadFunction(
   hash?: string,
 ): TaskFunction {
   const fields = decodeBody(body);
-  const { kind, id } = fields;
+  const { kind, id, classes } = fields;
+  if (kind === "actor" && fields["body"] instanceof Uint8Array) {
+    const make = loadFunction(fields["body"], checks);
+    actorClasses.set(String(id), classesOf(make));
+    return withClasses(place.makerOf(String(id), make), classesOf(make));
+  }
+  if (kind === "actor-call") return withClasses(place.callerOf(String(id)), actorClasses.get(String(id)));
+  if (kind === "actor-drop") {
+    return (dropped) => {
+      actorClasses.delete(String(dropped));
+      place.drop(String(dropped));
+    };
+  }
+  const fn = loadUserFunction(body, fields, checks, hash);
+  return classes instanceof Uint8Array ? withClasses(fn, programClasses(classes, checks)) : fn;
+}
+
+function loadUserFunction(
+  body: Uint8Array,
+  fields: Fields,
+  checks: CheckSnippets | undefined,
+  hash: string | undefined,
+): TaskFunction {
+  const { kind, specifiers } = fields;
   if (kind === "module") return preparedLater(importerOf(fields), fields);
-  if (kind === "closure" || fields["specifiers"] !== undefined) {
+  if (kind === "closure" || specifiers !== undefined) {
     return preparedLater(() => loadPart(body, checks), fields);
   }
   if (kind === "fused") return loadFused(fields["bodies"], checks);
-  if (kind === "actor" && fields["body"] instanceof Uint8Array) {
-    return place.makerOf(String(id), loadFunction(fields["body"], checks));
-  }
-  if (kind === "actor-call") return place.callerOf(String(id));
-  if (kind === "actor-drop") return (dropped) => place.drop(String(dropped));
   return loadSource(fields, checks, hash ?? hashOf(body));
+}
+
+const functionClasses = new WeakMap<TaskFunction, ProgramClasses>();
+/** The classes of each actor's constructor, by the actor's id. Calls of the actor have the same. */
+const actorClasses = new Map<string, ProgramClasses | undefined>();
+
+/** Returns the registered classes that the arguments and the result of a loaded function may have. */
+export function classesOf(fn: TaskFunction): ProgramClasses | undefined { // hot: per task
+  return functionClasses.get(fn);
+}
+
+function withClasses(fn: TaskFunction, classes: ProgramClasses | undefined): TaskFunction {
+  if (classes !== undefined) functionClasses.set(fn, classes);
+  return fn;
+}
+
+/** Maximum number of entries in `programs`. */
+const PROGRAMS_MAX = 16;
+/** The classes of recent programs, by the hash of their field. The functions of a program share them. */
+const programs = new Map<string, ProgramClasses>();
+
+function programClasses(field: Uint8Array, checks: CheckSnippets | undefined): ProgramClasses {
+  const hash = hashOf(field);
+  let classes = programs.get(hash);
+  if (classes === undefined) {
+    if (programs.size >= PROGRAMS_MAX) programs.clear();
+    programs.set(hash, classes = new ProgramClasses(field, (part) => loadPart(part, checks)));
+  }
+  return classes;
 }
 
 function loadSource(fields: Fields, checks: CheckSnippets | undefined, hash: string): TaskFunction {

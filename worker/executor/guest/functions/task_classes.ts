@@ -1,0 +1,78 @@
+/**
+ * Gives each task the classes that its program has registered (`docs/wire.md`, "Function bodies"). They are
+ * loaded before the task's arguments are decoded.
+ *
+ * @module
+ */
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { decodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
+import {
+  type Codec,
+  encodeAs,
+  findTaskClassesBy,
+  type TaskClasses,
+  type ValueType,
+} from "../../../../protocol/values/clone/value_types.ts";
+import type { Imported } from "./import_function.ts";
+import { FunctionLoadError } from "./load_error.ts";
+
+/** Loads a function or class from its body. */
+type LoadPart = (body: Uint8Array) => Promise<Imported>;
+
+const running = new AsyncLocalStorage<TaskClasses>();
+/** The classes of the latest task that had any. */
+let latest: TaskClasses | undefined;
+
+/** The registered classes of one program. */
+export class ProgramClasses {
+  readonly #field: Uint8Array;
+  readonly #loadPart: LoadPart;
+  #classes: TaskClasses | undefined = undefined;
+
+  /** @param field The field `classes` of a function's body. */
+  constructor(field: Uint8Array, loadPart: LoadPart) {
+    this.#field = field;
+    this.#loadPart = loadPart;
+  }
+
+  /**
+   * Returns what `task` returns, or a promise of it if the classes must be loaded first.
+   *
+   * @param task Decodes the arguments of a task, and calls its function.
+   * @param onChange Called first if an earlier task had other classes, and so may have decoded inputs
+   * differently.
+   */
+  run(task: () => unknown, onChange?: () => void): unknown { // hot: per task
+    const classes = this.#classes;
+    if (classes === undefined) return this.#load().then(() => this.run(task, onChange));
+    if (classes !== latest) {
+      latest = classes;
+      for (const type of classes.byName.values()) encodeAs(type);
+      onChange?.();
+    }
+    return running.run(classes, task);
+  }
+
+  async #load(): Promise<void> {
+    const rows = decodeMsgpack(this.#field);
+    if (!Array.isArray(rows) || !rows.every(isRow)) {
+      throw new FunctionLoadError(`Cannot load a function: its field "classes" is damaged`);
+    }
+    const byName = new Map<string, ValueType>();
+    for (const [name, ...bodies] of rows) {
+      const [Class, encode, decode] = await Promise.all(
+        bodies.map(async (body) => (await this.#loadPart(body)).fn),
+      );
+      const codec: Codec | undefined = encode && decode && { encode, decode };
+      byName.set(name, { name, Class: Class as ValueType["Class"], codec });
+    }
+    findTaskClassesBy(() => running.getStore());
+    this.#classes ??= { byName, field: this.#field };
+  }
+}
+
+function isRow(row: unknown): row is readonly [name: string, ...bodies: Uint8Array[]] {
+  return Array.isArray(row) && (row.length === 2 || row.length === 4) && typeof row[0] === "string" &&
+    row.slice(1).every((body) => body instanceof Uint8Array);
+}
