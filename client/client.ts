@@ -17,7 +17,7 @@ import { FUNCTION, listOf, type Validator, whole } from "../internal/options/val
 import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
-import { needsDeno, refuseOldDeno, refuseOtherRealm } from "../internal/js_runtime_compat.ts";
+import { refuseOldDeno, refuseOtherRealm, runtime } from "../internal/js_runtime_compat.ts";
 import type { WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
 import type { Address, ClientId, Key } from "../protocol/messages/types/field_validators.ts";
 import type {
@@ -179,7 +179,7 @@ export class Client implements Submitter, AsyncDisposable {
    *
    * @param address The scheduler's address, such as `"tls://10.0.0.5:8786"`. Default: the address in
    * `schedulerFile`, else the setting `scheduler-address`, else a new `LocalCluster`, which is closed with
-   * this client.
+   * this client. On Node and Bun, that cluster runs in processes of the Deno in npm's `deno` package.
    * @throws {CommAuthError} If one side refuses the other's certificate.
    * @throws {CommClosed} If no scheduler answers within `timeout` (default:
    * `distributed.comm.timeouts.connect`, `"30s"`).
@@ -209,9 +209,10 @@ export class Client implements Submitter, AsyncDisposable {
   }
 
   static async #connectToOwn(options: ClientOptions): Promise<Client> {
-    needsDeno("Client.connect without an address, which starts a cluster,");
     // Loaded on demand, because most clients have an address and never start a cluster.
-    const { startLocal } = await import("../launcher/local.ts");
+    const startLocal = runtime.name === "Deno"
+      ? (await import("../launcher/local.ts")).startLocal
+      : (await import("../launcher/local_from_node.ts")).startLocalFromNode;
     const cluster = await startLocal({ ...options, security: options.security ?? true });
     try {
       const { schedulerAddress, security, config } = cluster;

@@ -349,8 +349,7 @@ export function needsDeno(what: string): void {
   if (runtime.name === "Deno") return refuseOldDeno();
   throw new DistributedError(
     "NEEDS_DENO",
-    `${what} needs Deno, and this is ${runtime.name}: only the client is supported here. Run schedulers and ` +
-      `workers with Deno (npx -y deno run --allow-net --allow-read jsr:@dask/distributed/scheduler), and connect ` +
-      `by Client.connect(address)`,
+    `${what} needs Deno, and this is ${runtime.name}: only the client is supported here. Call Client.connect() ` +
+      `for a local cluster, or start a scheduler and workers with the dask command and connect to its address`,
   );
 }

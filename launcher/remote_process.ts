@@ -1,6 +1,6 @@
 /**
- * Starts and controls a scheduler or worker on another machine. It exits at the latest when this process
- * does.
+ * Starts and controls a scheduler or worker on another machine, or in a Deno process of a program on Node or
+ * Bun. It exits at the latest when this process does.
  *
  * @module
  */
@@ -8,6 +8,7 @@
 import { stripVTControlCharacters } from "node:util";
 import { orAborted } from "../internal/async/deadline.ts";
 import { DistributedError } from "../internal/errors.ts";
+import { runtime } from "../internal/js_runtime_compat.ts";
 import { packageModule } from "../internal/modules/package_files.ts";
 import { Child, type ChildOptions, passOn } from "../runtime/processes/child.ts";
 import type {} from "./remote_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
@@ -61,7 +62,7 @@ export class RemoteRole implements ClusterRole {
    */
   static async start(options: RemoteRoleOptions): Promise<RemoteRole> {
     const { what, signal, folder, flags, through } = options;
-    checkMayRun(through([])[0]);
+    if (runtime.name === "Deno") checkMayRun(through([])[0]);
     const task = await remoteTask(options);
     signal.throwIfAborted();
     const started = Promise.withResolvers<string>();

@@ -82,7 +82,7 @@ const COLUMNS = 110;
 async function sources(folder: URL, prefix: string): Promise<SourceFile[]> {
   const found: SourceFile[] = [];
   for await (const entry of Deno.readDir(folder)) {
-    if (entry.name.startsWith(".") || entry.name === "node_modules") continue;
+    if (entry.name.startsWith(".") || ["dist", "node_modules"].includes(entry.name)) continue;
     const path = `${prefix}${entry.name}`;
     if (entry.isDirectory) found.push(...await sources(new URL(`${entry.name}/`, folder), `${path}/`));
     else if (/\.(ts|md)$/.test(entry.name)) {

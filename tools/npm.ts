@@ -1,7 +1,7 @@
 /**
  * Packs this package the way JSR serves it to npm and Bun: JavaScript, declarations and a `package.json`,
  * named `@jsr/dask__distributed`. Only tests use the result; JSR builds the real package itself
- * (`api/src/npm/` in jsr-io/jsr).
+ * (`api/src/npm/` in jsr-io/jsr). `npm_dist.ts` builds the npm package that installs without JSR.
  *
  * `deno run -A tools/npm.ts FOLDER` writes the tarballs of this package and of the stand-ins in `vendor/`.
  *
@@ -44,10 +44,7 @@ export function npmPackage({ name, version, exports, files }: RegistryPackage): 
     const rewritten = (extension: string): string =>
       replaceSpecifiers(text, (specifier) => npmSpecifier(specifier, extension, dependencies));
     packed.set(path, rewritten(".js"));
-    packed.set(
-      path.replace(/\.ts$/, ".js"),
-      ts.transpileModule(rewritten(".js"), { compilerOptions, jsDocParsingMode }).outputText,
-    );
+    packed.set(path.replace(/\.ts$/, ".js"), javaScriptOf(rewritten(".js")));
     packed.set(`_dist/${path.replace(/\.ts$/, ".d.ts")}`, declarationsOf(path, rewritten(".d.ts")));
   }
   const manifest = {
@@ -77,20 +74,26 @@ const compilerOptions: ts.CompilerOptions = {
 /** Comments are copied as they are, without being parsed. */
 const jsDocParsingMode = ts.JSDocParsingMode.ParseNone;
 
+/** Returns a module without its types. */
+export function javaScriptOf(text: string): string {
+  return ts.transpileModule(text, { compilerOptions, jsDocParsingMode }).outputText;
+}
+
 /**
  * Returns the `.d.ts` of a module. Types that cannot be inferred from this file alone are left out; the
  * public API has none.
  */
-function declarationsOf(fileName: string, text: string): string {
+export function declarationsOf(fileName: string, text: string): string {
   return ts.transpileDeclaration(text, { fileName, compilerOptions, jsDocParsingMode }).outputText;
 }
 
-function textOf(files: RegistryPackage["files"], path: string): string {
+/** Returns the text of one of a package's files. */
+export function textOf(files: RegistryPackage["files"], path: string): string {
   return new TextDecoder().decode(files.get(path));
 }
 
 /** Returns the modules that the entry points import, directly or indirectly, including type imports. */
-function reachable(entries: readonly string[], files: RegistryPackage["files"]): Set<string> {
+export function reachable(entries: readonly string[], files: RegistryPackage["files"]): Set<string> {
   const found = new Set(entries.map((path) => path.replace(/^\.\//, "")));
   for (const path of found) {
     replaceSpecifiers(textOf(files, path), (specifier) => {
@@ -115,12 +118,21 @@ function npmSpecifier(
   dependencies: Record<string, string>,
 ): string | undefined {
   if (specifier.startsWith(".")) return specifier.replace(/\.ts$/, extension);
-  const [, registry, name = "", version = "*", path = ""] =
-    /^(jsr|npm):((?:@[^/]+\/)?[^@/]+)(?:@([^/]+))?(\/.*)?$/.exec(specifier) ?? [];
-  if (registry === undefined) return undefined;
+  const parsed = parseSpecifier(specifier);
+  if (parsed === undefined) return undefined;
+  const { registry, name, version, path } = parsed;
   const target = registry === "jsr" ? npmName(name) : name;
   dependencies[target] = version;
   return target + path;
+}
+
+/** Splits a `jsr:` or `npm:` specifier into its parts; undefined for other specifiers. */
+export function parseSpecifier(
+  specifier: string,
+): Record<"registry" | "name" | "version" | "path", string> | undefined {
+  const [, registry, name = "", version = "*", path = ""] =
+    /^(jsr|npm):((?:@[^/]+\/)?[^@/]+)(?:@([^/]+))?(\/.*)?$/.exec(specifier) ?? [];
+  return registry === undefined ? undefined : { registry, name, version, path };
 }
 
 const BLOCK = 512;

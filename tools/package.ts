@@ -59,7 +59,7 @@ export async function checkoutFiles(): Promise<string[]> {
 
 async function walk(folder: URL, prefix: string, each: (path: string) => void): Promise<void> {
   for await (const entry of Deno.readDir(folder)) {
-    if (entry.name.startsWith(".") || entry.name === "node_modules") continue;
+    if (entry.name.startsWith(".") || ["dist", "node_modules"].includes(entry.name)) continue;
     const path = prefix + entry.name;
     if (entry.isDirectory) await walk(new URL(`${entry.name}/`, folder), `${path}/`, each);
     else if (entry.isFile) each(path);

@@ -4,7 +4,7 @@
  * @module
  */
 
-const SKIPPED = new Set([".git", "node_modules", "vectors"]);
+const SKIPPED = new Set([".git", "dist", "node_modules", "vectors"]);
 /** Bytes above which a file is no text that somebody wrote. */
 const LARGEST = 4 * 2 ** 20;
 

@@ -9,6 +9,7 @@ import { TextLineStream } from "@std/streams/text-line-stream";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { type FirstLine, fromLine, toLine } from "./messages.ts";
+import { type ChildEnd, spawn, type Spawned } from "./spawn.ts";
 
 /** A line that a process wrote. */
 export interface OutputLine {
@@ -31,22 +32,14 @@ export interface ChildOptions {
   /** Environment variables in addition to this process's. Other processes of the same user can read them. */
   readonly env?: Readonly<Record<string, string>>;
   /**
-   * Returns a command that runs Deno with these arguments on another machine, forwarding stdin and stdout.
-   * Default: run on this machine.
+   * Returns a command that runs Deno with these arguments and forwards stdin and stdout, such as `ssh`.
+   * Default: the Deno that runs this process.
    */
   readonly through?: (args: readonly string[]) => readonly [program: string, ...args: string[]];
   /** Called with each message that the process sends. */
   readonly onMessage: (message: unknown) => void;
   /** Called with each line that the process writes. */
   readonly onLine: (line: OutputLine) => void;
-}
-
-/** How a process ended. */
-export interface ChildEnd {
-  /** Exit code; 128 plus the signal's number if a signal killed the process. */
-  readonly code: number;
-  /** The signal that ended it, such as `"SIGKILL"`; null if there was none. */
-  readonly signal: string | null;
 }
 
 /** Number of characters after which a line is split, so that output without newlines uses bounded memory. */
@@ -68,12 +61,12 @@ export class Child implements AsyncDisposable {
   /** Resolves when the process has exited and its last output lines were delivered. Never rejects. */
   readonly ended: Promise<ChildEnd>;
   readonly #options: ChildOptions;
-  readonly #process: Deno.ChildProcess;
+  readonly #process: Spawned;
   readonly #stdin: WritableStreamDefaultWriter<Uint8Array<ArrayBuffer>>;
   readonly #mark = crypto.randomUUID();
   #hasEnded = false;
 
-  private constructor(options: ChildOptions, process: Deno.ChildProcess) {
+  private constructor(options: ChildOptions, process: Spawned) {
     this.#options = options;
     this.#process = process;
     this.pid = process.pid;
@@ -103,16 +96,11 @@ export class Child implements AsyncDisposable {
     const own = ["run", "--no-prompt", ...flags, module, ...args];
     const [program, ...rest] = through?.(own) ?? [Deno.execPath(), ...own];
     try {
-      const command = new Deno.Command(program, {
-        args: rest,
-        env,
-        stdin: "piped",
-        stdout: "piped",
-        stderr: "piped",
-      });
-      return new Child(options, command.spawn());
+      return new Child(options, spawn(program, rest, env));
     } catch (cause) {
-      const hint = cause instanceof Deno.errors.NotCapable ? ": add --allow-run" : "";
+      const hint = runtime.name === "Deno" && runtime.faultOf(cause) === "unpermitted"
+        ? ": add --allow-run"
+        : "";
       throw new DistributedError("PROCESS", `Cannot start a process: ${messageOf(cause)}${hint}`, { cause });
     }
   }
@@ -124,13 +112,7 @@ export class Child implements AsyncDisposable {
 
   /** Sends a signal. Does nothing if the process has ended. */
   kill(signal: Deno.Signal = "SIGKILL"): void {
-    if (this.#hasEnded) return;
-    try {
-      this.#process.kill(signal);
-    } catch (error) {
-      // Ignore the errors that mean that the process has just exited.
-      if (!(error instanceof TypeError || error instanceof Deno.errors.NotFound)) throw error;
-    }
+    if (!this.#hasEnded) this.#process.kill(signal);
   }
 
   /** Kills the process, if it still runs, and waits for its end. */

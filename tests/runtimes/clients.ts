@@ -111,10 +111,8 @@ for (const runtime of runtimes) {
     const { stdout, stderr } = await runToEnd({ command: [runtime.program, program], cwd: runtime.folder });
     const lines = stdout.trimEnd().split("\n");
     assertEquals(lines.length, 4, stderr);
-    for (
-      const [at, what] of ["Scheduler.start", "Worker.start", "LocalCluster.start", "Client.connect"]
-        .entries()
-    ) {
+    assertMatch(lines[3] ?? "", /^NEEDS_DENO Client.connect without an address .*run "npm install deno"/);
+    for (const [at, what] of ["Scheduler.start", "Worker.start", "LocalCluster.start"].entries()) {
       assertStringIncludes(lines[at] ?? "", `NEEDS_DENO ${what}`);
       assertStringIncludes(lines[at] ?? "", `needs Deno, and this is ${runtime.name}`);
     }

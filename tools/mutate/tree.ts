@@ -36,7 +36,7 @@ export class Tree implements AsyncDisposable {
 
 async function copyFolder(from: URL, to: URL): Promise<void> {
   for await (const entry of Deno.readDir(from)) {
-    if (entry.name.startsWith(".") || entry.name === "node_modules") continue;
+    if (entry.name.startsWith(".") || ["dist", "node_modules"].includes(entry.name)) continue;
     if (entry.isDirectory) {
       await Deno.mkdir(new URL(`${entry.name}/`, to));
       await copyFolder(new URL(`${entry.name}/`, from), new URL(`${entry.name}/`, to));

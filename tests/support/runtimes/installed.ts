@@ -38,7 +38,7 @@ export async function installAll(): Promise<AllInstalled> {
   if (!await works(node) || !await works(bun)) {
     await Deno.mkdir(home, { recursive: true });
     await Deno.writeTextFile(`${home}/package.json`, "{}");
-    await must(home, "npm", "install", "--no-audit", "--no-fund", ...RUNTIMES);
+    await mustRun(home, "npm", "install", "--no-audit", "--no-fund", ...RUNTIMES);
   }
   await using registry = startNpmRegistry(await npmPackages());
   const folder = await Deno.makeTempDir({ prefix: "dask-runtimes-" });
@@ -53,8 +53,9 @@ export async function installAll(): Promise<AllInstalled> {
     { name: "Node", program: node, folder: await empty("node") },
     { name: "Bun", program: bun, folder: await empty("bun") },
   ] as const;
-  await must(all[0].folder, "npm", "install", "--no-audit", "--no-fund", PACKAGE, "@types/node@24.19.5");
-  await must(all[1].folder, bun, "add", `--cache-dir=${folder}/cache`, PACKAGE); // its own goes by versions
+  await mustRun(all[0].folder, "npm", "install", "--no-audit", "--no-fund", PACKAGE, "@types/node@24.19.5");
+  // Bun's own cache would keep an earlier build with the same version.
+  await mustRun(all[1].folder, bun, "add", `--cache-dir=${folder}/cache`, PACKAGE);
   return { all, [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
 }
 
@@ -81,7 +82,8 @@ async function works(program: string): Promise<boolean> {
   return ran?.code === 0;
 }
 
-async function must(cwd: string, ...command: readonly [string, ...string[]]): Promise<void> {
+/** Runs a command in `cwd`, and throws with its output if it fails. */
+export async function mustRun(cwd: string, ...command: readonly [string, ...string[]]): Promise<void> {
   const { code, output } = await run(command, { cwd: new URL(`file://${cwd}/`), quiet: true });
   if (code !== 0) throw new Error(`"${command.join(" ")}" ended with ${code}:\n${output}`);
 }

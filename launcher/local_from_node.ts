@@ -1,0 +1,61 @@
+/**
+ * A cluster on this machine for a client on Node or Bun. Schedulers and workers need Deno, so they run in
+ * child processes, started like the roles of an `SSHCluster`.
+ *
+ * @module
+ */
+
+import { needsPackageFiles, PACKAGE } from "../internal/modules/package_files.ts";
+import { Security } from "../security/security.ts";
+import { ClusterRoles } from "./cluster_lifecycle.ts";
+import { npmDeno } from "./npm_deno.ts";
+import { type LocalClusterOptions, planOf } from "./options.ts";
+import type { RemoteRoleSpec } from "./remote_messages.ts";
+import { RemoteRole } from "./remote_process.ts";
+
+const WHAT = "Client.connect without an address";
+
+/** Host that all roles listen on: only this machine can reach it. */
+const LOOPBACK = "127.0.0.1";
+
+/**
+ * Starts a scheduler, and one worker with a thread per core. Tasks have all permissions, like the program.
+ *
+ * @throws {DistributedError} With code `"NEEDS_DENO"` if npm's `deno` package is missing, and `"BUNDLED"` in
+ * a bundle.
+ */
+export async function startLocalFromNode(
+  options: Pick<LocalClusterOptions, "config" | "security" | "signal" | "timeout">,
+): Promise<ClusterRoles> {
+  needsPackageFiles(WHAT);
+  const deno = npmDeno(WHAT);
+  const plan = planOf(options);
+  const { protocol } = plan;
+  // A contact address in this machine's configuration files belongs to another cluster.
+  const config = plan.config.without("distributed.scheduler.contact-address");
+  const security = plan.security ?? (protocol === "tls" ? await Security.temporary() : undefined);
+  const start = (role: RemoteRoleSpec, signal: AbortSignal) =>
+    RemoteRole.start({
+      what: `The local ${role.role}`,
+      role,
+      security,
+      config,
+      silenceLogs: "warning",
+      signal,
+      folder: PACKAGE.href,
+      flags: ["--allow-all"],
+      through: (args) => [deno, ...args],
+    });
+  return await ClusterRoles.start({
+    name: "local cluster",
+    scheduler: ({ signal }) =>
+      start({ role: "scheduler", options: { host: LOOPBACK, port: 0, protocol } }, signal),
+    worker: (scheduler, { name, signal }) =>
+      start({ role: "worker", scheduler, options: { host: LOOPBACK, name } }, signal),
+    workers: {},
+    nWorkers: 1,
+    maximum: 1,
+    security,
+    config,
+  }, options);
+}

@@ -1,0 +1,138 @@
+/**
+ * The npm package, installed from a git clone and from its tarball into empty folders, without JSR. Run by
+ * `deno task test runtimes`.
+ */
+
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import ts from "typescript";
+import { checkoutFiles, readManifest, root } from "../../tools/package.ts";
+import { runToEnd, TestProcess } from "../support/processes.ts";
+import { installedRuntimes, mustRun } from "../support/runtimes/installed.ts";
+
+const [node = "", bun = ""] = installedRuntimes().map(({ program }) => program);
+/** Has Node, and no Deno. */
+const env = { PATH: `${dirname(node)}:/usr/bin:/bin` };
+
+let folder: string;
+/** Projects with the package: installed by npm from a clone, and by Bun from the tarball. */
+let fromGit: string, fromTarball: string;
+
+Deno.test.beforeAll(async () => {
+  folder = await Deno.makeTempDir({ prefix: "dask-npm-" });
+  const clone = `${folder}/clone`;
+  // A new repository rather than `git clone`, so that uncommitted changes are tested.
+  for (const path of [...await checkoutFiles(), ".gitignore"]) {
+    await Deno.mkdir(dirname(`${clone}/${path}`), { recursive: true });
+    await Deno.copyFile(fileURLToPath(root) + path, `${clone}/${path}`);
+  }
+  await mustRun(clone, "git", "init", "--quiet");
+  await mustRun(clone, "git", "add", ".");
+  await mustRun(
+    clone,
+    "git",
+    "-c",
+    "user.name=test",
+    "-c",
+    "user.email=test@example.com",
+    "commit",
+    "-qm",
+    "Test",
+  );
+
+  [fromGit, fromTarball] = [await project("git"), await project("tarball")];
+  await mustRun(fromGit, "npm", "install", "--no-audit", "--no-fund", `git+file://${clone}`);
+  // npm has packed the clone and unpacked the result. Packing those files again saves a second build.
+  const tarball = `${folder}/package.tgz`;
+  await mustRun(`${fromGit}/node_modules/@dask`, "tar", "czf", tarball, "distributed");
+  await mustRun(fromTarball, bun, "add", tarball);
+});
+Deno.test.afterAll(() => Deno.remove(folder, { recursive: true }));
+
+async function project(name: string): Promise<string> {
+  await Deno.mkdir(`${folder}/${name}`);
+  await Deno.writeTextFile(`${folder}/${name}/package.json`, `{ "type": "module" }`);
+  return `${folder}/${name}`;
+}
+
+Deno.test("package.json has the version and the exports of deno.json, and no dependency that Deno would see", async () => {
+  const { version, exports } = await readManifest();
+  const manifest = JSON.parse(await Deno.readTextFile(new URL("package.json", root)));
+  const compiled = Object.entries(exports).map(([name, path]) => [name, `./dist/${path.slice(2, -3)}.js`]);
+  assertEquals([manifest.version, manifest.exports], [version, Object.fromEntries(compiled)]);
+  assertEquals([manifest.dependencies, manifest.devDependencies], [undefined, undefined]);
+});
+
+const LOCAL = `import { Client } from "@dask/distributed";
+const client = await Client.connect();
+const squares = client.map((x) => x * x, [1, 2, 3]);
+console.log(await client.submit((xs) => xs.reduce((a, b) => a + b), squares).result());
+console.log(client.schedulerAddress.replace(/:\\d+$/, ""));
+console.log(await client.submit(() => Deno.execPath().includes("node_modules")).result());
+await client.close();`;
+
+Deno.test("Client.connect without an address runs tasks with npm's Deno, from Node, Bun and that Deno", async () => {
+  for (
+    const [cwd, ...command] of [
+      [fromGit, node, "local.js"],
+      [fromTarball, bun, "local.js"],
+      [fromGit, `${fromGit}/node_modules/.bin/deno`, "run", "-A", "local.js"],
+    ] as [string, string, ...string[]][]
+  ) {
+    await Deno.writeTextFile(`${cwd}/local.js`, LOCAL);
+    const { code, stdout, stderr } = await runToEnd({ command, cwd, env });
+    assertEquals([code, stdout, stderr], [0, "14\ntls://127.0.0.1\ntrue\n", ""], command[0]);
+  }
+});
+
+Deno.test("The dask command of the npm package starts a cluster with a sandbox, and stops at SIGTERM", async () => {
+  const dask = `${fromTarball}/node_modules/.bin/dask`;
+  const place = { cwd: fromTarball, env };
+  const made = await runToEnd({ ...place, command: [dask, "certs", "certs"] });
+  assertStringIncludes(made.stdout, "  dask worker --config certs/worker.yaml\n", made.stderr);
+  await using scheduler = new TestProcess({
+    ...place,
+    command: [dask, "scheduler", "--config", "certs/scheduler.yaml", "--host", "127.0.0.1", "--port", "0"],
+    name: "scheduler",
+  });
+  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/, { deadline: 120 });
+  const sandbox = ["--nthreads=1", "--no-nanny", "--executor=processes", "--task-permissions=none"];
+  await using worker = new TestProcess({
+    ...place,
+    command: [dask, "worker", address, "--config", "certs/worker.yaml", ...sandbox],
+    name: "worker",
+  });
+  await worker.line(/Registered to:\s+tls:/, { deadline: 120 });
+  await Deno.writeTextFile(
+    `${fromTarball}/main.js`,
+    `import { Client } from "@dask/distributed";
+    await using client = await Client.connect("${address}", { config: "certs/client.yaml" });
+    console.log(await client.submit((x) => x + 1, 41).result());`,
+  );
+  const { stdout, stderr } = await runToEnd({ ...place, command: [node, "main.js"] });
+  assertEquals(stdout, "42\n", stderr);
+  for (const role of [worker, scheduler]) {
+    role.kill("SIGTERM");
+    assertEquals((await role.ended).code, 0, role.stderr);
+    assertMatch(role.stderr, /Received signal SIGTERM/);
+  }
+});
+
+Deno.test("TypeScript finds the types of the npm package", async () => {
+  const file = `${fromGit}/typed.ts`;
+  await Deno.writeTextFile(
+    file,
+    `import { Client } from "@dask/distributed";
+    export const text: string = await (await Client.connect()).submit((x: number) => x + 1, 1).result();`,
+  );
+  const program = ts.createProgram([file], {
+    strict: true,
+    target: ts.ScriptTarget.ESNext,
+    module: ts.ModuleKind.NodeNext,
+    lib: ["lib.esnext.d.ts"],
+  });
+  const [found, ...others] = program.getSemanticDiagnostics(program.getSourceFile(file));
+  assert(others.length === 0);
+  assertEquals(found?.messageText, "Type 'number' is not assignable to type 'string'.");
+});

@@ -1,0 +1,96 @@
+/**
+ * Builds `dist/`, the contents of the npm package that `package.json` describes. npm runs this as `prepare`,
+ * for `npm pack` and when it installs a git clone.
+ *
+ * The package installs without JSR: `dist/vendor/` has all that it imports. Its one dependency is `deno`,
+ * which is optional because Deno ignores optional dependencies. Any other kind would become a dependency of
+ * this checkout too, and change `deno.lock`.
+ *
+ * @module
+ */
+
+import { posix } from "node:path";
+import {
+  checkoutPackages,
+  type RegistryPackage,
+  replaceSpecifiers,
+} from "../tests/support/registry/registry.ts";
+import { declarationsOf, javaScriptOf, parseSpecifier, reachable, textOf } from "./npm.ts";
+import { root } from "./package.ts";
+
+/** The npm packages that are copied into `dist/vendor/`, each with its self-contained ES module. */
+const NPM_MODULES: Readonly<Record<string, string>> = {
+  "acorn": "dist/acorn.mjs",
+  "js-yaml": "dist/js-yaml.mjs",
+};
+
+/** Returns the files of `dist/` by their paths. */
+async function distFiles(): Promise<Map<string, string>> {
+  const packages = await checkoutPackages();
+  const [own] = packages;
+  if (own === undefined) throw new Error("The checkout has no package");
+  const dist = new Map([["deno.json", JSON.stringify({ version: own.version })]]);
+  /** The specifiers of the packages that are imported. It grows while the packages are added. */
+  const needed = new Set<string>();
+
+  /** Returns the path in `dist/` of the module that a `jsr:` or `npm:` specifier names. */
+  const locate = (specifier: string): string => {
+    const { name = "", path = "" } = parseSpecifier(specifier) ?? {};
+    const module = NPM_MODULES[name] ?? packages.find((one) => one.name === name)?.exports[`.${path}`];
+    if (module === undefined) throw new Error(`Cannot bundle "${specifier}": add it to NPM_MODULES`);
+    return posix.join("vendor", name, module);
+  };
+  const addModule = (path: string, text: string): void => {
+    const source = replaceSpecifiers(text, (specifier) => {
+      if (specifier.startsWith("node:")) return undefined;
+      if (specifier.startsWith(".")) return compiledName(specifier);
+      needed.add(specifier);
+      return `./${posix.relative(posix.dirname(path), compiledName(locate(specifier)))}`;
+    });
+    dist.set(compiledName(path), javaScriptOf(source));
+    dist.set(path.replace(/\.ts$/, ".d.ts"), declarationsOf(path, source));
+  };
+  const addPackage = (folder: string, { exports, files }: RegistryPackage): void => {
+    for (const path of reachable(Object.values(exports), files)) {
+      addModule(folder + path, textOf(files, path));
+    }
+  };
+
+  addPackage("", own);
+  const command = await Deno.readTextFile(new URL("tools/npm_command.ts", root));
+  addModule("bin/dask.ts", `#!/usr/bin/env node\n${command}`);
+  for (const specifier of needed) {
+    const { name = "" } = parseSpecifier(specifier) ?? {};
+    const standIn = packages.find((one) => one.name === name);
+    if (standIn !== undefined) addPackage(`vendor/${name}/`, standIn);
+    else {
+      for (const file of [NPM_MODULES[name], "LICENSE"]) {
+        dist.set(`vendor/${name}/${file}`, await npmFile(specifier, `${file}`));
+      }
+    }
+  }
+  return dist;
+}
+
+function compiledName(path: string): string {
+  return path.replace(/\.ts$/, ".js");
+}
+
+/** Returns a file of the npm package that `specifier` names, from Deno's cache. */
+async function npmFile(specifier: string, file: string): Promise<string> {
+  await import(specifier); // downloads the package, if it is not in the cache
+  // Both packages have their main module in a folder below their root.
+  return await Deno.readTextFile(new URL(`../${file}`, import.meta.resolve(specifier)));
+}
+
+if (import.meta.main) {
+  const files = await distFiles();
+  const folder = new URL("dist/", root);
+  await Deno.mkdir(folder, { recursive: true });
+  await Deno.remove(folder, { recursive: true });
+  for (const [path, text] of files) {
+    const file = new URL(path, folder);
+    await Deno.mkdir(new URL("./", file), { recursive: true });
+    await Deno.writeTextFile(file, text, { mode: path.startsWith("bin/") ? 0o755 : 0o644 });
+  }
+}
