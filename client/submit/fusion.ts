@@ -20,6 +20,7 @@ import type { Delayed, DelayedCall } from "./delayed.ts";
 import { ARGUMENT_BYTES_MAX, type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
 import { warnOfImpurity } from "./submit.ts";
 import type { TaskOptions } from "./task_options.ts";
+import { limitOf } from "./limit_options.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -72,6 +73,7 @@ function whyNotFused({ first, later, nbytes }: Chain, last: GraphNode, next: Gra
   if (!haveSameOptions(first.options, next.options)) return "their options differ";
   if (next.options.key !== undefined) return 'they have the "key" option';
   if ((next.options.timeout ?? Infinity) !== Infinity) return "each has its own timeout";
+  if (limitOf(next.options) !== undefined) return "each counts against a limit";
   if (1 + later.length === STEPS_MAX) return `the chain has ${STEPS_MAX} steps`;
   if (nbytes + (next.inlineArgs?.length ?? Infinity) > ARGUMENT_BYTES_MAX) {
     return "its arguments are too large, or contain an actor";

@@ -17,6 +17,7 @@ import {
 } from "../../protocol/messages/types/permissions.ts";
 import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy } from "./retry_policy.ts";
 import { SPAN, type TaskSpan } from "./span.ts";
+import { checkLimit, LIMIT_OPTIONS, limitOf, type LimitOptions } from "./limit_options.ts";
 
 /**
  * Where and how tasks run; see `Client.with`. The options apply to new tasks: if a client already holds a
@@ -27,7 +28,7 @@ import { SPAN, type TaskSpan } from "./span.ts";
  * task that creates it; `permissions` also apply to its method calls, and `timeout` and `signal` limit the
  * wait for each call.
  */
-export interface TaskOptions {
+export interface TaskOptions extends LimitOptions {
   /**
    * Key of the task, unique in the cluster; for `map` and `scatter`, the prefix of the keys. Default: the
    * function's name, followed by a hash of the function and its arguments if `pure`, otherwise by random
@@ -110,6 +111,7 @@ const OPTIONS: Validators<TaskOptions> = {
   timeout: RUN_TIMEOUT,
   permissions: PERMISSIONS,
   annotations: OWN_ANNOTATIONS,
+  ...LIMIT_OPTIONS,
   span: SPAN,
   signal: SIGNAL,
 };
@@ -122,6 +124,7 @@ const OPTIONS: Validators<TaskOptions> = {
 export function checkTaskOptions(options: TaskOptions, what = "Client.with"): void {
   checkOptions(what, options, OPTIONS);
   checkRetries(options.retries);
+  checkLimit(options, what);
   if (options.allowOtherWorkers === true && options.workers === undefined) {
     throw wrongArgument(`"allowOtherWorkers" of ${what} also needs "workers"`);
   }
@@ -168,12 +171,14 @@ export function annotationsOf(options: TaskOptions): GraphAnnotations {
   const own = span === undefined ? annotations : { ...annotations, span: { name: span.name, ids: span.ids } };
   const timeout = timeoutMs(options.timeout) / 1000;
   const permissions = permissionsFrom(options.permissions);
+  const limit = limitOf(options);
   return {
     ...priority !== undefined && { priority },
     ...workers !== undefined && { workers: [...workers] },
     ...allowOtherWorkers !== undefined && { allow_other_workers: allowOtherWorkers },
     ...retries !== undefined && retryAnnotations(retries),
     ...Object.keys(resources).length > 0 && { resources: { ...resources } },
+    ...limit !== undefined && { limit },
     ...timeout < Infinity && { timeout },
     ...permissions !== undefined && { permissions },
     ...Object.keys(own).length > 0 && { own: structuredClone(own) },

@@ -14,6 +14,7 @@ import type { CompactForms } from "../../protocol/msgpack/compact_forms.ts";
 import type { HandshakeInfo, JavascriptHandshake } from "./comm.ts";
 import { sameHost } from "./host_resolution.ts";
 import { parseMessageLimits } from "./message_limits.ts";
+import { LIMITS_FEATURE } from "../../protocol/messages/types/task_limit.ts";
 
 /** Highest pickle protocol that our roles read. */
 export const PICKLE_PROTOCOL = 5;
@@ -28,7 +29,7 @@ export const WIRE_VERSION = 22;
  * Names of the optional protocol extensions that this package supports. A role uses an extension with a peer
  * only if both have announced it; see {@linkcode sharedFeatures}.
  */
-export const FEATURES: readonly string[] = [];
+export const FEATURES: readonly string[] = [LIMITS_FEATURE];
 
 /** Options that both sides agreed on in the handshake. They apply to outgoing messages. */
 export interface Negotiated {

@@ -80,6 +80,7 @@ export class SchedulerState {
     else for (const retired of drainedWorkers(m, now)) this.#settle(finishRetirement(m, retired));
     for (const cs of expiredClients(m, now)) this.#settle(expireClient(m, cs, now));
     if (now >= m.pauses.deadline) this.#settle(startDueRetries(m, now));
+    if (now >= m.limiters.deadline) this.#settle(m.begin(`limit-${now}`, now));
     answerWaits(m, now);
     this.#tickExtensions(now);
     stealTasks(m, now);
@@ -119,6 +120,7 @@ export class SchedulerState {
       waitDeadline(m),
       m.away.deadline,
       m.pauses.deadline,
+      m.limiters.deadline,
       m.requests.deadline,
       m.extensions.deadline,
       idleDeadline(m),

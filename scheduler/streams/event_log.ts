@@ -30,7 +30,8 @@ export function logEvent(event: SchedulerEvent): void {
       return logger.info(`Remove client ${event.client}`);
     case "client-away":
       return logger.warning(
-        `The connection to client ${event.client} broke. Its tasks and results are kept for ${event.seconds} s`,
+        `The connection to client ${event.client} broke. Its tasks and results are kept for ${event.seconds} s, ` +
+          "but no more of its tasks start unless it reconnects",
       );
     case "client-back":
       return logger.info(`Client ${event.client} reconnected`);

@@ -1,9 +1,10 @@
 /** A client and a worker of the baseline version work with the current scheduler and workers, over TLS. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { SCENARIOS } from "./client_program.ts";
 import { RUNNABLE_BASELINE, Version } from "./versions.ts";
+import { Client, DistributedError } from "../../mod.ts";
 
 const PROGRAM = fileURLToPath(new URL("client_program.ts", import.meta.url));
 
@@ -36,4 +37,14 @@ Deno.test(`clients and workers of ${RUNNABLE_BASELINE.name} work in a current cl
       });
     }
   }
+});
+
+Deno.test(`a limit is refused, not ignored, if the scheduler is of ${RUNNABLE_BASELINE.name}`, async () => {
+  const old = await Version.at(RUNNABLE_BASELINE);
+  await using scheduler = old.start(old.entry("./scheduler"), ["--port=0", "--host=127.0.0.1", "--protocol=tcp"]);
+  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tcp:\S+)\n/);
+  await using client = await Client.connect(address);
+  const limited = client.with({ rate: "20/s" });
+  assertThrows(() => limited.map((x: number) => x, [1, 2]), DistributedError, "older release");
+  assertEquals(client.submit(() => 1).status, "pending");
 });

@@ -176,6 +176,18 @@ export class WorkerDriver {
     for (const entry of this.#parts.state.takeNewEntries()) if (entry.event === TRANSITION) listener(entry);
   }
 
+  /**
+   * Maps each task that a thread has really begun, and that is not cancelled, to the seconds since then. The
+   * scheduler's rate limits rely on these times.
+   */
+  started(): Record<Key, number> {
+    const started = Object.keys(this.executing()).flatMap((key) => {
+      const seconds = this.executor.runningFor(key as Key) ?? this.#parts.actors.runningFor(key as Key);
+      return seconds === undefined ? [] : [[key, Math.max(seconds, 0)]];
+    });
+    return Object.fromEntries(started);
+  }
+
   /** Maps each running task that is not cancelled to the seconds since it was sent to the executor. */
   executing(): Record<Key, number> {
     return this.#parts.state.executing(this.now());

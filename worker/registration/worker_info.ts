@@ -43,7 +43,7 @@ export interface WorkerInfoParts {
   /** The state machine, for task counts. */
   readonly state: Pick<WorkerState, "counts">;
   /** The state machine's driver, for execution metrics. */
-  readonly driver: Pick<WorkerDriver, "executing" | "failedRuns" | "fine" | "bandwidth">;
+  readonly driver: Pick<WorkerDriver, "started" | "failedRuns" | "fine" | "bandwidth">;
   /** The result store, for its size. */
   readonly store: Pick<Store, "nbytes">;
   /** The worker's certificates, for their metrics. */
@@ -114,7 +114,7 @@ export class WorkerInfoReporter {
         ...this.#parts.monitor?.hostMetrics(),
         ...credentials.metrics(),
       },
-      executing: driver.executing(),
+      executing: driver.started(),
       extensions: {},
     };
   }

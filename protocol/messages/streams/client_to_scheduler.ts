@@ -50,6 +50,7 @@ import {
 import { parsePickledGraph, type PickledGraph } from "../types/python_graph.ts";
 import { PERMISSIONS, type Permissions } from "../types/permissions.ts";
 import { isRetryPolicy, type RetryPolicy } from "../types/retry_policy.ts";
+import { isTaskLimit, type TaskLimit } from "../types/task_limit.ts";
 import { parseUpdateData } from "../types/update_data.ts";
 import {
   checkBodies,
@@ -92,6 +93,8 @@ export interface GraphAnnotations {
   readonly retries?: number;
   /** Not in Dask: retry delays, and which errors are retried. Default: immediately, after any error. */
   readonly retry_policy?: RetryPolicy;
+  /** Not in Dask: limits the starts of the tasks. Needs the feature `task-limits`. Default: none. */
+  readonly limit?: TaskLimit;
   /** Abstract resources that each task needs while it runs. Default: none. */
   readonly resources?: Readonly<Record<string, number>>;
   /** Whether each task creates an actor. Default: false. */
@@ -319,6 +322,7 @@ const ANNOTATIONS: Readonly<Record<string, (value: unknown) => boolean>> = {
   allow_other_workers: (value) => typeof value === "boolean",
   retries: (value) => Number.isInteger(value) && (value as number) >= 0,
   retry_policy: isRetryPolicy,
+  limit: isTaskLimit,
   resources: isResources,
   actor: (value) => typeof value === "boolean",
   timeout: (value) => typeof value === "number" && value > 0,

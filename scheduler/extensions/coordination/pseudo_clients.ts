@@ -30,7 +30,7 @@ export function holdAs(m: SchedulerMachine, id: ClientId, keys: readonly Key[]):
   for (const key of keys) {
     const ts = m.tasks.get(key);
     if (ts === undefined) continue;
-    wantTask(cs, ts);
+    wantTask(m, cs, ts);
     if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
   }
 }

@@ -76,6 +76,7 @@ function blockersOf(ts: TaskState): TaskState[] {
 function reasonFor(m: SchedulerMachine, ts: TaskState): string {
   switch (ts.state) {
     case State.WAITING:
+      if (ts.waitingOn.size === 0) return heldBackReason(m, ts);
       return ts.waitingOn.size === 1
         ? "it needs 1 result that is not there yet"
         : `it needs ${ts.waitingOn.size} results that are not there yet`;
@@ -94,6 +95,18 @@ function reasonFor(m: SchedulerMachine, ts: TaskState): string {
     default:
       return m.clients.size === 0 ? "no client is connected" : "no client or task needs its result";
   }
+}
+
+function heldBackReason(m: SchedulerMachine, ts: TaskState): string {
+  if (m.suspended.has(ts)) return "only disconnected clients need it; it starts if one of them reconnects";
+  const limiter = m.limiters.of(ts);
+  if (m.pauses.has(ts) || limiter === undefined) return "it failed, and is waiting out its retry delay";
+  const { concurrency, rates, holders, waiting } = limiter;
+  const limit = ts.limit?.name === undefined ? "its limit" : `its limit "${ts.limit.name}"`;
+  const allowed = holders.size >= concurrency
+    ? `${count(concurrency, "task")} at once`
+    : rates.map(([starts, seconds]) => `${count(starts, "start")} per ${seconds} s`).join(" and ");
+  return `${limit} allows ${allowed}, with ${count(waiting.size, "task")} waiting`;
 }
 
 function processingReason(m: SchedulerMachine, ts: TaskState, ws: WorkerState | null): string {

@@ -70,7 +70,7 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
 function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ts.state !== State.WAITING || ts.waitingOn.size !== 1) return false;
   if (!mayRun(m, ts, ws) || mustNotBeBatched(ts)) return false;
-  if (!isUnconstrained(ts) || m.pauses.has(ts)) return false;
+  if (!isUnconstrained(ts) || m.mayBeHeldBack(ts)) return false;
   if (ts.dependencies.size === 1) return true;
   return ts.dependencies.size <= INPUTS_MAX && ts.unreachableHolders === null &&
     fetchTime(m, ts, ws) <= FETCH_SECONDS_MAX;

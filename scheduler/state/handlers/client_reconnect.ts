@@ -1,5 +1,6 @@
 /**
- * Handles clients whose connection broke. The keys that such a client wants are kept for a grace period. A
+ * Handles clients whose connection broke. The keys that such a client wants are kept for a grace period, but
+ * tasks that no one else needs do not start meanwhile, because the user may have interrupted the program. A
  * client that reconnects proves its identity, and is sent the status of each of these keys.
  *
  * @module
@@ -31,6 +32,7 @@ export function clientAway(m: SchedulerMachine, { client }: ClientAway): Afterwa
   // Limit disconnected clients per host, so that a host can't retain more state by breaking connections than
   // by keeping them open.
   const ofHost = m.away.add(cs, cs.session.host);
+  for (const ts of cs.wantsWhat) m.suspended.touch(ts);
   if (ofHost.size > m.awayPerHost) m.away.giveUp(ofHost.values().next().value as ClientState, m.now);
 }
 
@@ -54,6 +56,7 @@ export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void 
   );
   m.away.delete(cs);
   cs.reconnectDeadline = null;
+  for (const ts of cs.wantsWhat) m.suspended.touch(ts);
   cs.lastSeen = m.now;
   cs.returns++;
   cs.mayOnlyLook = mayOnlyLook;

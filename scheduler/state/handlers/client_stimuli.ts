@@ -77,7 +77,7 @@ export function desireKeys(m: SchedulerMachine, cs: ClientState, keys: readonly 
       m.outbox.cancelKey(cs, key, UNKNOWN_KEY);
       continue;
     }
-    wantTask(cs, ts);
+    wantTask(m, cs, ts);
     if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
     reportTask(m, ts, cs);
   }
@@ -96,6 +96,7 @@ function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): void 
   assert(!cs.hasLeft, "A client releases a task after it has left");
   assert(cs.wantsWhat.delete(ts), "A client releases a task that it does not want");
   assert(ts.removeWanter(cs), "A released task does not list the client in `whoWants`");
+  m.suspended.touch(ts);
   if (ts.whoWants.size > 0) return;
   if (ts.dependents.size === 0) {
     if (ts.state < State.MEMORY) m.turns.gaveUp(cs, ts);

@@ -45,6 +45,7 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   m.reach.setBack(seconds);
   m.requests.setBack(seconds);
   m.pauses.setBack(seconds);
+  m.limiters.setBack(seconds);
   m.extensions.setBack(seconds);
   for (const cs of m.away) {
     cs.disconnectedAt -= seconds;

@@ -29,6 +29,7 @@ import { reportTask } from "../dispatch/task_messages.ts";
 import { TaskDetails } from "../model/task_options_and_failures.ts";
 import { State, type TaskState, withDependents } from "../model/task_state.ts";
 import type { Place } from "../model/fair_share.ts";
+import { limitSpecOf } from "../model/limiters.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
 const NAMES_SENT = 100;
@@ -44,16 +45,17 @@ export interface GraphTasks {
 /** Handles `update-graph`: all keys are wanted by the sender. */
 export function updateGraph(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): void {
   const tasks = addTasks(m, cs, message);
-  for (const ts of tasks.created) wantTask(cs, ts);
-  for (const ts of tasks.known) wantTask(cs, ts);
+  for (const ts of tasks.created) wantTask(m, cs, ts);
+  for (const ts of tasks.known) wantTask(m, cs, ts);
   startTasks(m, cs, tasks);
 }
 
 /** Records that a client wants the result of a task. */
-export function wantTask(cs: ClientState, ts: TaskState): void {
+export function wantTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): void {
   assert(!cs.hasLeft, "A removed client wants a task");
   ts.addWanter(cs);
   cs.wantsWhat.add(ts);
+  m.suspended.touch(ts);
 }
 
 /** Creates the tasks of a graph, in the state `released`. No client wants them yet. */
@@ -268,7 +270,7 @@ function relinkInputs(m: SchedulerMachine, ts: TaskState): void {
  * be larger than the tasks.
  */
 function annotationsToSend(annotations: GraphAnnotations): Readonly<Record<string, unknown>> {
-  const { workers, own, actor: _, retry_policy: __, ...others } = annotations;
+  const { workers, own, actor: _, retry_policy: __, limit: ___, ...others } = annotations;
   const sent = {
     ...own,
     ...workers !== undefined && workers.length <= NAMES_SENT && { workers },
@@ -289,6 +291,7 @@ function detailsOf(cs: ClientState, annotations: GraphAnnotations): TaskDetails 
   const { workers, resources } = annotations;
   details.retries = annotations.retries ?? 0;
   details.retryPolicy = annotations.retry_policy ?? null;
+  if (annotations.limit !== undefined) details.limit = limitSpecOf(annotations.limit, cs.id);
   details.isActor = annotations.actor === true;
   details.resources = resources ?? null;
   if (workers !== undefined && workers.length > 0) details.restrictions = workers;

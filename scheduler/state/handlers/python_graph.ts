@@ -55,7 +55,7 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
   joinSpans(m, created, graph.collections ?? []);
   for (const key of new StringSet(graph.keys)) {
     const ts = taskOf(m, key);
-    wantTask(cs, ts);
+    wantTask(m, cs, ts);
     if (graph.actors === true) ts.isActor = true;
   }
   if (typeof graph.actors === "object") markActors(m, graph.actors);

@@ -15,6 +15,7 @@ import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../model/client_state.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { State, type TaskState } from "../model/task_state.ts";
+import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
 
 /**
  * Maximum number of functions about which one client is warned. Warnings about ignored definitions and about
@@ -103,6 +104,10 @@ function ignoredOptionWarning(
     return "already exists with different permissions, which stay in effect while that task is needed, " +
       "also for the calls of an actor: use another key";
   }
+  if (asked.limit !== undefined && ts.state < State.MEMORY && !hasLimit(ts, asked.limit)) {
+    return "already exists with a different rate or concurrency, which stays in effect while that task is " +
+      "needed: use another key, or client.with({ pure: false }), for a task of its own";
+  }
   const hasOtherRetries = retries > 0 && retries !== ts.annotations["retries"] && ts.state !== State.MEMORY;
   if (hasOtherRetries && ts.state === State.ERRED) {
     return "has already failed, and a new retries option does not rerun it: call retry(), or use " +
@@ -112,6 +117,11 @@ function ignoredOptionWarning(
   if (fits && !hasOtherRetries) return undefined;
   return `already exists with different ${fits ? "retries" : "workers or resources"}, which stay in effect ` +
     "while that task is needed: use another key, or client.with({ pure: false }), for a task of its own";
+}
+
+function hasLimit({ limit }: TaskState, { name, rate, concurrency }: TaskLimit): boolean {
+  return limit !== null && limit.name === name && limit.concurrency === concurrency &&
+    limit.rate?.join() === rate?.join();
 }
 
 /** The workers and resources that a graph asks for. */

@@ -53,7 +53,7 @@ export function updateData(
       );
       continue;
     }
-    wantTask(cs, ts);
+    wantTask(m, cs, ts);
     if (ts.state === State.MEMORY) keepValue(m, ts, workers, nbytes[key] ?? -1);
     else rejectValue(m, ts, workers);
     if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);

@@ -226,7 +226,9 @@ export function heartbeatWorker(
   for (const key in executing) {
     const seconds = executing[key];
     const ts = m.tasks.get(key as Key);
-    if (typeof seconds === "number" && ts?.processingOn === ws) ts.group.prefix.addExecTime(seconds);
+    if (typeof seconds !== "number" || ts?.processingOn !== ws) continue;
+    ts.group.prefix.addExecTime(seconds);
+    m.limiters.noteStart(ts, m.now - Math.max(seconds, 0));
   }
   m.extensions.workerReported(m, ws, digests, executing);
   return { status: "OK", time: m.now, "heartbeat-interval": heartbeatInterval(m.workers.size) };

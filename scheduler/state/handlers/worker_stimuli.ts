@@ -127,6 +127,7 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
   } else if (ts.processingOn === ws && isDrained(m, ws) && mustRunElsewhere(m, ts)) {
     m.recommendations.add(ts, State.RELEASED);
   } else if (ts.processingOn === ws) {
+    if (ts.limit !== null) noteRunStart(m, ts, message);
     transition(m, ts, State.MEMORY, message);
     m.extensions.taskRan(m, ts, ws, message);
   } else if (ts.state !== State.WAITING && !ts.whoHas.has(ws)) {
@@ -134,6 +135,12 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     // was already sent when that task was released.
     m.outbox.freeKey(ws, message.key, m.stimulusId);
   }
+}
+
+/** Tells a task's limiter when the run that has just ended started. No two clocks are compared. */
+function noteRunStart(m: SchedulerMachine, ts: TaskState, { startstops }: TaskFinished | TaskErred): void {
+  const run = startstops.findLast(({ action }) => action === "compute");
+  if (run !== undefined) m.limiters.noteStart(ts, m.now - Math.max(run.stop - run.start, 0));
 }
 
 function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): void {
@@ -167,6 +174,7 @@ function inputUnreadable(m: SchedulerMachine, ts: TaskState, ws: WorkerState, me
 function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
   assert(ts.processingOn === ws, "A task failed on a worker that it is not assigned to");
   ts.failures++;
+  if (ts.limit !== null) noteRunStart(m, ts, message);
   if (mayRetry(m, ts, message)) transition(m, ts, State.WAITING);
   else {
     // The parser does not validate these fields; missing ones become null.
@@ -284,7 +292,7 @@ function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): 
   assert(ts.state === State.PROCESSING, "A rescheduled task is not in the state `processing`");
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
-  const other = isRecalled ? decideOtherWorker(m, ts, ws) : null;
+  const other = isRecalled && !m.suspended.has(ts) ? decideOtherWorker(m, ts, ws) : null;
   if (other === null) {
     m.recommendations.add(ts, State.RELEASED);
     return;

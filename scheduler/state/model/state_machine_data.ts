@@ -36,6 +36,8 @@ import { comparePriority, type Rank, State, STATE_NAMES, type StateName, TaskSta
 import { FairShare } from "./fair_share.ts";
 import { WorkerNames } from "./worker_names.ts";
 import type { WorkerState } from "./worker_state.ts";
+import { Limiters } from "./limiters.ts";
+import { SuspendedTasks } from "./suspended_tasks.ts";
 
 /** Options; the names follow Dask's configuration. */
 export interface SchedulerStateOptions {
@@ -246,6 +248,10 @@ export class SchedulerMachine {
   placed: TaskState[] = [];
   /** Failed tasks that are waiting out their retry delay. */
   readonly pauses: RetryDelays = new RetryDelays();
+  /** Limits on the starts of tasks, with the tasks that wait for them. */
+  readonly limiters: Limiters = new Limiters();
+  /** Unfinished tasks that only disconnected clients need. */
+  readonly suspended: SuspendedTasks = new SuspendedTasks(this.away);
   /** Tasks and graphs that no worker can run. */
   readonly stranded: UnrunnableWarnings = new UnrunnableWarnings();
   /** Times of work-stealing scans. */
@@ -315,8 +321,14 @@ export class SchedulerMachine {
   /** Whether no task is waiting or running, and no graph is still being turned into tasks. */
   get isIdle(): boolean {
     if (this.queuedCount > 0 || this.stranded.graphs.size > 0 || this.pauses.size > 0) return false;
+    if (this.suspended.size > 0 || this.limiters.hasWaiting) return false;
     for (const ws of this.workers.values()) if (ws.processing.size > 0 || ws.isMakingGraphs) return false;
     return true;
+  }
+
+  /** Whether `transitions/hold_back.ts` may keep a task from starting. Such a task is never sent ahead. */
+  mayBeHeldBack(ts: TaskState): boolean { // hot: per task
+    return ts.limit !== null || (this.pauses.size > 0 && this.pauses.has(ts)) || this.suspended.has(ts);
   }
 
   /** Answers the stimulus with the id `ask`. */

@@ -13,6 +13,7 @@ import {
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
 import type { ClientTaskErred } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { LostValue } from "./lost_scattered_data.ts";
+import type { Rate } from "../../../protocol/messages/types/task_limit.ts";
 
 /** The error of a failed task, as sent to clients. */
 export type ErrorPayload = ClientTaskErred["exception"];
@@ -35,12 +36,27 @@ export interface TaskFailure {
   readonly attempt?: number;
 }
 
+/** The limit on the starts of a task. */
+export interface LimitSpec {
+  /** Tasks with the same id share a limiter. */
+  readonly id: string;
+  /** The name that the client gave the limit. */
+  readonly name: string | undefined;
+  /** How often the tasks may start. */
+  readonly rate: Rate | undefined;
+  /** Maximum number of the tasks that run at once. */
+  readonly concurrency: number | undefined;
+  /** `rate` and `concurrency` as one string, for comparisons. */
+  readonly numbers: string;
+}
+
 /** Storage for the fields of {@linkcode DetailedTask}. Each field is documented there. */
 export class TaskDetails {
   readonly submitter: ClientId | null;
   annotations: Readonly<Record<string, unknown>>;
   retries = 0;
   retryPolicy: RetryPolicy | null = null;
+  limit: LimitSpec | null = null;
   restrictions: readonly string[] | null = null;
   looseRestrictions = false;
   resources: Readonly<Record<string, number>> | null = null;
@@ -113,6 +129,11 @@ export class DetailedTask {
   }
   set retryPolicy(value: RetryPolicy | null) {
     if (value !== this.#details.retryPolicy) this.#own().retryPolicy = value;
+  }
+
+  /** The limit on the task's starts; null for none. */
+  get limit(): LimitSpec | null {
+    return this.#details.limit;
   }
 
   /** Addresses, names or hosts of the workers that may run the task; `null` for all. */

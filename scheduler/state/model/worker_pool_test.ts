@@ -21,7 +21,7 @@ function submitOpaque(fixture: SchedulerFixture, key: string): TaskState {
   const ts = machine.addTask(key as Key, PICKLE, machine.groups.ofName(key as Key), [0, 0, 0], NO_DETAILS);
   const alice = machine.clients.get(ALICE);
   assert(alice !== undefined);
-  wantTask(alice, ts);
+  wantTask(machine, alice, ts);
   machine.recommendations.add(ts, State.WAITING);
   runTransitions(machine);
   fillSlots(machine);

@@ -305,7 +305,7 @@ function submit(m: SchedulerMachine, step: Json): void {
   };
   const graph = addTasks(m, cs, message);
   const wanted = new Set(step["keys"] as readonly string[]);
-  for (const ts of [...graph.created, ...graph.known]) if (wanted.has(ts.key)) wantTask(cs, ts);
+  for (const ts of [...graph.created, ...graph.known]) if (wanted.has(ts.key)) wantTask(m, cs, ts);
   startTasks(m, cs, graph);
 }
 

@@ -29,11 +29,11 @@ import {
 import { noteHeldBack, noteIsolated } from "../placement/suspects.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
+import { holdBack, isHeldBack } from "./hold_back.ts";
 
 /** Sends a ready task to a worker, or recommends the state in which it waits for one. */
 export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
-  if (m.pauses.size > 0 && m.pauses.has(ts)) return;
-  if (promoteFollower(m, ts)) return;
+  if (promoteFollower(m, ts) || holdBack(m, ts)) return;
   ts.readyAt = tickOf(m.now);
   if (failsForSize(m, ts) || takesDetour(m, ts)) return;
   if (isRootish(ts)) {
@@ -72,6 +72,7 @@ export function waitingNoWorker(m: SchedulerMachine, ts: TaskState): void {
 
 /** Sends a queued task if a worker has room. */
 export function queuedProcessing(m: SchedulerMachine, ts: TaskState): void {
+  if (holdBack(m, ts)) return;
   if (failsForSize(m, ts) || takesDetour(m, ts)) return;
   const ws = decideWorkerRootish(m, ts);
   if (ws === null) return;
@@ -81,6 +82,7 @@ export function queuedProcessing(m: SchedulerMachine, ts: TaskState): void {
 
 /** Sends a task if a worker may run it now. */
 export function noWorkerProcessing(m: SchedulerMachine, ts: TaskState): void {
+  if (holdBack(m, ts)) return;
   if (failsForSize(m, ts) || takesDetour(m, ts)) return;
   const ws = decideWorkerNonRootish(m, ts);
   if (ws === null) return noteHeldBack(m, ts);
@@ -140,6 +142,7 @@ function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Erro
 export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   assert(ws.pool.running.has(ws), "A task is placed on a worker that is not running");
   assert(ts.waitingOn.size === 0, "A task is placed before its inputs are ready");
+  if (m.validate) assertTask(!isHeldBack(m, ts), ts, "is placed although it is held back");
   validatePlacement(m, ts, ws);
   noteIsolated(m, ts, ws);
   ws.pool.placements++;

@@ -128,6 +128,7 @@ export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
       m.recommendations.add(dts, State.WAITING);
     } else if (dts.state === State.WAITING) {
       dts.addWaitingOn(ts);
+      m.limiters.remove(dts); // no longer ready
     }
   }
 }
@@ -230,7 +231,7 @@ export function forget(m: SchedulerMachine, ts: TaskState): void {
   ts.clearWaiters();
   for (const dts of ts.dependencies.list) {
     dts.removeDependent(ts);
-    dts.removeWaiter(ts);
+    if (dts.removeWaiter(ts)) m.suspended.touch(dts);
     if (dts.dependents.size === 0 && dts.whoWants.size === 0) m.recommendations.add(dts, State.FORGOTTEN);
   }
   ts.dependencies = NONE;

@@ -36,6 +36,7 @@ import {
   waitingQueued,
 } from "./assign_and_finish.ts";
 import { validateTask } from "./validate.ts";
+import { isReviewDue, noteStateChange, reviewHeldBack } from "./hold_back.ts";
 
 /**
  * Makes one transition. `finished` is the worker's message about the result, only for the step to `memory`.
@@ -112,6 +113,7 @@ function noteTransition(
   }
   const { story, stimulusId, now, recommendations } = m;
   story.add(ts.key, start, recommended, ts.state, stimulusId, now, TRANSITION, depth, recommendations.depth);
+  noteStateChange(m, ts, start);
   if (m.validate) m.touched.add(ts);
   if (m.watched.size > 0 && m.watched.has(ts)) m.extensions.taskChanged(m, ts);
 }
@@ -120,7 +122,11 @@ function noteTransition(
 export function runTransitions(m: SchedulerMachine): void {
   for (;;) {
     const ts = m.recommendations.pop();
-    if (ts === undefined) break;
+    if (ts === undefined) {
+      if (!isReviewDue(m, m.now)) break;
+      reviewHeldBack(m);
+      continue;
+    }
     const finish = m.recommendations.take(ts);
     if (finish !== NO_STATE) transition(m, ts, finish);
   }

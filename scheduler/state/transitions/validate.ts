@@ -14,6 +14,7 @@ import type { TaskGroup } from "../model/task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { hasResources, mayRun } from "../placement/constraints.ts";
+import { checkHeldBack, isHeldBack } from "./hold_back.ts";
 
 /**
  * Checks a task and its references to other records. Throws `AssertionError` with its story if an invariant
@@ -121,8 +122,8 @@ function checkState(check: Check, m: SchedulerMachine, ts: TaskState): void {
   const isReady = ts.state === State.QUEUED || ts.state === State.PROCESSING || ts.state === State.NO_WORKER;
   check(isReady ? ts.waitingOn.size === 0 : true, "is ready, but waits for inputs");
   check(
-    ts.state === State.WAITING ? ts.waitingOn.size > 0 || m.pauses.has(ts) : ts.waitingOn.size === 0,
-    "is waiting without a missing input or retry delay, or lacks an input without being in the state waiting",
+    ts.state === State.WAITING ? ts.waitingOn.size > 0 || isHeldBack(m, ts) : ts.waitingOn.size === 0,
+    "is waiting without a missing input or being held back, or lacks an input without being in the state waiting",
   );
   check(
     (ts.failure !== null) === (ts.state === State.ERRED),
@@ -153,6 +154,7 @@ export function validateMachine(m: SchedulerMachine): void {
   checkGroups(check, m);
   checkIncomingBytes(check, m);
   checkFollowers(check, m);
+  checkHeldBack(check, m);
   m.extensions.validate(m, check);
   for (const cs of m.away) {
     check(m.clients.get(cs.id) === cs, `client ${cs.id} is disconnected, but not registered`);

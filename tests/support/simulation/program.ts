@@ -173,7 +173,9 @@ export class Program {
   }
 
   /** Asks for tasks, and for what they need as far as it is not held. Inner tasks are kept by chance. */
-  submit(definitions: readonly Definition[], annotations: GraphAnnotations, keep: number): void {
+  submit(definitions: readonly Definition[], asked: GraphAnnotations, keep: number): void {
+    const { limit: _, ...unlimited } = asked;
+    const annotations = this.isOfPython ? unlimited : asked; // Python clients have no limits
     const inner: Handle[] = [];
     for (const definition of definitions) {
       for (const one of this.#missing(definition)) inner.push(this.#want(one, annotations, inner));

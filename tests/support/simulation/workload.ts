@@ -13,6 +13,7 @@ import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
 import type { Random } from "../../../internal/random.ts";
 import type { Profile } from "./profile.ts";
+import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
 
 const LARGE_BYTES = 300_000;
 const PADDING = "x".repeat(LARGE_BYTES);
@@ -67,10 +68,19 @@ export function errorTextOf(key: Key): string {
 
 /** Where and how a graph is to run, if somebody minds; there are workers on so many machines. */
 export function makeAnnotations(random: Random, hosts: number): GraphAnnotations {
-  if (random.chance(0.7)) return {};
+  if (random.chance(0.6)) return {};
+  if (random.chance(0.25)) return { limit: makeLimit(random), retries: random.below(3) };
   const workers = [`10.0.0.${random.below(hosts)}`];
   if (random.chance(0.5)) return { workers, allow_other_workers: random.chance(0.5) };
   return { priority: random.below(3), retries: random.below(3) };
+}
+
+/** Returns a limit. Clients share its name with different numbers. */
+function makeLimit(random: Random): TaskLimit {
+  const rate = { rate: [random.pick([5, 50]), 1] } as const;
+  const concurrency = { concurrency: 1 + random.below(3) };
+  const numbers = random.pick<Omit<TaskLimit, "name">>([rate, concurrency, { ...rate, ...concurrency }]);
+  return random.chance(0.5) ? { name: "shared", ...numbers } : numbers;
 }
 
 /** Result of a task as a number that names the task and all its inputs. */
