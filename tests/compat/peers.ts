@@ -41,7 +41,11 @@ Deno.test(`clients and workers of ${RUNNABLE_BASELINE.name} work in a current cl
 
 Deno.test(`a limit is refused, not ignored, if the scheduler is of ${RUNNABLE_BASELINE.name}`, async () => {
   const old = await Version.at(RUNNABLE_BASELINE);
-  await using scheduler = old.start(old.entry("./scheduler"), ["--port=0", "--host=127.0.0.1", "--protocol=tcp"]);
+  await using scheduler = old.start(old.entry("./scheduler"), [
+    "--port=0",
+    "--host=127.0.0.1",
+    "--protocol=tcp",
+  ]);
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tcp:\S+)\n/);
   await using client = await Client.connect(address);
   const limited = client.with({ rate: "20/s" });

@@ -42,7 +42,7 @@ export const NOTES: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     futures_of: ["needless", "collections exist only in Python"],
     gather: [
       "different",
-      "`gather(value, { errors })` waits for all tasks; Dask raises at the first failure",
+      "`gather(value, { errors })` waits for all tasks; Dask raises at the first failure, as `failFast` does",
     ],
     get: ["different", "`gather(graph({ name: task }))`"],
     get_dataset: ["same", "`dataset(name).get()`"],

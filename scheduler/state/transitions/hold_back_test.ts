@@ -1,6 +1,14 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, BOB, keys, METRICS, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
+import {
+  A,
+  ALICE,
+  B,
+  BOB,
+  keys,
+  METRICS,
+  SchedulerFixture,
+} from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import { explain } from "../../extensions/introspection/explain.ts";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
@@ -13,7 +21,10 @@ class Fixture extends SchedulerFixture {
   constructor(nthreads: number) {
     super();
     this.addWorker(A, nthreads);
-    this.state.handle([{ op: "add-client", ask: this.state.nextAsk(), client: CAROL, session: SESSION }], this.now);
+    this.state.handle(
+      [{ op: "add-client", ask: this.state.nextAsk(), client: CAROL, session: SESSION }],
+      this.now,
+    );
   }
 
   submit(client: ClientId, names: string, annotations: GraphAnnotations = {}): string[] {
@@ -26,7 +37,10 @@ class Fixture extends SchedulerFixture {
   }
 
   reconnect(): void {
-    this.state.handle([{ op: "resume-client", ask: this.state.nextAsk(), client: CAROL, ...SESSION }], this.now++);
+    this.state.handle(
+      [{ op: "resume-client", ask: this.state.nextAsk(), client: CAROL, ...SESSION }],
+      this.now++,
+    );
     this.flush();
   }
 
