@@ -18,6 +18,7 @@ import {
 } from "./address.ts";
 import type { Comm } from "./comm.ts";
 import { checkEncryption, type CommOptions } from "./connection_options.ts";
+import { DIAL_RESERVE, hasFreeDescriptors, OUT_OF_DESCRIPTORS } from "./descriptor_reserve.ts";
 import type { Attempt } from "./retry.ts";
 import { dialKnownFirst } from "./scheduler_ip_pinning.ts";
 import { openStreamComm } from "./stream_comm.ts";
@@ -94,6 +95,9 @@ async function dialStream(
   { context, expect, schedulerSni, route, isProbe }: DialOptions,
   signal: AbortSignal,
 ): Promise<ByteStream> {
+  if (!hasFreeDescriptors(DIAL_RESERVE)) {
+    throw Object.assign(new Error(OUT_OF_DESCRIPTORS), { code: "EMFILE" });
+  }
   const sni = expect === "scheduler" ? schedulerSni ?? DNS_NAME.exec(host)?.[1] : undefined;
   const dialOne = (hostname: string, signal: AbortSignal, onConnect: () => void) => {
     if (scheme !== "tls") return dialTcp({ hostname, port, signal });

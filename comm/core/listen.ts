@@ -27,6 +27,7 @@ import { unencryptedListenerWarning } from "./plaintext_policy.ts";
 import { listenTcp } from "../transport/tcp.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "../transport/tls/link_local.ts";
 import type { TlsTransport } from "../transport/tls/tls_transport.ts";
+import { ACCEPT_RESERVE, hasFreeDescriptors, OUT_OF_DESCRIPTORS } from "./descriptor_reserve.ts";
 import { tlsTransport } from "../transport/tls/transport.ts";
 
 const logger = getLogger("distributed.comm");
@@ -140,7 +141,12 @@ async function listenBy(
   };
   const admit = (peerHost: string): boolean => {
     const now = performance.now();
-    if (admission.admit(peerHost, now)) return true;
+    if (admission.admit(peerHost, now)) {
+      if (hasFreeDescriptors(ACCEPT_RESERVE)) return true;
+      admission.settled(peerHost);
+      peers.write(peerHost, `Refused a connection from ${peerHost} on ${where}: ${OUT_OF_DESCRIPTORS}`);
+      return false;
+    }
     if (admission.shouldLog(peerHost, now)) {
       peers.write(
         peerHost,
