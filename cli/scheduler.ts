@@ -108,7 +108,7 @@ export async function startScheduler(
     ...idleTimeout !== undefined && { idleTimeout: durationMs("idle-timeout", idleTimeout) },
   };
   checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
-  const scheduler = await withPidFile(flags, () => SchedulerShell.start(options, { isAlone: true }));
+  const scheduler = await withPidFile(flags, () => SchedulerShell.start(options));
   // Warm up the TLS library, so that the first handshake is fast. Nothing needs to wait for the warm-up.
   if (hasAuthority(security, config)) void seedTls();
   return scheduler;

@@ -78,8 +78,6 @@ const CLOSE_TIMEOUT_MS = 2000;
 
 /** Dependencies of a shell that tests and simulations replace. */
 export interface SchedulerParts {
-  /** Whether the scheduler is the only thing that runs in its process. Default: false. */
-  readonly isAlone?: boolean;
   /** Clock, id source and network. Default: the real ones. */
   readonly platform?: Platform;
   /** Creates the state machine. */
@@ -259,9 +257,8 @@ export class SchedulerShell {
     });
     shell.#recording = journal;
     try {
-      const isAlone = parts.isAlone === true && preloads.length === 0;
       const { address } = settings.place;
-      const listener = shell.#listener = await shell.#server.listen(address, { ...links, isAlone });
+      const listener = shell.#listener = await shell.#server.listen(address, links);
       if (settings.contactAddress !== undefined) {
         shell.#contact = advertisedAddress(settings.contactAddress, listener.listenAddress);
       }

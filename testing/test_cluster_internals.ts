@@ -233,6 +233,12 @@ export class Engine {
     else role.resume();
   }
 
+  /** Freezes or resumes the scheduler. */
+  setSchedulerHalted(isHalted: boolean): void {
+    if (isHalted) this.#scheduler?.role.halt();
+    else this.#scheduler?.role.resume();
+  }
+
   /** Delivers the messages that were held back during a partition. */
   sendAgain(): void {
     const roles = [

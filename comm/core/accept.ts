@@ -51,7 +51,6 @@ export async function acceptComm(
       peerAddress,
       compression: options.compression ?? null,
       silenceTimeout: options.silenceTimeout,
-      isAlone: options.isAlone,
       shardBytes: options.shardBytes,
       handshake: options.handshake,
       limits: options.limits,

@@ -48,8 +48,6 @@ export interface JavascriptHandshake {
   readonly loop?: string;
   /** Milliseconds without incoming data after which the sender drops its peer. Absent: no timeout. */
   readonly silence?: number;
-  /** Set if no other code runs in the sender's event loop, so that the loop is never blocked for long. */
-  readonly alone?: true;
 }
 
 /** A connection that carries messages. */

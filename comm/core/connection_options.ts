@@ -41,11 +41,6 @@ export interface CommOptions {
   readonly timeout?: number | string | undefined;
   /** Milliseconds without data or heartbeats after which a peer is considered dead. Default: no timeout. */
   readonly silenceTimeout?: number | undefined;
-  /**
-   * Whether no other code runs in this role's event loop. This is announced in the handshake, so that peers
-   * do not mistake silence for a busy event loop. Default: false.
-   */
-  readonly isAlone?: boolean | undefined;
   /** Retry policy for data requests. Default: no retries. */
   readonly retries?: RequestRetries | undefined;
   /** Maximum bytes of a payload frame; larger frames are split. Default: 64 MiB. */

@@ -29,7 +29,7 @@ export const WIRE_VERSION = 22;
  * Names of the optional protocol extensions that this package supports. A role uses an extension with a peer
  * only if both have announced it; see {@linkcode sharedFeatures}.
  */
-export const FEATURES: readonly string[] = [LIMITS_FEATURE];
+export const FEATURES: readonly string[] = [LIMITS_FEATURE, "cancel-request"];
 
 /** Options that both sides agreed on in the handshake. They apply to outgoing messages. */
 export interface Negotiated {
@@ -133,7 +133,6 @@ function parseJavascript(javascript: RawMessage): JavascriptHandshake {
     ...limits !== undefined && { limits },
     ...typeof loop === "string" && { loop },
     ...typeof silence === "number" && silence > 0 && { silence },
-    ...javascript["alone"] === true && { alone: true },
   };
 }
 
@@ -167,14 +166,6 @@ export function isPython({ javascript }: HandshakeInfo): boolean {
 /** Whether the peer runs in this thread's event loop, so that both are always busy at the same time. */
 export function sharesEventLoop({ javascript }: HandshakeInfo): boolean {
   return javascript?.loop === EVENT_LOOP;
-}
-
-/**
- * Whether the peer may be silent merely because other code blocks its event loop. This is not the case if it
- * shares our event loop, or if it announced that no other code runs in its loop.
- */
-export function mayBeBusy(peer: HandshakeInfo): boolean {
-  return !sharesEventLoop(peer) && peer.javascript?.alone !== true;
 }
 
 /**

@@ -71,8 +71,6 @@ export interface StreamCommOptions {
   /** See {@linkcode CommOptions}. */
   readonly silenceTimeout?: number | undefined;
   /** See {@linkcode CommOptions}. */
-  readonly isAlone?: boolean | undefined;
-  /** See {@linkcode CommOptions}. */
   readonly shardBytes?: number | undefined;
   /** See {@linkcode CommOptions}. */
   readonly memory?: FrameMemory | undefined;
@@ -92,7 +90,6 @@ function ownTerms(options: StreamCommOptions, grant?: Grant) {
   const more = {
     limits: ours,
     ...silence !== undefined && { silence },
-    ...options.isAlone === true && { alone: true as const },
   };
   const local = { ...handshakeInfo(localAddress, peerAddress, compression, more), ...options.handshake };
   return { limits, ours, local };

@@ -10,7 +10,7 @@
 
 import type { Comm } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
-import { mayBeBusy, sharesEventLoop } from "../core/handshake.ts";
+import { sharesEventLoop } from "../core/handshake.ts";
 import { NotAskedError } from "../core/tcp_probe.ts";
 import type { Platform } from "../core/injected_dependencies.ts";
 import type { SchedulerRoute } from "../core/scheduler_ip_pinning.ts";
@@ -44,11 +44,11 @@ const HEARTBEAT_STEPS = Math.ceil(STEPS / HEARTBEATS);
 const IDLE_STEPS = 5;
 
 /**
- * A scheduler that shares its event loop with user code may be silent for this many silence timeouts, as long
- * as its machine is reachable. The user code may be blocking the event loop. The wait is still limited,
- * because a proxy may have lost the connection.
+ * A scheduler may be silent for this many silence timeouts, as long as its machine accepts connections: a good
+ * five minutes by default. Its process may be stopped, swapping or busy, and giving it up loses all results.
+ * The wait is still limited, because a proxy may have lost the connection.
  */
-export const SCHEDULER_TIMEOUT_FACTOR = 3;
+export const SCHEDULER_TIMEOUT_FACTOR = 12;
 
 /** How far the probe of a silent peer got: nobody answered, the peer's machine did, or its process did. */
 const Reached = { nobody: 0, machine: 1, process: 2 } as const;
@@ -67,7 +67,7 @@ export interface WatchedConnection {
   /**
    * Returns the number of silence timeouts for which a peer that seems busy may be silent. A peer seems busy
    * if its machine is reachable, or if its machine has never answered probes. The factor is ignored for a
-   * peer that shares our event loop, or that runs no other code in its own.
+   * peer that shares our event loop.
    */
   timeoutFactor(): number;
   /**
@@ -214,7 +214,10 @@ export class LivenessMonitor {
 
   #evaluate(watched: Watched): void {
     const { address } = watched.link;
-    const { reached } = watched;
+    const reached = watched.reached === Reached.nobody && this.#mayHaveFullBacklog(address)
+      ? Reached.machine
+      : watched.reached;
+    watched.seemsBusy = reached === Reached.machine;
     if (reached === Reached.process && this.#isRegular(watched.link)) {
       // If the probe was answered late, the network was probably down. TCP's retransmission back-off can then
       // keep the connection silent for as long again as the outage lasted, so wait that long before giving
@@ -234,6 +237,17 @@ export class LivenessMonitor {
       // Also drop the peer's other silent connections that are within one silence timeout of their own limit.
       this.#giveUpPeer(watched, how, (other) => isBusyTooLong(other, other.rounds + 1));
     }
+  }
+
+  /**
+   * Whether a peer may fail probes only because earlier probes have filled its listen backlog, which a stopped
+   * process does not empty. This is assumed only while a time limit on the peer's silence is running.
+   */
+  #mayHaveFullBacklog(address: Address | undefined): boolean {
+    return address !== undefined &&
+      this.#watched.values().some(({ link, seemsBusy }) =>
+        seemsBusy && link.address === address && link.timeoutFactor() < Infinity
+      );
   }
 
   /**
@@ -276,7 +290,7 @@ export class LivenessMonitor {
 
 /** Whether `rounds` silence timeouts are more than the peer could have spent being busy. */
 function isBusyTooLong({ link: { comm, timeoutFactor } }: Watched, rounds: number): boolean {
-  return !mayBeBusy(comm.peerInfo) || rounds >= timeoutFactor();
+  return sharesEventLoop(comm.peerInfo) || rounds >= timeoutFactor();
 }
 
 /** Monitoring state of one connection. A round is one silence timeout's worth of steps. */
@@ -291,6 +305,8 @@ class Watched {
   reached: number = Reached.nobody;
   /** Whether the peer's machine has ever responded to a probe; only for peers without a listening port. */
   hasAnsweringMachine = false;
+  /** Whether the last round ended with a silent process on a machine that answers. */
+  seemsBusy = false;
   /** Step at which the peer's process answered the probe. */
   answeredAt = 0;
   /** Number of steps in which the peer was not silent. */
@@ -334,6 +350,7 @@ class Watched {
     // first silence timeout, because the probe sent when the connection was new may never be answered.
     if (this.steps > 0 || ++this.#activeSteps === EVALUATE_AFTER) this.endRound();
     this.rounds = 0;
+    this.seemsBusy = false;
   }
 
   startProbe(): AbortController {

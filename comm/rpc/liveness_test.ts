@@ -131,6 +131,19 @@ Deno.test("LivenessMonitor drops all connections to a dead peer at once", async 
   assertEquals(fixture.gone.length, 2);
 });
 
+Deno.test("LivenessMonitor keeps waiting for a stopped peer whose listen backlog fills up", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "machine";
+  fixture.watch(new FakeComm(OTHER_LOOP));
+  await fixture.pass(9);
+  fixture.reach = "nobody";
+  fixture.watch(new FakeComm(OTHER_LOOP)); // a later request, whose first probe already fails
+  await fixture.pass(17);
+  assertEquals(fixture.gone, []);
+  await fixture.pass(1);
+  assertMatch(fixture.gone[0] ?? "", /for 27 s/);
+});
+
 Deno.test("LivenessMonitor tolerates a busy peer for a multiple of the timeout", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";

@@ -9,7 +9,7 @@
  */
 
 import { onAbort } from "../../internal/async/abort.ts";
-import { Deadline } from "../../internal/async/deadline.ts";
+import { Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
@@ -18,7 +18,8 @@ import type { ConnectOptions } from "../core/connect.ts";
 import { type Platform, systemPlatform } from "../core/injected_dependencies.ts";
 import { CommClosed } from "../core/errors.ts";
 import { type Throttle, Throttles } from "./adaptive_concurrency.ts";
-import { LivenessMonitor } from "./liveness.ts";
+import { CANCEL_REQUEST, isWait, mayCancel } from "./cancel_request.ts";
+import { LivenessMonitor, SCHEDULER_TIMEOUT_FACTOR } from "./liveness.ts";
 import { MinRateMonitor, UnansweredError } from "./min_transfer_rate.ts";
 import { RpcError } from "./errors.ts";
 import { callWith, type OnPart } from "./send_recv.ts";
@@ -29,7 +30,7 @@ import { withRequestRetries } from "./retries.ts";
 /** Default maximum number of connections; Dask's limit for clients and workers. */
 const CONNECTIONS_MAX = 512;
 /**
- * Number of silence timeouts for which a request waits for a busy peer. After that the request fails, so that
+ * Number of silence timeouts for which a request waits for a busy worker. After that the request fails, so that
  * the caller can retry or use another peer.
  */
 const BUSY_TIMEOUT_FACTOR = 3;
@@ -95,6 +96,8 @@ export class ConnectionPool implements AsyncDisposable {
   readonly liveness: LivenessMonitor;
   /** Whether connections are closed after their request instead of being kept idle. */
   #isRetired = false;
+  /** Aborts the dial that goes on after its request was aborted; undefined if there is none. */
+  #spareDial: AbortController | undefined;
   readonly #ended = new AbortController();
   #closing: Promise<void> | undefined = undefined;
 
@@ -234,8 +237,12 @@ export class ConnectionPool implements AsyncDisposable {
     let connection: PooledConnection | undefined;
     try {
       const isOver = this.#ended.signal.aborted || signal?.aborted === true;
-      connection = (isOver ? undefined : this.#takeIdle(address)) ??
-        await this.#acquire(address, signal, dial);
+      const idle = isOver ? undefined : this.#takeIdle(address);
+      if (signal !== undefined && !isOver && isWait(operation)) {
+        connection = idle ?? await this.#acquireForWait(address, signal, dial);
+        return await this.#wait(connection, operation, request, signal);
+      }
+      connection = idle ?? await this.#acquire(address, signal, dial);
       return await this.#ask(connection, operation, request, signal, onPart);
     } catch (error) {
       // The peer is unreachable, so fail the queued requests too. Otherwise they would dial a few at a time,
@@ -247,6 +254,59 @@ export class ConnectionPool implements AsyncDisposable {
     } finally {
       this.#waits -= waits;
       throttle.leave();
+    }
+  }
+
+  /**
+   * Sends a request that may block. An abort cancels the request by a message if the peer supports that, and
+   * the connection returns to the pool when the peer has replied.
+   */
+  async #wait<Request, Reply>(
+    connection: PooledConnection,
+    operation: Operation<Request, Reply>,
+    request: FieldsOf<Request>,
+    signal: AbortSignal,
+  ): Promise<Reply> {
+    if (signal.aborted) this.#keepIdle(connection);
+    signal.throwIfAborted();
+    const { comm, next: reply } = connection;
+    const stop = onAbort(signal, () => {
+      // If the connection has a new pending read, the reply has arrived, and another request may be using it.
+      if (connection.next !== reply) return;
+      if (mayCancel(comm) && !this.#isRetired) comm.write(CANCEL_REQUEST).catch(() => {}); // fails the read too
+      else this.#drop(connection);
+    });
+    try {
+      return await orAborted(this.#ask(connection, operation, request, undefined, undefined), signal);
+    } catch (error) {
+      throw signal.aborted ? signal.reason : error;
+    } finally {
+      stop();
+    }
+  }
+
+  /**
+   * Gets a connection for a request that may block. After an abort, the dial goes on and leaves an idle
+   * connection. Otherwise a caller that polls with a signal that is shorter than a handshake would never get
+   * one. Only one dial at a time goes on like this.
+   */
+  async #acquireForWait(
+    address: Address,
+    signal: AbortSignal,
+    limits: DialLimits | undefined,
+  ): Promise<PooledConnection> {
+    const dial = new AbortController();
+    const acquiring = this.#acquire(address, dial.signal, limits);
+    try {
+      return await orAborted(acquiring, signal);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      if (this.#spareDial === undefined && !this.#isRetired) this.#spareDial = dial;
+      else dial.abort(error);
+      void acquiring.then((connection) => this.#keepIdle(connection), () => {}).finally(() => {
+        if (this.#spareDial === dial) this.#spareDial = undefined;
+      });
+      throw error;
     }
   }
 
@@ -345,6 +405,7 @@ export class ConnectionPool implements AsyncDisposable {
   /** Closes idle connections, now and in future, so that only active requests keep the process alive. */
   retire(): void {
     this.#isRetired = true;
+    this.#spareDial?.abort();
     while (this.#closeOneIdle());
   }
 
@@ -397,7 +458,8 @@ export class ConnectionPool implements AsyncDisposable {
         comm,
         address: comm.peerAddress,
         isAwaited: () => !connection.isIdle,
-        timeoutFactor: () => BUSY_TIMEOUT_FACTOR,
+        timeoutFactor: () =>
+          address === this.#options.scheduler ? SCHEDULER_TIMEOUT_FACTOR : BUSY_TIMEOUT_FACTOR,
         onGone: (reason, isPeerGone) => isPeerGone ? this.remove(address, reason) : comm.abort(reason),
       });
       return connection;
@@ -434,12 +496,17 @@ export class ConnectionPool implements AsyncDisposable {
     return false;
   }
 
+  /** Returns a connection to the pool after a reply. */
   #release(connection: PooledConnection): void {
+    if (!connection.comm.closed) connection.readNext();
+    this.#keepIdle(connection);
+  }
+
+  #keepIdle(connection: PooledConnection): void {
     const address = connection.comm.peerAddress;
     if (connection.comm.closed || this.#isRetired || this.#ended.signal.aborted) {
       return this.#drop(connection);
     }
-    connection.readNext();
     connection.isIdle = true;
     const connections = this.#idle.get(address);
     if (connections === undefined) this.#idle.set(address, [connection]);

@@ -32,6 +32,7 @@ import { messageOf } from "../../internal/errors.ts";
 import { PeerSlots } from "./fairness/concurrency_limit.ts";
 import { accountOf, charged, turnOf } from "./fairness/cpu_accounting.ts";
 import { Quotas } from "./fairness/quotas.ts";
+import { isCancelRequest } from "./cancel_request.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { beatMs } from "./liveness.ts";
 import type { ListenOptions } from "../core/listen.ts";
@@ -234,6 +235,7 @@ export class Server implements AsyncDisposable {
   async #next(comm: Comm): Promise<ParsedRequest | boolean> {
     try {
       const request = await this.#read(comm);
+      if (isCancelRequest(request)) return true; // its request has been answered by now
       if (isRecord(request) && Object.hasOwn(request, "op")) return this.#asked(request);
     } catch (error) {
       if (error instanceof CommClosed) {
@@ -286,14 +288,17 @@ export class Server implements AsyncDisposable {
   }
 
   /**
-   * Returns a signal that is aborted when the connection or the server closes. Reads ahead to notice a
-   * disconnect.
+   * Returns a signal that is aborted when the caller cancels its request, or when the connection or the server
+   * closes. Reads ahead to notice that.
    */
   #whileOpen(comm: Comm): AbortSignal {
     const gone = new AbortController();
     const next = comm.read();
     this.#ahead.set(comm, next);
-    next.catch((error) => {
+    next.then((message) => {
+      if (!isCancelRequest(message)) return;
+      gone.abort(Object.assign(new Error("The caller cancelled its request"), { name: "CancelledError" }));
+    }, (error) => {
       if (error instanceof CommClosed) gone.abort(error);
     });
     return AbortSignal.any([this.#tasks.signal, gone.signal]);

@@ -67,3 +67,9 @@ export interface ByteStream {
   /** Drops the connection immediately; pending reads and writes reject. Idempotent. */
   abort(): void;
 }
+
+/**
+ * Number of connections that the operating system accepts for a listener while its process is busy or stopped:
+ * the default maximum of Linux. It must hold the liveness probes of all peers, about four from each.
+ */
+export const LISTEN_BACKLOG = 4096;

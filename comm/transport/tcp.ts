@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ByteStream, SocketAddress } from "./byte_stream.ts";
+import { type ByteStream, LISTEN_BACKLOG, type SocketAddress } from "./byte_stream.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import type { TcpConn } from "../../internal/node_socket_adapter.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
@@ -74,7 +74,11 @@ export async function dialTcp(options: TcpDialOptions): Promise<ByteStream> {
 /** Listens for TCP connections. Works only on Deno, and throws the errors of `Deno.listen`. */
 export function listenTcp(options: TcpListenOptions): TcpListener {
   const { hostname, port, onConnection, onAcceptError } = options;
-  const listener = Deno.listen({ hostname: hostname === "" ? "0.0.0.0" : hostname, port });
+  const listener = Deno.listen({
+    hostname: hostname === "" ? "0.0.0.0" : hostname,
+    port,
+    tcpBacklog: LISTEN_BACKLOG,
+  });
   const accepting = acceptAll(
     () => listener.accept(),
     (conn) => onConnection(new TcpStream(conn)),

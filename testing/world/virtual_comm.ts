@@ -107,7 +107,11 @@ export class VirtualComm implements Comm {
     this.peerInfo = infoOf(
       role,
       peer,
-      handshakeInfo(peerAddress, localAddress, null, { ...silence !== undefined && { silence } }),
+      handshakeInfo(peerAddress, localAddress, null, {
+        ...silence !== undefined && { silence },
+        // A simulated scheduler can be stopped while its peers go on, like one in a process of its own.
+        ...peer.kind === "scheduler" && { loop: "scheduler" },
+      }),
     );
     this.#isSlow = isSlow;
     role.comms.add(this);

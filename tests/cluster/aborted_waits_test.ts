@@ -1,75 +1,57 @@
-/** Replies that arrive just after their wait was aborted: the locks and items in them must not be lost. */
+/** Callers that poll with a signal that is shorter than a connection's handshake, in virtual time. */
 
-import { assertEquals, assertRejects } from "@std/assert";
-import { Session } from "../../client/session/session.ts";
-import type { SharedHost } from "../../client/shared/requests.ts";
-import { MultiLock } from "../../client/shared/multi_lock.ts";
-import { Semaphore } from "../../client/shared/semaphore.ts";
-import { Queue } from "../../client/shared/variable_and_queue.ts";
-import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { Config, Scheduler } from "../../mod.ts";
+import { assert, assertEquals } from "@std/assert";
+import { TestCluster } from "../../testing.ts";
 
-/** Only a wait for what got lost takes so long. */
-const PATIENCE = { timeout: 60_000 };
-
-/** A scheduler, a client, and the same client as it is if each answer to `op` comes too late. */
-async function impatient(op: string) {
-  const scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
-  // A lease that was not given back must not end by itself while a test waits for it.
-  const config = new Config().with({ "distributed.scheduler.locks.lease-timeout": "1h" });
-  const session = await Session.open(scheduler.address, { config });
-  const late: SharedHost = {
-    answered: (options) => session.answered(options),
-    id: session.id,
-    isPython: session.isPython,
-    schedulerAddress: session.schedulerAddress,
-    config: session.config,
-    platform: session.platform,
-    use: session.use,
-    ask: async (operation, request, options, what) => {
-      const reply = await session.ask(operation, request, options, what);
-      if (operation.op === op) throw new DOMException("Given up just now", "AbortError");
-      return reply;
-    },
-    say: (message) => session.say(message),
-    sayAhead: (message) => session.sayAhead(message),
-    desire: (key) => session.desire(key),
-    future: (state) => session.future(state),
-    listen: (topic, listener) => session.listen(topic, listener),
-    checkOpen: () => session.checkOpen(),
-    own: (resource) => session.own(resource),
-  };
-  return {
-    session,
-    late,
-    async [Symbol.asyncDispose]() {
-      await session.close();
-      await scheduler.close();
-    },
-  };
+/** Repeats a wait, each time with a signal of two and a half round trips, until it succeeds. */
+async function poll<T>(wait: (options: { signal: AbortSignal }) => Promise<T>): Promise<T> {
+  for (let tries = 0;; tries++) {
+    assert(tries < 200, "The wait never succeeds");
+    const controller = new AbortController();
+    const timer = setTimeout(() => controller.abort(), 100);
+    try {
+      return await wait({ signal: controller.signal });
+    } catch (error) {
+      if (!controller.signal.aborted) throw error;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
 }
 
-Deno.test("MultiLock.acquire releases locks that are granted after the wait was aborted", async () => {
-  await using client = await impatient("multi_lock_acquire");
-  await assertRejects(() => new MultiLock(client.late, ["a"]).acquire(), DOMException, "Given up");
-  await using _lease = await new MultiLock(client.session, ["a"]).acquire(PATIENCE);
+const sleep = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+
+Deno.test("Queue.get with a short signal gets every item once and in order, whenever it is put", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0, latency: "20ms" });
+  const other = await cluster.connectClient();
+  await cluster.run(async () => {
+    const [queue, source] = [await cluster.client.queue<number>("q"), await other.queue<number>("q")];
+    const items = Array.from({ length: 30 }, (_, i) => i);
+    const putting = (async () => {
+      for (const item of items) await sleep(500 + 7 * item).then(() => source.put(item));
+    })();
+    for (const item of items) assertEquals(await poll((options) => queue.get(options)), item);
+    await putting;
+    assertEquals(await source.size(), 0);
+  });
 });
 
-Deno.test("Semaphore.acquire releases a lease that is granted after the wait was aborted", async () => {
-  await using client = await impatient("semaphore_acquire");
-  await assertRejects(() => new Semaphore(client.late, "a", 1).acquire(), DOMException, "Given up");
-  await using _lease = await new Semaphore(client.session, "a", 1).acquire(PATIENCE);
-});
-
-Deno.test("Queue.get leaves an item for other consumers if it arrives after the wait was aborted", async () => {
-  await using client = await impatient("queue_get");
-  const { session } = client;
-  await session.ask(SCHEDULER_OPERATIONS.queue_create, { name: "q" as Key, maxsize: 0 }, undefined, "q");
-  const queue = new Queue<number>(session, "q");
-  for (const item of [1, 2]) await queue.put(item);
-  await assertRejects(() => new Queue(client.late, "q").get(), DOMException, "Given up");
-  // What is said about the item goes by another link than the next request, which may get the second one.
-  const items = [await queue.get(PATIENCE), await queue.get(PATIENCE)];
-  assertEquals(items.sort(), [1, 2]);
+Deno.test("Aborted waits for a lock, an event or a variable succeed later, and keep no lock", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0, latency: "20ms" });
+  const [client, other] = [cluster.client, await cluster.connectClient()];
+  await cluster.run(async () => {
+    for (let delay = 500; delay < 600; delay += 10) {
+      const held = await other.lock("l").acquire({ timeout: "1s" });
+      const name = `n${delay}`;
+      const lock = client.lock("l");
+      await Promise.all([
+        poll((options) => lock.acquire(options)).then((lease) => lease.release()),
+        poll((options) => client.event(name).wait(options)),
+        poll((options) => client.variable(name).get(options)).then((value) => assertEquals(value, delay)),
+        sleep(delay).then(() =>
+          Promise.all([held.release(), other.event(name).set(), other.variable(name).set(delay)])
+        ),
+      ]);
+    }
+  });
 });

@@ -15,7 +15,7 @@ import { isRsa } from "../../../security/material/keys.ts";
 import { asRefusal, TlsRefusedError, wrongKey } from "../../../security/tls_errors.ts";
 import type { TlsPeer } from "../../../security/tls_errors.ts";
 import type { PresentedCertificates } from "../../../security/x509/peer_chain.ts";
-import type { SocketAddress } from "../byte_stream.ts";
+import { LISTEN_BACKLOG, type SocketAddress } from "../byte_stream.ts";
 import {
   authenticatedStream,
   diagnosedRefusal,
@@ -48,9 +48,6 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
  * Milliseconds between attempts to revive a listener that stopped after a failed accept; see `acceptAgain`.
  */
 const ACCEPT_AGAIN_MS = 1000;
-
-/** Listen backlog: the default of `node:net`. */
-const BACKLOG = 511;
 
 /** Error code for the TLS alert of a peer that cancelled its handshake; see `cancelHandshake`. */
 const CANCELED = "ERR_SSL_TLSV1_ALERT_USER_CANCELLED";
@@ -138,7 +135,7 @@ class NodeListener implements TlsListener {
     this.#addr = { hostname: address, port };
     this.#gate.on("error", (error: Error) => this.#refuse(error, "unknown")); // the listener keeps running
     checkServerInternals(this.#gate);
-    this.#stopWaking = systemClock.every(ACCEPT_AGAIN_MS, () => acceptAgain(this.#gate, BACKLOG));
+    this.#stopWaking = systemClock.every(ACCEPT_AGAIN_MS, () => acceptAgain(this.#gate, LISTEN_BACKLOG));
     const { context } = this.#options;
     this.#unsubscribe = context.onChange(() => this.#tls.setSecureContext(tlsOptions(context)));
   }
@@ -280,7 +277,7 @@ function bound(
     reject(new Error(`Cannot listen on "${host}": ${cause.message}`, { cause }));
   };
   server.once("error", failed);
-  server.listen({ host: hostname, port }, () => {
+  server.listen({ host: hostname, port, backlog: LISTEN_BACKLOG }, () => {
     server.off("error", failed);
     resolve();
   });
