@@ -56,6 +56,7 @@ import { PeerLiveness } from "./streams/peer_liveness.ts";
 import { Peers } from "./driver/peer_registry.ts";
 import { closingError, Driver } from "./driver/driver.ts";
 import { GraphQueue } from "./python/graph_queue.ts";
+import { withOtherReaders } from "./python/other_readers.ts";
 import { materialise } from "./python/materialiser.ts";
 import { Recorder, RecordingFile } from "./driver/stimulus_recorder.ts";
 import { ScatterRelay } from "./handlers/scatter.ts";
@@ -156,10 +157,13 @@ export class SchedulerShell {
     }, platform);
     this.#graphs = new GraphQueue({
       chooseWorker: (tried) => state.leastBusy("python", tried, clock.time()),
-      materialise: (graphs, worker, signal) =>
-        materialise(graphs, worker, state.freeMemory(worker), pool, signal),
+      materialise: withOtherReaders({
+        materialise: (graphs, worker, signal) =>
+          materialise(graphs, worker, state.freeMemory(worker), pool, signal),
+        otherReader: (tried, names) => state.otherReader(tried, names),
+      }),
       deliver: driver.onClientMessages,
-      onWait: (client, count) => driver.handle([{ op: "graphs-wait", client, count }]),
+      onWait: (client, count, keys) => driver.handle([{ op: "graphs-wait", client, count, keys }]),
       onMaking: (worker, isMaking) => driver.handle([{ op: "making-graphs", worker, isMaking }]),
       noWorkersTimeout: settings.state.noWorkersTimeout ?? Infinity,
       clock,

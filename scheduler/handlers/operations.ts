@@ -216,9 +216,10 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
 /** Refuses `run_function` and `performance_report`, which both run Python code on the scheduler. */
 function refusePythonCode(): never {
   const text =
-    "This scheduler runs no Python, so run_on_scheduler and performance_report can't work. client.run runs " +
-    "functions on workers; client.get_task_stream(), client.profile() and client.dump_cluster_state() have the data " +
-    "of a report";
+    "This scheduler runs no Python, so run_on_scheduler and performance_report can't work. Libraries that " +
+    "call run_on_scheduler, such as XGBoost (xgboost.dask.train) and Optuna (DaskStorage), need Dask's own " +
+    "scheduler. client.run runs functions on workers; client.get_task_stream(), client.profile() and " +
+    "client.dump_cluster_state() have the data of a report";
   throw Object.assign(new Error(text), { name: "NotImplementedError" });
 }
 

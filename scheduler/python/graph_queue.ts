@@ -47,8 +47,11 @@ export interface GraphQueueHost {
   ): Promise<readonly (PythonGraph | FailedGraph)[]>;
   /** Passes messages on to the state machine. */
   deliver(client: ClientId, messages: readonly ClientMessage[]): void;
-  /** Reports how many of a client's graphs wait for a Python worker; called with 0 when the wait ends. */
-  onWait(client: ClientId, graphs: number): void;
+  /**
+   * Reports how many of a client's graphs wait for a Python worker, and the keys of those that are new; called
+   * with 0 when the wait ends.
+   */
+  onWait(client: ClientId, graphs: number, keys: readonly Key[]): void;
   /** Called when a worker starts materializing graphs, and when it has none left. */
   onMaking(worker: Address, isMaking: boolean): void;
   /** Seconds that a graph waits for a worker before it fails (`no-workers-timeout`); can be `Infinity`. */
@@ -63,6 +66,8 @@ interface Mailbox {
   taken: ClientStreamMessage[];
   /** Messages that arrived after that batch. */
   messages: ClientStreamMessage[];
+  /** Number of graphs that wait because there is no Python worker; 0 if there is one. */
+  stranded: number;
   readonly gone: AbortController;
   /** Resolves when all messages are delivered or dropped. */
   readonly end: PromiseWithResolvers<void>;
@@ -101,10 +106,11 @@ export class GraphQueue {
     const mailbox = this.#mailboxes.get(client);
     for (const message of messages) if (isPickled(message)) this.#pending.add(client, message);
     if (mailbox !== undefined) {
-      for (const message of messages) mailbox.messages.push(message);
+      const held = mailbox.stranded > 0 ? this.#announce(client, mailbox, messages) : messages;
+      for (const message of held) mailbox.messages.push(message);
     } else if (messages.some(isPickled)) {
       const end = Promise.withResolvers<void>();
-      const opened = { taken: [], messages: [...messages], gone: new AbortController(), end };
+      const opened = { taken: [], messages: [...messages], stranded: 0, gone: new AbortController(), end };
       this.#mailboxes.set(client, opened);
       void this.#drain(client, opened);
     } else {
@@ -124,14 +130,15 @@ export class GraphQueue {
   }
 
   /**
-   * If the client has a pending `fire-and-forget`, returns a promise that resolves when all its messages are
-   * delivered or dropped. Otherwise returns undefined.
+   * If the client's pending graphs must outlive it, returns a promise that resolves when all its messages are
+   * delivered or dropped. Otherwise returns undefined. They must if it has a pending `fire-and-forget`, or if
+   * it has shared their Futures with others (`isShared`).
    */
-  whenFireAndForgetDelivered(client: ClientId): Promise<void> | undefined {
+  whenDeliveredIfNeeded(client: ClientId, isShared = false): Promise<void> | undefined {
     const mailbox = this.#mailboxes.get(client);
     if (mailbox === undefined) return undefined;
     const isFired = [...mailbox.taken, ...mailbox.messages].some(({ op }) => op === "fire-and-forget");
-    return isFired ? mailbox.end.promise : undefined;
+    return isFired || isShared ? mailbox.end.promise : undefined;
   }
 
   /**
@@ -251,9 +258,7 @@ export class GraphQueue {
           tried.clear(); // allow all workers again: a restarted one may have its old address
           continue;
         }
-        this.#host.onWait(client, graphs.length);
-        const timedOut = await this.#waitForWorker(this.#host.noWorkersTimeout, signal);
-        this.#host.onWait(client, 0);
+        const timedOut = await this.#waitForFirstWorker(client, signal);
         if (timedOut) return graphs.map((graph) => this.#noWorkerFailure(graph));
         continue;
       }
@@ -303,6 +308,35 @@ export class GraphQueue {
     request.end.resolve();
     const hasMore = this.#requests.values().some(({ worker }) => worker === request.worker);
     if (!hasMore) this.#host.onMaking(request.worker, false);
+  }
+
+  /** Lets a client's graphs wait while there is no Python worker. Returns whether the wait timed out. */
+  async #waitForFirstWorker(client: ClientId, signal: AbortSignal): Promise<boolean> {
+    const mailbox = this.#mailboxes.get(client);
+    if (mailbox === undefined) return false;
+    mailbox.taken = this.#announce(client, mailbox, mailbox.taken);
+    mailbox.messages = this.#announce(client, mailbox, mailbox.messages);
+    const timedOut = await this.#waitForWorker(this.#host.noWorkersTimeout, signal);
+    mailbox.stranded = 0;
+    this.#host.onWait(client, 0, []);
+    return timedOut;
+  }
+
+  /**
+   * Tells the state machine the keys of graphs that wait for a worker. The requests that share Futures need
+   * only these keys, so their flush markers are delivered, too. Returns the messages that still have to wait.
+   */
+  #announce(
+    client: ClientId,
+    mailbox: Mailbox,
+    messages: readonly ClientStreamMessage[],
+  ): ClientStreamMessage[] {
+    const graphs = messages.filter(isPickled);
+    mailbox.stranded += graphs.length;
+    if (graphs.length > 0) this.#host.onWait(client, mailbox.stranded, graphs.flatMap(({ keys }) => keys));
+    const flushes = messages.filter((message) => message.op === "publish_flush_batched_send");
+    if (flushes.length > 0) this.#host.deliver(client, flushes);
+    return messages.filter(({ op }) => op !== "publish_flush_batched_send");
   }
 
   /** Waits until a Python worker joins, or the signal is aborted. Returns whether the wait timed out. */

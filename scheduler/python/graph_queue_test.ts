@@ -259,21 +259,21 @@ Deno.test("GraphQueue reports a worker as materializing until its last request h
   await host.until(() => host.making.size === 0);
 });
 
-Deno.test("GraphQueue.whenFireAndForgetDelivered waits for all messages if a fire-and-forget is pending", async () => {
+Deno.test("GraphQueue.whenDeliveredIfNeeded waits for all messages if a fire-and-forget is pending", async () => {
   const host = new HeldHost();
   const { queue, requests } = host;
   queue.receive(ALICE, [graphOf("x")]);
-  assertEquals([queue.whenFireAndForgetDelivered(ALICE), queue.whenFireAndForgetDelivered(BOB)], [
+  assertEquals([queue.whenDeliveredIfNeeded(ALICE), queue.whenDeliveredIfNeeded(BOB)], [
     undefined,
     undefined,
   ]);
   queue.receive(ALICE, [graphOf("y"), { op: "fire-and-forget", keys: ["y" as Key] }]);
-  const delivered = queue.whenFireAndForgetDelivered(ALICE)?.then(() => [...host.delivered]);
+  const delivered = queue.whenDeliveredIfNeeded(ALICE)?.then(() => [...host.delivered]);
   requests[0]?.answer();
   await host.until(() => requests.length === 2);
   requests[1]?.answer();
   assertEquals(await delivered, ["python-graph", "python-graph", "fire-and-forget"]);
-  assertEquals(queue.whenFireAndForgetDelivered(ALICE), undefined);
+  assertEquals(queue.whenDeliveredIfNeeded(ALICE), undefined);
 });
 
 /** A graph as `submit` sends it. */
@@ -361,7 +361,7 @@ Deno.test("GraphQueue can queue more messages than the argument limit of a call"
   queue.receive(ALICE, [graphOf("one")]);
   const releases = new Array(200_000).fill({ op: "client-releases-keys", keys: ["x"] });
   queue.receive(ALICE, [...releases, { op: "fire-and-forget", keys: ["one"] }]);
-  assert(queue.whenFireAndForgetDelivered(ALICE) !== undefined);
+  assert(queue.whenDeliveredIfNeeded(ALICE) !== undefined);
   queue.close();
 });
 
@@ -377,4 +377,21 @@ Deno.test("GraphQueue gives a worker a limited number of bytes at a time, and ke
     await host.until(() => host.keys.length > before);
     assertEquals(host.keys.join(""), keys);
   }
+});
+
+Deno.test("Graphs that wait for the first worker announce their keys, and don't hold back a flush", async () => {
+  const host = new HeldHost();
+  const announced: string[] = [];
+  host.chooseWorker = () => undefined;
+  Object.assign(host, {
+    onWait: (_: ClientId, count: number, keys: Key[]) => announced.push(`${count} ${keys}`),
+  });
+  const flush = { op: "publish_flush_batched_send", uid: "u" } as const;
+  host.queue.receive(ALICE, [graphOf("x"), flush]);
+  host.queue.receive(ALICE, [graphOf("y"), { op: "client-releases-keys", keys: ["x" as Key] }, flush]);
+  assertEquals([announced, host.delivered], [["1 x", "2 y"], [flush.op, flush.op]]);
+  const delivered = host.queue.whenDeliveredIfNeeded(ALICE, true);
+  assert(delivered !== undefined, "shared graphs outlive their client");
+  host.queue.close();
+  await delivered;
 });

@@ -26,7 +26,7 @@ import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { PyObject } from "../../protocol/pickle/decode.ts";
 import { EVAL } from "../../protocol/pickle/function_from_source.ts";
 import { encodePickle, pickleBytesTuple } from "../../protocol/pickle/encode.ts";
-import { rawKey } from "../../protocol/msgpack/canonical_keys.ts";
+import { canonicalForm, rawKey } from "../../protocol/msgpack/canonical_keys.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { ALWAYS_FITS_BYTES, APART_BYTES, READ_GRAPHS } from "./graph_reader/python_source.ts";
 
@@ -52,6 +52,8 @@ interface RawAnswer {
   readonly metadata?: Uint8Array | null;
   readonly exception?: Uint8Array;
   readonly traceback?: Uint8Array | null;
+  /** See {@linkcode FailedGraph.tryWorkers}. */
+  readonly try_workers?: readonly unknown[];
 }
 
 /**
@@ -138,7 +140,8 @@ function resultOf(
   const { keys, submittingTask, fifoTimeout, actors } = graph;
   if (answer.rows === undefined) {
     const { exception = "The worker returned no result for this graph", traceback = null } = answer;
-    return { op: "failed-graph", keys, exception, traceback };
+    const tryWorkers = answer.try_workers?.flatMap((name) => canonicalForm(name) ?? []);
+    return { op: "failed-graph", keys, exception, traceback, ...tryWorkers && { tryWorkers } };
   }
   const annotations = (answer.annotations ?? []).map((packed) => decodeMsgpack(packed)) as Record<
     string,

@@ -21,6 +21,13 @@ type Peer = Pick<Comm, "peerInfo">;
 /** Serializers that Python clients can read, by Dask's names (`distributed/protocol/serialize.py`). */
 const PYTHON_SERIALIZERS: readonly string[] = ["dask", "pickle"];
 
+/**
+ * Reported as the dashboard's port if there is no dashboard. Without an entry, a Python client's `dashboard_link`
+ * and its display in a notebook raise `KeyError`. With this text, the link says why it leads nowhere, and
+ * browsers don't accept it as a URL.
+ */
+const NO_DASHBOARD = "(no dashboard; start the scheduler with --dashboard-address)";
+
 /** Returns the runtime of a peer. */
 export function runtimeOfPeer({ peerInfo }: Peer): Runtime {
   return isPython(peerInfo) ? "python" : "deno";
@@ -71,8 +78,7 @@ export function identityFor(
 
 /**
  * Adapts the reply to `identity` for Python peers. Worker names that were registered as numbers are converted
- * back to numbers, because `1` and `"1"` differ in Python. If there is no dashboard, port 0 is reported for
- * it, because a Python client's `repr` fails without a dashboard port.
+ * back to numbers, because `1` and `"1"` differ in Python.
  */
 export function identityForPython(
   identity: SchedulerIdentity,
@@ -84,7 +90,7 @@ export function identityForPython(
   });
   return {
     ...identity,
-    services: { dashboard: 0, ...identity.services },
+    services: { dashboard: NO_DASHBOARD as unknown as number, ...identity.services },
     workers: Object.fromEntries(workers),
   };
 }

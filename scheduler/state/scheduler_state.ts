@@ -33,7 +33,8 @@ import type { RetireOptions } from "./model/retirement.ts";
 import { removeSilent, silenceDeadline, silentWorkers } from "./handlers/worker_ttl.ts";
 import { type SchedulerSnapshot, snapshot } from "./views/snapshot.ts";
 import { stealTasks } from "./stealing/stealing.ts";
-import { unrunnableByReason, warnOfUnrunnable } from "./model/unrunnable_tasks.ts";
+import { warnOfStalls } from "./handlers/stall_warnings.ts";
+import { unrunnableByReason } from "./model/unrunnable_tasks.ts";
 import { causeOf, handleClient, handleStimulus } from "./handlers/stimuli.ts";
 import type { SchedulerStimulus } from "./model/stimulus.ts";
 import { type MonitoringCounts, tallyOf } from "./views/monitoring_counts.ts";
@@ -84,7 +85,7 @@ export class SchedulerState {
     answerWaits(m, now);
     this.#tickExtensions(now);
     stealTasks(m, now);
-    warnOfUnrunnable(m, now);
+    warnOfStalls(m, now);
     checkIdle(m, now);
     assert(
       m.recommendations.pop() === undefined,
@@ -248,6 +249,12 @@ export class SchedulerState {
     return cs !== undefined && this.#machine.tasks.get(key)?.whoWants.has(cs) === true;
   }
 
+  /** Whether others want a key of a client's graphs that have no tasks yet. */
+  hasSharedPromises(client: ClientId): boolean {
+    const cs = this.#machine.clients.get(client);
+    return cs !== undefined && this.#machine.promised.areShared(cs);
+  }
+
   /** Whether values may be scattered to a worker: it is registered, and has not been drained. */
   acceptsScatteredValues(worker: Address): boolean {
     const ws = this.#machine.workers.get(worker);
@@ -295,6 +302,23 @@ export class SchedulerState {
     for (const ws of ([onTime, running].find(({ length }) => length > 0) ?? left).slice(0, 4)) {
       if (found === undefined || ws.busy < found.busy) found = ws;
     }
+    return found?.address;
+  }
+
+  /**
+   * Returns the Python worker that is most likely to have a module that the workers in `tried` lack: one that
+   * the graph's tasks are restricted to (`names`), else one with other resources, else one on another host.
+   */
+  otherReader(tried: ReadonlySet<Address>, names: readonly string[]): Address | undefined {
+    const { workersByName } = this.#machine;
+    const workers = this.#workersOf("python");
+    const failed = workers.filter(({ address }) => tried.has(address));
+    const left = workers.filter(({ address }) => !tried.has(address));
+    const named = new Set(names.flatMap((name) => [...workersByName.get(name) ?? []]));
+    const kindOf = ({ resources }: WorkerState) => Object.keys(resources).sort().join();
+    const found = left.find((ws) => named.has(ws)) ??
+      left.find((ws) => failed.every((other) => kindOf(other) !== kindOf(ws))) ??
+      left.find((ws) => failed.every(({ host }) => host !== ws.host)) ?? left[0];
     return found?.address;
   }
 

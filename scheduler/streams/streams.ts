@@ -199,14 +199,16 @@ export class Streams {
   }
 
   /**
-   * Removes a client that has left. If it has fire-and-forget tasks whose graphs are still being
+   * Removes a client that has left. If it has shared or fire-and-forget tasks whose graphs are still being
    * materialized, its keys are released only after those graphs reach the state machine. The connection is
    * closed without waiting for that.
    */
   async #removeClient(client: ClientId, comm: Comm, saidGoodbye = false): Promise<void> {
-    const { peers, graphs, driver } = this.#host;
+    const { peers, graphs, driver, state } = this.#host;
     peers.clients.delete(client);
-    const delivered = driver.isStopped ? undefined : graphs.whenFireAndForgetDelivered(client);
+    const delivered = driver.isStopped
+      ? undefined
+      : graphs.whenDeliveredIfNeeded(client, state.hasSharedPromises(client));
     if (delivered === undefined) return await this.#releaseClient(client, comm, saidGoodbye);
     const removed = delivered.then(async () => {
       await this.#releaseClient(client, comm, saidGoodbye);

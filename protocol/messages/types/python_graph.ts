@@ -96,6 +96,11 @@ export interface FailedGraph {
   readonly exception: Uint8Array | string;
   /** Pickle of the traceback, or null. */
   readonly traceback: Uint8Array | null;
+  /**
+   * Present if the worker lacks a module or a name that the graph refers to, so that another worker may
+   * succeed. Lists the workers that the tasks are restricted to, if that is known.
+   */
+  readonly tryWorkers?: readonly string[];
 }
 
 /** Checks an `update-graph` of a Python client. Throws {@linkcode MessageError}. */

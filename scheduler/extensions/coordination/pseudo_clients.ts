@@ -29,7 +29,10 @@ export function holdAs(m: SchedulerMachine, id: ClientId, keys: readonly Key[]):
   }
   for (const key of keys) {
     const ts = m.tasks.get(key);
-    if (ts === undefined) continue;
+    if (ts === undefined) {
+      m.promised.want(key, cs);
+      continue;
+    }
     wantTask(m, cs, ts);
     if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
   }

@@ -27,7 +27,7 @@ export function recordOf(m: SchedulerMachine, value: Stored): SharedRecord {
   return {
     type: "Future",
     value: value.key,
-    state: ts?.stateName ?? "lost",
+    state: ts?.stateName ?? (m.promised.has(value.key) ? "waiting" : "lost"),
     ...ts?.failure && { exception: ts.failure.exception, traceback: ts.failure.traceback },
   };
 }
@@ -46,7 +46,7 @@ export class Arrivals {
     key: Key,
     { ask, seconds, go }: { ask: number; seconds: number | null; go: () => unknown },
   ): unknown {
-    if (m.tasks.has(key)) return go();
+    if (m.tasks.has(key) || m.promised.has(key)) return go();
     const waiting = this.#waiting.get(key);
     if (waiting === undefined) this.#waiting.set(key, new Map([[ask, go]]));
     else waiting.set(ask, go);

@@ -12,7 +12,7 @@ import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { isWorkerFull } from "../../state/placement/worker_load.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { reasonOf } from "../../state/model/unrunnable_tasks.ts";
+import { causeOf } from "../../state/handlers/stall_causes.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { hasResources, isNamed, obstacleOf } from "../../state/placement/constraints.ts";
@@ -81,7 +81,7 @@ function reasonFor(m: SchedulerMachine, ts: TaskState): string {
         ? "it needs 1 result that is not there yet"
         : `it needs ${ts.waitingOn.size} results that are not there yet`;
     case State.NO_WORKER:
-      return reasonOf(m, ts);
+      return causeOf(m, ts).reason;
     case State.QUEUED:
       return `all workers are saturated, with ${count(ts.pool?.queued.size ?? 0, "task")} queued`;
     case State.PROCESSING:

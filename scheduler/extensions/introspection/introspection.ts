@@ -112,8 +112,10 @@ export class Introspection implements Extension {
 function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   const workers = [...m.workers.values()];
   const threads = sum(workers, ({ nthreads }) => nthreads);
-  const waiting = m.queuedCount;
+  // A graph that has no tasks yet counts as one task per output key, which is exact for `submit` and `map`.
+  const waiting = m.queuedCount + m.promised.size;
   let work = sum(m.pools, (pool) => totalOccupancy(m, pool)) + laterWork(m, seconds);
+  work += m.promised.size * m.groups.unknownDuration;
   for (const { counts, prefix } of m.groups.values()) {
     work += ((counts[State.QUEUED] ?? 0) + (counts[State.NO_WORKER] ?? 0)) * prefix.duration;
   }

@@ -12,6 +12,7 @@ The large frames of the graphs are the second argument, and large pickles and bu
 MessagePack refers to them by their index in the concatenation of these two lists.
 """
 
+from contextlib import suppress
 from numbers import Number
 
 import dask.order
@@ -72,8 +73,8 @@ def rows_of(graph, large):
     except Exception as error:
         raise RuntimeError(
             "Error during deserialization of the task graph. This frequently occurs if the Scheduler and "
-            "Client have different environments. Here any Python worker reads graphs for the scheduler, so "
-            "each needs the modules of all tasks. For more information, see "
+            "Client have different environments. Here Python workers read graphs for the scheduler, so "
+            "one of them needs the modules of all tasks of the graph. For more information, see "
             "https://docs.dask.org/en/stable/deployment-considerations.html#consistent-software-environments"
         ) from error
     materialize = keeping_deno_tasks(_materialize_graph)
@@ -110,6 +111,15 @@ def rows_of(graph, large):
     return {"rows": rows, "annotations": table, "buffers": buffers, "metadata": metadata}
 
 
+def restrictions_of(graph):
+    """Returns the workers that all tasks of a graph are restricted to, without unpickling the tasks."""
+    with suppress(Exception):  # no annotations, a function of the key, or a module that is missing, too
+        workers = pickle.loads(graph["annotations"])["workers"]
+        names = [workers] if isinstance(workers, (str, int)) else workers
+        return [name for name in names if isinstance(name, (str, int))]
+    return []
+
+
 def answer(graph, large):
     # cloudpickle would reuse the class objects of earlier graphs, with attributes that this graph does not have.
     _DYNAMIC_CLASS_TRACKER_BY_ID.clear()
@@ -120,7 +130,10 @@ def answer(graph, large):
     except Exception as error:
         failure = error_message(error)
         traceback = failure["traceback"]
-        return msgpack.dumps({"exception": failure["exception"].data, "traceback": traceback and traceback.data})
+        reply = {"exception": failure["exception"].data, "traceback": traceback and traceback.data}
+        if isinstance(error.__cause__ or error, (ImportError, AttributeError)):
+            reply["try_workers"] = restrictions_of(msgpack.loads(graph, **READ))
+        return msgpack.dumps(reply)
 
 
 def answer_all(graphs, given):

@@ -62,6 +62,7 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
   for (const ts of [...cs.wantsWhat]) releaseTask(m, cs, ts);
   assert(cs.wantsWhat.size === 0, "A removed client still wants tasks");
   cs.hasLeft = true;
+  if (!cs.isHolder) settlePromises(m, m.promised.withdraw(cs));
   cs.saidGoodbye = saidGoodbye;
   return cs.isHolder ? undefined : () => m.extensions.clientLeft(m, cs);
 }
@@ -74,7 +75,7 @@ export function desireKeys(m: SchedulerMachine, cs: ClientState, keys: readonly 
   for (const key of keys) {
     const ts = m.tasks.get(key);
     if (ts === undefined) {
-      m.outbox.cancelKey(cs, key, UNKNOWN_KEY);
+      if (!m.promised.want(key, cs)) m.outbox.cancelKey(cs, key, UNKNOWN_KEY);
       continue;
     }
     wantTask(m, cs, ts);
@@ -83,11 +84,18 @@ export function desireKeys(m: SchedulerMachine, cs: ClientState, keys: readonly 
   }
 }
 
+/** Gives the clients that want promised keys their tasks, or cancels the keys for which there is no task. */
+export function settlePromises(m: SchedulerMachine, keys: readonly Key[]): void {
+  if (m.promised.size === 0) return;
+  for (const key of keys) for (const cs of m.promised.take(key)) desireKeys(m, cs, [key]);
+}
+
 /** Releases keys that a client no longer wants. */
 export function releaseKeys(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
   for (const key of keys) {
     const ts = m.find(key, cs.wantsWhat.first);
     if (ts !== undefined && ts.whoWants.has(cs)) releaseTask(m, cs, ts);
+    else if (ts === undefined) m.promised.release(key, cs);
   }
 }
 
@@ -108,7 +116,7 @@ function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): void 
 export function reportKey(m: SchedulerMachine, cs: ClientState, key: Key): void {
   const ts = m.tasks.get(key);
   if (ts !== undefined) reportTask(m, ts, cs);
-  else m.outbox.cancelKey(cs, key, UNKNOWN_KEY);
+  else if (!m.promised.has(key)) m.outbox.cancelKey(cs, key, UNKNOWN_KEY);
 }
 
 /**

@@ -13,6 +13,7 @@ import type { HashedBody } from "../../../protocol/messages/types/run_spec.ts";
 import { canonicalForm } from "../../../protocol/msgpack/canonical_keys.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
+import { settlePromises } from "./client_stimuli.ts";
 import { beginGeneration, startTasks, wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { joinSpans } from "../model/spans.ts";
@@ -26,6 +27,7 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
   const found = neededKeys(m, graph.keys, rows);
   if (typeof found === "string") {
     m.outbox.sendToClient(cs, { op: "cancelled-keys", keys: graph.keys, reason: found });
+    settlePromises(m, graph.keys);
     logGraph(m, cs, { status: "cancelled" });
     return;
   }
@@ -60,6 +62,7 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
   }
   if (typeof graph.actors === "object") markActors(m, graph.actors);
   startTasks(m, cs, { created, known });
+  settlePromises(m, graph.keys);
   logGraph(m, cs, { status: "OK", metrics: { tasks: found.size, new_tasks: created.length } });
 }
 
@@ -115,7 +118,11 @@ function newFunctions(
 /** Reports an error for all keys of a graph that could not be turned into tasks. */
 export function failGraph(m: SchedulerMachine, cs: ClientState, graph: FailedGraph): void {
   const { exception, traceback } = graph;
-  for (const key of graph.keys) m.outbox.sendToClient(cs, { op: "task-erred", key, exception, traceback });
+  for (const key of graph.keys) {
+    for (const wanter of new Set([cs, ...m.promised.take(key)])) {
+      m.outbox.sendToClient(wanter, { op: "task-erred", key, exception, traceback });
+    }
+  }
   logGraph(m, cs, { status: "error" });
 }
 

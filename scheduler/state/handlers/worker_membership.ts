@@ -12,12 +12,14 @@ import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/m
 import { NO_DIGESTS } from "../../../protocol/messages/types/performance_metrics.ts";
 import { MARK } from "../../../protocol/msgpack/canonical_keys.ts";
 import { handOverInlined } from "../dispatch/inlined_inputs.ts";
+import { noteInterrupted } from "./stall_causes.ts";
 import { KilledWorker } from "../model/errors.ts";
 import { EVENT_KEYS_MAX } from "../model/extension.ts";
 import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import { checkIdleSaturated } from "../placement/worker_load.ts";
 import { removeReplica } from "../dispatch/worker_accounting.ts";
 import { State, type TaskState } from "../model/task_state.ts";
+import { EXAMINED_MAX } from "../model/unrunnable_tasks.ts";
 import { transition } from "../transitions/transitions.ts";
 import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
 import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
@@ -46,6 +48,7 @@ export function addWorker(m: SchedulerMachine, { ask, worker }: AddWorker): void
   m.emit({ event: "worker-added", worker: ws.address, name: ws.name });
   m.extensions.logEvent(m, [ws.address], { action: "add-worker" });
   m.extensions.logEvent(m, ["all"], { action: "add-worker", worker: ws.address });
+  if (ws.status === "paused") m.stranded.hasChanged = true;
   if (ws.status !== "running") return;
   m.hasNewRunningWorker = true;
   ws.pool.running.add(ws);
@@ -133,6 +136,8 @@ export function removeWorker(
     assert(ws.networkBytes === 0, "A removed worker still has bytes to fetch");
     // Classify the lost results only now, because the transitions have shown which ones can be recomputed.
     sortLosses(unique, loss);
+    noteInterrupted(m, processing.filter(({ key }) => Object.hasOwn(ws.executing, key)));
+    noteInterrupted(m, unique.slice(0, EXAMINED_MAX));
     m.extensions.logEvent(m, [ws.address, "all"], {
       "action": "remove-worker",
       "worker": ws.address,

@@ -90,6 +90,7 @@ export function handleWorker(m: SchedulerMachine, ws: WorkerState, message: Work
       return handleStatusReport(m, ws, message.status);
     case "worker-threads":
       ws.pool.setThreads(ws, Math.min(message.nthreads, ws.info.nthreads));
+      if (ws.nthreads === 0) m.stranded.hasChanged = true;
       return checkIdleSaturated(m, ws);
     case "log-event":
       return logEvent(m, ws, message);
@@ -450,6 +451,7 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     "stimulus_id": m.stimulusId,
   });
   ws.status = status;
+  if (status === "paused") m.stranded.hasChanged = true;
   ws.pool.resourceWorkersCache = null;
   m.replicasChanged = true;
   if (status !== "running") {

@@ -71,7 +71,7 @@ export interface Extension {
   fetched?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;
   /** A worker tried to fetch a result from one of its holders, and gave up. */
   notFetched?(ts: TaskState, ws: WorkerState): void;
-  /** Tasks were created for keys in {@linkcode SchedulerMachine.awaitedKeys}. */
+  /** Tasks were created or promised for keys in {@linkcode SchedulerMachine.awaitedKeys}. */
   keysAppeared?(m: SchedulerMachine, keys: readonly Key[]): void;
   /** Time at which `tick` is due, in seconds since the epoch; `Infinity` if no tick is needed. */
   readonly deadline?: number;

@@ -28,7 +28,8 @@ import { Reachability } from "./reachability.ts";
 import type { Retirement, RetireRequest } from "./retirement.ts";
 import { RetryDelays } from "./retries.ts";
 import type { Span } from "./spans.ts";
-import { UnrunnableWarnings } from "./unrunnable_tasks.ts";
+import { PromisedKeys } from "./promised_keys.ts";
+import { StallWarnings } from "./unrunnable_tasks.ts";
 import type { ErrorPayload, TaskDetails } from "./task_options_and_failures.ts";
 import { GROUP_RULES, type GroupRules, type TaskGroup } from "./task_group.ts";
 import { TaskGroups } from "./task_group_assignment.ts";
@@ -234,6 +235,8 @@ export class SchedulerMachine {
   readonly requests: OpenRequests = new OpenRequests();
   /** Tasks whose state changes are reported to extensions, each with its number of watchers. */
   readonly watched: Map<TaskState, number> = new Map();
+  /** Keys of Python graphs that have no tasks yet. */
+  readonly promised: PromisedKeys = new PromisedKeys();
   /** Unknown keys for which extensions wait. */
   readonly awaitedKeys: Set<Key> = new StringSet();
   /** Awaited keys that became known during the current stimulus. */
@@ -252,8 +255,8 @@ export class SchedulerMachine {
   readonly limiters: Limiters = new Limiters();
   /** Unfinished tasks that only disconnected clients need. */
   readonly suspended: SuspendedTasks = new SuspendedTasks(this.away);
-  /** Tasks and graphs that no worker can run. */
-  readonly stranded: UnrunnableWarnings = new UnrunnableWarnings();
+  /** Tasks and graphs that make no progress. */
+  readonly stranded: StallWarnings = new StallWarnings();
   /** Times of work-stealing scans. */
   readonly stealing: StealingSchedule;
   /** Time of the last check for silent workers; -1 if there was none. */

@@ -272,6 +272,8 @@ export interface GraphsWait {
   readonly client: ClientId;
   /** Number of waiting graphs; 0 if none is waiting any more. */
   readonly count: number;
+  /** Output keys of the graphs that have begun to wait. Default: none. */
+  readonly keys?: readonly Key[];
 }
 
 /** A Python worker starts or stops turning graphs into tasks. */

@@ -15,7 +15,7 @@ import type { FunctionHash, Key } from "../../../protocol/messages/types/field_v
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { keySplit, keySplitGroup, nameBeforeToken } from "../../../protocol/messages/types/key_split.ts";
 import { GROUP_RULES, type GroupRules, TaskGroup } from "./task_group.ts";
-import { TaskPrefix } from "./load/task_prefix.ts";
+import { TaskPrefix, UNKNOWN_SECONDS } from "./load/task_prefix.ts";
 import { State, STATE_NAMES } from "./task_state.ts";
 
 /** Maximum number of groups without tasks that are kept for their learned durations. */
@@ -36,7 +36,8 @@ interface FunctionGroups {
 /** All groups that have tasks, and recently emptied groups that are kept for their durations. */
 export class TaskGroups {
   readonly #defaultDurations: Readonly<Record<string, number>>;
-  readonly #unknownDuration: number | undefined;
+  /** Assumed seconds per task for prefixes that have no default duration, until one has run. */
+  readonly unknownDuration: number;
   readonly #rules: GroupRules;
   /** Groups by function and name, including kept ones without tasks. */
   readonly #ofFunctions: Map<FunctionHash, FunctionGroups> = new Map();
@@ -68,7 +69,7 @@ export class TaskGroups {
     rules: GroupRules = GROUP_RULES,
   ) {
     this.#defaultDurations = defaultDurations;
-    this.#unknownDuration = unknownDuration;
+    this.unknownDuration = unknownDuration ?? UNKNOWN_SECONDS;
     this.#rules = rules;
   }
 
@@ -166,7 +167,7 @@ export class TaskGroups {
   #newPrefix(name: string): TaskPrefix {
     const isPreset = Object.hasOwn(this.#defaultDurations, name);
     const seconds = (isPreset ? this.#defaultDurations[name] : undefined) ?? -1;
-    return new TaskPrefix(name, seconds, this.#unknownDuration);
+    return new TaskPrefix(name, seconds, this.unknownDuration);
   }
 
   /** Drops a group whose last task was forgotten. */

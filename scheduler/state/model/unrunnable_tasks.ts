@@ -1,7 +1,6 @@
 /**
- * Warns clients about tasks that no worker can run, and about Python graphs that no worker can turn into
- * tasks. These start as soon as a suitable worker joins, but until then a client can't tell them from slow
- * tasks.
+ * The tasks that no worker can run, and the Python graphs that no worker can turn into tasks. They start as
+ * soon as a suitable worker joins. `handlers/stall_warnings.ts` warns their clients.
  *
  * @module
  */
@@ -17,34 +16,36 @@ import type { Pool } from "./worker_pool.ts";
 import type { GraphsWait } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";
 
-/** Seconds that a task must be unrunnable before its client is warned. */
-const WARN_AFTER_SECONDS = 3;
-/** Maximum number of unrunnable tasks that one check examines. */
-const EXAMINED_MAX = 10_000;
-/**
- * Approximate maximum number of an unrunnable task's dependents that are searched to find a client that waits
- * for the task.
- */
-const DEPENDENTS_MAX = 10;
+/** Maximum number of waiting tasks that one check examines. */
+export const EXAMINED_MAX = 10_000;
 
-/** State of the warnings about unrunnable tasks and graphs. */
-export class UnrunnableWarnings {
+/** State of the warnings about tasks and graphs that make no progress. */
+export class StallWarnings {
   /** Time of the next check, in seconds since the epoch; `Infinity` if nothing has changed. */
   checkAt = Infinity;
-  /** Whether tasks or graphs became unrunnable since the last check was scheduled. */
+  /** Whether a stall may have begun since the last check. */
   hasChanged = false;
-  /** Unrunnable tasks that the last check found. */
+  /** Stalled tasks that the last check found. */
   tasks: ReadonlySet<TaskState> = new Set();
   /** Number of waiting graphs, by client. */
   readonly graphs: Map<ClientState, number> = new Map();
-  /** The reasons in the last warning to each client. */
-  warned: ReadonlyMap<ClientState, string> = new Map();
+  /** How often each task has lost its work because a worker left. */
+  readonly interruptions: WeakMap<TaskState, number> = new WeakMap();
+  /** Tasks to which that happened repeatedly. The next check removes those that have ended. */
+  readonly interrupted: Set<TaskState> = new Set();
+  /** The reasons that the last check found, by client. */
+  warned: ReadonlyMap<ClientState, ReadonlySet<string>> = new Map();
 }
 
-/** Records how many of a client's graphs are waiting for a Python worker. */
-export function noteGraphs(m: SchedulerMachine, { client, count }: GraphsWait): void {
+/** Records how many of a client's graphs are waiting for a Python worker, and their keys. */
+export function noteGraphs(m: SchedulerMachine, { client, count, keys = [] }: GraphsWait): void {
   const cs = m.clients.get(client);
   if (cs === undefined) return;
+  for (const key of keys) {
+    if (m.tasks.has(key)) continue;
+    m.promised.add(key, cs);
+    if (m.awaitedKeys.delete(key)) m.appearedKeys.push(key);
+  }
   if (count === 0) {
     m.stranded.graphs.delete(cs);
   } else {
@@ -80,71 +81,8 @@ export function unrunnableByReason(m: SchedulerMachine): WaitingFacts[] {
     return found;
   };
   for (const ts of unrunnableTasks(m).take(EXAMINED_MAX)) countOf(reasonOf(m, ts)).tasks++;
-  for (const count of m.stranded.graphs.values()) countOf(missing("python")).graphs += count;
+  for (const count of m.stranded.graphs.values()) countOf(missingWorker("python")).graphs += count;
   return Array.from(counts, ([reason, found]) => ({ reason, ...found }));
-}
-
-/** Warns clients about tasks and graphs that have stayed unrunnable since the last check. */
-export function warnOfUnrunnable(m: SchedulerMachine, now: number): void { // hot: per batch
-  const { stranded } = m;
-  if (stranded.checkAt === Infinity) {
-    if (!stranded.hasChanged) return;
-    stranded.hasChanged = false;
-    stranded.tasks = new Set(unrunnableTasks(m).take(EXAMINED_MAX));
-    stranded.checkAt = now + WARN_AFTER_SECONDS;
-  }
-  assert(!Number.isNaN(stranded.checkAt), "The time of the next check for unrunnable tasks is NaN");
-  if (now < stranded.checkAt) return;
-  const tasks = new Set(unrunnableTasks(m).take(EXAMINED_MAX));
-  const warned = new Map<ClientState, string>();
-  for (const [cs, notice] of noticesOf(m, tasks.intersection(stranded.tasks))) {
-    const reasons = [...notice.keys()].join("; ");
-    warned.set(cs, reasons);
-    if (stranded.warned.get(cs) === reasons) continue;
-    const text = `Waiting for a worker: ${
-      Array.from(notice, ([reason, what]) => `${what}, as ${reason}`).join("; ")
-    }`;
-    m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [now, text] });
-    m.emit({ event: "client-waits", client: cs.id, text });
-  }
-  stranded.warned = warned;
-  stranded.checkAt = tasks.isSubsetOf(stranded.tasks) ? Infinity : now + WARN_AFTER_SECONDS;
-  stranded.tasks = tasks;
-}
-
-/** Returns a description of the waiting tasks and graphs, by client and reason. */
-function noticesOf(m: SchedulerMachine, tasks: Iterable<TaskState>): Map<ClientState, Map<string, string>> {
-  const found = new Map<ClientState, Map<string, string>>();
-  const note = (cs: ClientState, reason: string, what: string) => {
-    // Skip clients that are not registered, because they can't be warned.
-    if (m.clients.get(cs.id) !== cs) return;
-    const notice = found.get(cs);
-    if (notice === undefined) found.set(cs, new Map([[reason, what]]));
-    else if (!notice.has(reason)) notice.set(reason, what);
-  };
-  for (const [cs, count] of m.stranded.graphs) {
-    assert(!cs.hasLeft, "A removed client still has waiting graphs");
-    note(
-      cs,
-      missing("python"),
-      count === 1 ? "a graph has no tasks yet" : `${count} graphs have no tasks yet`,
-    );
-  }
-  for (const ts of tasks) {
-    const reason = reasonOf(m, ts);
-    for (const cs of whoWaits(ts)) note(cs, reason, `task "${keyText(ts.key)}" can't run`);
-  }
-  return found;
-}
-
-/** Returns the clients that want a task, or else those that want its nearest wanted dependent. */
-function whoWaits(ts: TaskState): Iterable<ClientState> {
-  const tasks = new Set([ts]);
-  for (const other of tasks) {
-    if (other.whoWants.size > 0) return other.whoWants;
-    if (tasks.size < DEPENDENTS_MAX) { for (const dts of other.dependents) tasks.add(dts); }
-  }
-  return [];
 }
 
 /** Returns the reason why no worker may run a task. */
@@ -154,7 +92,7 @@ export function reasonOf(m: SchedulerMachine, ts: TaskState): string {
     "An unrunnable task is in neither the state `no-worker` nor `queued`",
   );
   const { pool, restrictions, resources, looseRestrictions } = ts;
-  if (pool === null || pool.workers.length === 0) return missing(pool?.runtime);
+  if (pool === null || pool.workers.length === 0) return missingWorker(pool?.runtime);
   const only = restrictions === null || looseRestrictions ? [] : restrictions.slice(0, 5);
   const names = only.map(keyText).join(", ");
   const lack = (one: string, many: string) => {
@@ -184,6 +122,7 @@ function areElsewhere(m: SchedulerMachine, pool: Pool, names: readonly string[])
 
 const LANGUAGE: Readonly<Record<Runtime, string>> = { python: "Python", deno: "TypeScript" };
 
-function missing(runtime: Runtime | undefined): string {
+/** Returns the reason for a runtime that has no worker. */
+export function missingWorker(runtime: Runtime | undefined): string {
   return `there is no ${WORKER_FOR[runtime ?? "deno"]}`;
 }

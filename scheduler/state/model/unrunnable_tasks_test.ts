@@ -25,7 +25,7 @@ Deno.test("A client is warned once, after three seconds, that no worker can run 
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]], ["z"]]));
   assertEquals(fixture.waiting, [{ reason: "there is no worker for TypeScript", tasks: 2, graphs: 0 }]);
   assertEquals(fixture.state.nextDeadline, fixture.now - 1 + 3);
-  const text = `Waiting for a worker: task "x" can't run, as there is no worker for TypeScript`;
+  const text = `Waiting for a worker: task "x" can't run, as there is no worker for TypeScript. Start one`;
   assertEquals(fixture.pass(), [[ALICE, text]]);
   assertEquals([fixture.pass(), fixture.state.nextDeadline], [[], null]);
   fixture.client(BOB, updateGraph([["late"]]));
@@ -54,7 +54,8 @@ Deno.test("A client that waits for a dependent of an unrunnable task is told the
   const task = fixture.state.tasks.get("x" as Key);
   assertEquals(fixture.pass(), [[
     ALICE,
-    `Waiting for a worker: task "x" can't run, as none of the workers typo, other takes tasks`,
+    `Waiting for a worker: task "x" can't run, as none of the workers typo, other takes tasks. ` +
+    `Start such a worker, or change the task's "workers" or "resources"`,
   ]]);
   if (task !== undefined) task.resources = { GPU: 1 };
   assertEquals(fixture.waiting[0]?.reason, 'none of the workers typo, other has the resources {"GPU":1}');
@@ -68,7 +69,7 @@ Deno.test("A client is also warned if no worker can turn its graph into tasks", 
   assertEquals(fixture.waiting, [{ reason: "there is no Python worker", tasks: 0, graphs: 2 }]);
   assertEquals(fixture.pass(), [[
     ALICE,
-    "Waiting for a worker: 2 graphs have no tasks yet, as there is no Python worker",
+    "Waiting for a worker: 2 graphs have no tasks yet, as there is no Python worker. Start one",
   ]]);
   wait(0);
   assertEquals([fixture.waiting, fixture.pass()], [[], []]);
@@ -106,7 +107,7 @@ Deno.test("A client is warned again if the reason changes, and a single graph is
   const fixture = new Fixture();
   const { state } = fixture;
   state.handle([{ op: "graphs-wait", client: BOB, count: 1 }], fixture.now++);
-  const graph = "Waiting for a worker: a graph has no tasks yet, as there is no Python worker";
+  const graph = "Waiting for a worker: a graph has no tasks yet, as there is no Python worker. Start one";
   assertEquals(fixture.pass(), [[BOB, graph]]);
   fixture.client(ALICE, updateGraph([["x"]]));
   assertEquals(fixture.pass().length, 1);

@@ -10,7 +10,7 @@ import { Histogram } from "../../../../internal/collections/histogram.ts";
 /** Upper limit for a reported duration, in seconds. */
 const SECONDS_MAX = 1e9;
 /** Assumed duration of a task, in seconds, while no task with its prefix has been measured. */
-const UNKNOWN_SECONDS = 0.5;
+export const UNKNOWN_SECONDS = 0.5;
 
 /** A running sum of durations, which must be corrected when one of them changes. */
 export interface DurationSum {
