@@ -97,6 +97,8 @@ export interface Runtime {
   readText(path: string, signal?: AbortSignal): Promise<string>;
   /** Reads a file synchronously. */
   readFileSync(path: string | URL): Uint8Array;
+  /** Opens a file for reading, to hold a file descriptor. Only on Deno. */
+  readonly openSync?: (path: string) => Disposable;
   /** Reads a UTF-8 file synchronously. */
   readTextSync(path: string | URL): string;
   /** Writes a UTF-8 file. A new file gets mode 0600. */
@@ -172,6 +174,7 @@ const DENO: Runtime = {
   readFile: (path) => Deno.readFile(path),
   readText: (path, signal) => Deno.readTextFile(path, signal === undefined ? {} : { signal }),
   readFileSync: (path) => Deno.readFileSync(path),
+  openSync: (path) => Deno.openSync(path),
   readTextSync: (path) => Deno.readTextFileSync(path),
   writeText: (path, text) => Deno.writeTextFile(path, text, { mode: 0o600 }),
   namesIn: (folder) => Array.from(Deno.readDirSync(folder), ({ name }) => name),

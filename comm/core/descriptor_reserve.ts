@@ -28,10 +28,10 @@ const NULL_DEVICE = "/dev/null";
 
 /** Whether this process can open `count` more files. Returns true if that can't be determined. */
 export function hasFreeDescriptors(count: number): boolean {
-  if (runtime.name !== "Deno" || !runtime.may({ name: "read", path: NULL_DEVICE })) return true;
+  if (runtime.openSync === undefined || !runtime.may({ name: "read", path: NULL_DEVICE })) return true;
   using files = new DisposableStack();
   try {
-    for (let i = 0; i < count; i++) files.use(Deno.openSync(NULL_DEVICE));
+    for (let i = 0; i < count; i++) files.use(runtime.openSync(NULL_DEVICE));
     return true;
   } catch (error) {
     return codeOf(error) !== "EMFILE" && codeOf(error) !== "ENFILE";

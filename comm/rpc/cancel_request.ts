@@ -24,8 +24,8 @@ export function isWait({ mayWait, answer }: Operation): boolean {
 }
 
 /**
- * Whether the request in progress on `comm` can be cancelled by a message. If it is still being uploaded, only
- * closing the connection stops the upload.
+ * Whether the request in progress on `comm` can be cancelled by a message. If it is still being uploaded,
+ * only closing the connection stops the upload.
  */
 export function mayCancel(comm: Comm): boolean {
   return !comm.closed && (comm.queuedBytes ?? 0) === 0 &&

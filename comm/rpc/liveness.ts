@@ -44,9 +44,9 @@ const HEARTBEAT_STEPS = Math.ceil(STEPS / HEARTBEATS);
 const IDLE_STEPS = 5;
 
 /**
- * A scheduler may be silent for this many silence timeouts, as long as its machine accepts connections: a good
- * five minutes by default. Its process may be stopped, swapping or busy, and giving it up loses all results.
- * The wait is still limited, because a proxy may have lost the connection.
+ * A scheduler may be silent for this many silence timeouts, as long as its machine accepts connections: a
+ * good five minutes by default. Its process may be stopped, swapping or busy, and giving it up loses all
+ * results. The wait is still limited, because a proxy may have lost the connection.
  */
 export const SCHEDULER_TIMEOUT_FACTOR = 12;
 
@@ -240,8 +240,8 @@ export class LivenessMonitor {
   }
 
   /**
-   * Whether a peer may fail probes only because earlier probes have filled its listen backlog, which a stopped
-   * process does not empty. This is assumed only while a time limit on the peer's silence is running.
+   * Whether a peer may fail probes only because earlier probes have filled its listen backlog, which a
+   * stopped process does not empty. This is assumed only while a time limit on the peer's silence is running.
    */
   #mayHaveFullBacklog(address: Address | undefined): boolean {
     return address !== undefined &&

@@ -30,8 +30,8 @@ import { withRequestRetries } from "./retries.ts";
 /** Default maximum number of connections; Dask's limit for clients and workers. */
 const CONNECTIONS_MAX = 512;
 /**
- * Number of silence timeouts for which a request waits for a busy worker. After that the request fails, so that
- * the caller can retry or use another peer.
+ * Number of silence timeouts for which a request waits for a busy worker. After that the request fails, so
+ * that the caller can retry or use another peer.
  */
 const BUSY_TIMEOUT_FACTOR = 3;
 /** Internal abort reason for a request whose timeout expires while it waits for a connection. */
@@ -273,7 +273,7 @@ export class ConnectionPool implements AsyncDisposable {
     const stop = onAbort(signal, () => {
       // If the connection has a new pending read, the reply has arrived, and another request may be using it.
       if (connection.next !== reply) return;
-      if (mayCancel(comm) && !this.#isRetired) comm.write(CANCEL_REQUEST).catch(() => {}); // fails the read too
+      if (mayCancel(comm) && !this.#isRetired) comm.write(CANCEL_REQUEST).catch(() => {});
       else this.#drop(connection);
     });
     try {

@@ -288,8 +288,8 @@ export class Server implements AsyncDisposable {
   }
 
   /**
-   * Returns a signal that is aborted when the caller cancels its request, or when the connection or the server
-   * closes. Reads ahead to notice that.
+   * Returns a signal that is aborted when the caller cancels its request, or when the connection or the
+   * server closes. Reads ahead to notice that.
    */
   #whileOpen(comm: Comm): AbortSignal {
     const gone = new AbortController();

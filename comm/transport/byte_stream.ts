@@ -69,7 +69,7 @@ export interface ByteStream {
 }
 
 /**
- * Number of connections that the operating system accepts for a listener while its process is busy or stopped:
- * the default maximum of Linux. It must hold the liveness probes of all peers, about four from each.
+ * Number of connections that the operating system accepts for a listener while its process is busy or
+ * stopped: the default maximum of Linux. It must hold the liveness probes of all peers, about four from each.
  */
 export const LISTEN_BACKLOG = 4096;

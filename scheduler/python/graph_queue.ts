@@ -48,8 +48,8 @@ export interface GraphQueueHost {
   /** Passes messages on to the state machine. */
   deliver(client: ClientId, messages: readonly ClientMessage[]): void;
   /**
-   * Reports how many of a client's graphs wait for a Python worker, and the keys of those that are new; called
-   * with 0 when the wait ends.
+   * Reports how many of a client's graphs wait for a Python worker, and the keys of those that are new;
+   * called with 0 when the wait ends.
    */
   onWait(client: ClientId, graphs: number, keys: readonly Key[]): void;
   /** Called when a worker starts materializing graphs, and when it has none left. */

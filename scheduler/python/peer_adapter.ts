@@ -22,9 +22,9 @@ type Peer = Pick<Comm, "peerInfo">;
 const PYTHON_SERIALIZERS: readonly string[] = ["dask", "pickle"];
 
 /**
- * Reported as the dashboard's port if there is no dashboard. Without an entry, a Python client's `dashboard_link`
- * and its display in a notebook raise `KeyError`. With this text, the link says why it leads nowhere, and
- * browsers don't accept it as a URL.
+ * Reported as the dashboard's port if there is no dashboard. Without an entry, a Python client's
+ * `dashboard_link` and its display in a notebook raise `KeyError`. With this text, the link says why it leads
+ * nowhere, and browsers don't accept it as a URL.
  */
 const NO_DASHBOARD = "(no dashboard; start the scheduler with --dashboard-address)";
 

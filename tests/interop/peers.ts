@@ -220,9 +220,9 @@ Deno.test("Python's SpecCluster scales down on our scheduler", async () => {
   assertEquals([code, stdout], [0, "2\n1\n"], stderr);
 });
 
-Deno.test("Python's fire_and_forget runs on our scheduler after its client has left, and leaves no state behind", async () => {
+Deno.test("Python's fire_and_forget and shared Futures work on our scheduler if their client leaves before a worker joins", async () => {
   const [scheduler, address] = await ourScheduler(["--protocol", "tcp"]);
   await using _ = scheduler;
   const { code, stdout, stderr } = await runToEnd({ command: python("unattended.py", address) });
-  assertEquals([code, stdout], [0, "7\nforgotten\n"], stderr);
+  assertEquals([code, stdout], [0, "[1, 2, 3]\n7\nforgotten\n"], stderr);
 });
