@@ -49,8 +49,7 @@ export function resolveImports(imports: readonly BareImport[], text: string, cal
   return imports.flatMap(([start, end, name]) => {
     const url = resolveInProgram(name, occurrence?.file ?? caller);
     if (url === undefined || isOwnEntry(url)) return [];
-    const isPackageFile = url.includes("/node_modules/");
-    return [[start, end, { url, ...isPackageFile ? undefined : graphOfImport(url) }]];
+    return [[start, end, { url, ...graphOfImport(url) }]];
   });
 }
 

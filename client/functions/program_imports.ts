@@ -4,7 +4,8 @@
  * @module
  */
 
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import process from "node:process";
+import { pathToFileURL } from "node:url";
 import { tryResolveHere } from "../../internal/modules/import_module.ts";
 import { foldersAbove, readText } from "../../internal/modules/local_files.ts";
 import { absolute, readScopes, remapped } from "./import_map.ts";
@@ -19,31 +20,37 @@ const BARE = /^((?:@[^/]+\/)?[^/]+)(.*)$/;
  */
 export function resolveInProgram(name: string, importer: string): string | undefined {
   const url = absolute(name, importer);
-  const target = readScopes()(name, importer) ?? remapped(url) ??
-    (URL.canParse(url) ? url : tryResolveHere(name));
-  if (target === undefined) return undefined;
-  if (target.startsWith("file:")) {
-    return URL.canParse(url) ? target : installedPackage(name, target) ?? target;
+  const mapped = readScopes()(name, importer) ?? remapped(url) ?? (URL.canParse(url) ? url : undefined);
+  const target = mapped ?? tryResolveHere(name);
+  // Runtimes search `node_modules` from the importing file, so the result for this module does not count.
+  if (mapped === undefined && (target === undefined || target.includes("/node_modules/"))) {
+    return installedPackage(name, importer);
   }
-  return exactPackage(target, importer) ?? target;
+  if (target === undefined) return undefined;
+  if (!target.startsWith("file:")) return exactPackage(target, importer) ?? target;
+  return (mapped === undefined ? cachedPackage(name, target) : undefined) ?? target;
 }
 
-/**
- * Returns the `npm:` specifier for `name`, if `file` is in that package in `node_modules` or Deno's cache.
- */
-function installedPackage(name: string, file: string): string | undefined {
+/** Returns the `npm:` specifier for `name`, if a `node_modules` above `importer` has it from a registry. */
+function installedPackage(name: string, importer: string): string | undefined {
   const [, wanted, path] = BARE.exec(name) ?? [];
-  for (const folder of foldersAbove(file)) {
-    const isInstalled = folder.endsWith(`/node_modules/${wanted}/`);
-    if (!isInstalled && !new URL("..", folder).href.endsWith(`/${wanted}/`)) continue;
+  for (const above of importer.startsWith("file:") ? foldersAbove(importer) : []) {
+    const folder = `${above}node_modules/${wanted}/`;
     const manifest = manifestIn(folder);
-    if (manifest === undefined || !(isInstalled || folder.endsWith(`/${manifest.version}/`))) continue;
-    const specifier = `npm:${manifest.name}@${manifest.version}${path}`;
-    // On Deno, an import map may have given `name` another path inside the package.
-    const resolved = runtime.name === "Deno" ? tryResolveHere(specifier) : undefined;
-    return resolved?.startsWith("file:") === true && resolved !== file ? undefined : specifier;
+    if (manifest === undefined) continue;
+    // A link to a folder elsewhere is a local package, which no registry has.
+    const real = pathToFileURL(process.getBuiltinModule("node:fs").realpathSync(new URL(folder))).href;
+    return real.includes("/node_modules/") ? `npm:${manifest.name}@${manifest.version}${path}` : undefined;
   }
   return undefined;
+}
+
+/** Returns the `npm:` specifier for `name`, if it resolves to `file` in Deno's cache of packages. */
+function cachedPackage(name: string, file: string): string | undefined {
+  const [, wanted, path] = BARE.exec(name) ?? [];
+  const [, version] = /^(\d+\.\d+\.\d+[^/]*)\//.exec(file.split(`/${wanted}/`, 2)[1] ?? "") ?? [];
+  const specifier = `npm:${wanted}@${version}${path}`;
+  return version !== undefined && tryResolveHere(specifier) === file ? specifier : undefined;
 }
 
 function manifestIn(folder: string): { readonly name: string; readonly version: string } | undefined {

@@ -4,6 +4,8 @@
 
 import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
 import { version } from "acorn";
+import { pathToFileURL } from "node:url";
+import { resolveInProgram } from "../../client/functions/program_imports.ts";
 import { Scheduler, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
 
@@ -77,4 +79,19 @@ Deno.test("A program's imports reach a worker that lacks its files and its impor
   assertMatch(circular, /imports the main module|top-level await/);
   assertMatch(stale, /edited\.ts" has changed since this program started/);
   assertMatch(own, /\n {2}closure\(\{ two \}, own\)\n/);
+});
+
+Deno.test("A package in node_modules is named by its installed version, unless it links to a local folder", async () => {
+  const folder = await Deno.realPath(await Deno.makeTempDir({ prefix: "program-imports-" }));
+  await using _folder = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
+  for (const [path, name] of [["node_modules/alias", "@real/name"], ["local", "linked"]]) {
+    await Deno.mkdir(`${folder}/${path}`, { recursive: true });
+    await Deno.writeTextFile(`${folder}/${path}/package.json`, JSON.stringify({ name, version: "1.2.3" }));
+  }
+  await Deno.symlink(`${folder}/local`, `${folder}/node_modules/linked`, { type: "dir" });
+  const importer = pathToFileURL(`${folder}/src/main.js`).href;
+  assertEquals(
+    ["alias/sync", "linked", "absent"].map((name) => resolveInProgram(name, importer)),
+    ["npm:@real/name@1.2.3/sync", undefined, undefined],
+  );
 });
