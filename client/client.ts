@@ -272,12 +272,13 @@ export class Client implements Submitter, AsyncDisposable {
    * Runs `fn(...args)` on a worker and returns a Future immediately. All tasks that are submitted in one
    * event-loop turn are sent together.
    *
-   * `fn` is sent as source code: it can use its arguments and globals, but no variables from the enclosing
-   * scope. `args` can contain Futures at any depth; the function receives their values. The same function
-   * with the same arguments is one task, as long as a client holds a Future of it. For functions that are
-   * random or have side effects, use `client.with({ pure: false })`.
+   * `fn` is sent as source code. It can use its arguments, globals, the outer variables that `closure` names,
+   * and, if the program imports it from a module, everything in that module. `args` can contain Futures at
+   * any depth; the function receives their values. The same function with the same arguments is one task, as
+   * long as a client holds a Future of it. For functions that are random or have side effects, use
+   * `client.with({ pure: false })`.
    *
-   * @throws {TypeError} If `fn` uses a variable from the enclosing scope, or can't be sent.
+   * @throws {TypeError} If `fn` uses any other outer variable, or can't be sent.
    * @throws {SerializationError} If an argument can't be serialized; the message has its path.
    * @throws {SchedulerClosed} If the scheduler is gone or this client is closed.
    */

@@ -192,7 +192,7 @@ adviseAgainstSending(
  *
  * @param fn A function that can be sent to workers, as for {@linkcode Client.submit}.
  * @param options Options for the tasks. They override those of the client that submits them.
- * @throws {TypeError} If `fn` uses a variable from the enclosing scope, or can't be sent.
+ * @throws {TypeError} If `fn` can't be sent.
  */
 export function delayed<P extends readonly unknown[], R>(
   fn: (...args: P) => R,
