@@ -1,7 +1,8 @@
 /**
  * Checks architecture rules that the compiler does not: imports go only down the layer table of
  * `docs/architecture.md` and form no cycle; pure folders use no Deno, Node or clock API; no type is `any`; no
- * array is spread into `push`; comments and documents are at most 110 columns wide.
+ * array is spread into `push`; comments and documents are at most 110 columns wide; only the owners of
+ * memory force garbage collection.
  *
  * Run with `deno task test arch`.
  *
@@ -54,7 +55,12 @@ const rules: Rules = {
     { folder: "internal/syntax", imports: [], pure: true },
     { folder: "internal", imports: [] },
   ],
-  pureFiles: ["internal/assert.ts", "internal/collections/heap.ts", "internal/units.ts"],
+  pureFiles: [
+    "internal/assert.ts",
+    "internal/collections/heap.ts",
+    "internal/memory/policy.ts",
+    "internal/units.ts",
+  ],
   needDeno: [
     "deploy",
     "launcher",
@@ -72,6 +78,14 @@ const rules: Rules = {
     "comm/transport/tcp.ts",
   ],
   unpublished: ["tests", "tools", "vendor", "examples", "bench"],
+  importers: {
+    // Only the memory governor and the client's one rule force garbage collection.
+    "internal/v8/garbage_collection.ts": [
+      "worker/memory/governor.ts",
+      "worker/executor/guest/memory/thread_governor.ts",
+      "client/futures/garbage_collector.ts",
+    ],
+  },
 };
 
 /** The page that describes the layers. */

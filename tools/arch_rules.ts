@@ -34,6 +34,8 @@ export interface Rules {
   readonly needDeno: readonly string[];
   /** Folders that published code must not import; they may import anything. */
   readonly unpublished: readonly string[];
+  /** For some files, the only published files that may import them. */
+  readonly importers?: Readonly<Record<string, readonly string[]>>;
 }
 
 interface Import {
@@ -202,6 +204,10 @@ function direction(path: string, imports: readonly Import[], layer: Layer, rules
     if (inAny(to, rules.unpublished)) {
       found.push(`${path}:${line}: imports ${to}, which is not published`);
       continue;
+    }
+    const importers = rules.importers?.[to];
+    if (importers?.includes(path) === false) {
+      found.push(`${path}:${line}: only ${importers.join(", ")} may import ${to}`);
     }
     const home = layerOf(to, rules);
     if (to === "deno.json" || home === layer || (home !== undefined && layer.imports.includes(home.folder))) {

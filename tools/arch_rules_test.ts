@@ -38,6 +38,13 @@ Deno.test("findings reports an import that goes up the table", () => {
   );
 });
 
+Deno.test("findings reports an import of a file that is reserved for other files", () => {
+  const files = ["top/a.ts", "top/b.ts"].map((path) => ({ path, text: `import "../low/gc.ts";` }));
+  assertEquals(findings(files, { ...rules, importers: { "low/gc.ts": ["top/a.ts"] } }), [
+    "top/b.ts:1: only top/a.ts may import low/gc.ts",
+  ]);
+});
+
 Deno.test("findings reports an array that is spread into push", () => {
   const text = "const all = [...some];\nall.push(1, ...more);";
   assertEquals(check({ "low/b.ts": text, "low/b_test.ts": text }), [

@@ -97,6 +97,7 @@ export async function startWorkerShell(
       ...executorSettings(settings),
       localCluster: options.localCluster,
       memoryBytes: memory?.limit ?? 0,
+      parking: memory?.parking,
       scheduler: comm.peerAddress,
       clientSettings: taskClientSettings(config),
       startProxy: (answer, permissions) =>

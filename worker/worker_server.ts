@@ -50,7 +50,7 @@ import { reasonToExit } from "./registration/exit_on_stuck_threads.ts";
 import { type LeaveOptions, moveResults } from "./registration/retirement.ts";
 import type { WorkerMemory } from "./memory/worker_memory.ts";
 import type { Store } from "./memory/store.ts";
-import { processUsage, usageWith } from "./monitoring/heartbeat_metrics.ts";
+import { usageWith } from "./monitoring/heartbeat_metrics.ts";
 import { ActorRoutes } from "./actors/actor_routes.ts";
 import { defaultActorThreads } from "./actors/actor_threads.ts";
 import { Actors } from "./actors/actors.ts";
@@ -210,6 +210,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       nthreads: this.nthreads,
       ...resources.settings.state,
       ...resources.memory?.transferLimits(resources.settings.state.transferMessageBytesLimit),
+      ...this.#nanny !== null && resources.memory?.inputLimit,
     });
     this.#actors = new Actors({
       clock: platform.clock,
@@ -235,6 +236,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       clock: platform.clock,
       state: this.#state,
       store: this.#store,
+      memory: resources.memory,
       scope: this.#scope,
       executor,
       actors: this.#actors,
@@ -400,11 +402,9 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#heartbeats.start(reply);
     await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
     this.#sendStatus("running"); // the scheduler sends tasks from now on
-    this.#memory?.watch({
-      hasNanny: this.#nanny !== null,
-      used: () => processUsage().memory,
+    this.#memory?.watch(this.#nanny !== null, {
       isBusy: () => Object.keys(this.driver.executing()).length > 0,
-      onLowMemory: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
+      askThreads: (isTight) => [this.#executor, this.#actors].forEach((some) => some.collectGarbage(isTight)),
       onPause: (isPaused) => this.#status.setLowMemory(isPaused),
     });
   }
@@ -510,7 +510,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Called by the executor with the outcomes of finished tasks. */
   onOutcomes(batch: readonly ExecutionOutcome[]): void {
     this.driver.onOutcomes(batch);
-    this.#memory?.noteResults(sum(batch, (one) => one.kind === "success" ? one.result.nbytes : 0));
+    this.#memory?.governor.noteResults(sum(batch, (one) => one.kind === "success" ? one.result.nbytes : 0));
   }
 
   /** Called when a task secedes to wait for other tasks. */

@@ -61,22 +61,26 @@ Deno.test("GcTrigger sums small results, and checks only a few of their keys", (
   assertEquals([collectionsOf(true), collectionsOf(false)], [1, 0]);
 });
 
-Deno.test("GcTrigger frees a loop's earlier results, even if the program creates little garbage", async () => {
-  const program = `import { LocalCluster } from "${import.meta.resolve("../../mod.ts")}";
+Deno.test("GcTrigger frees a loop's earlier results, unless a setting turns it off", async () => {
+  const program = `import { Client, Config, LocalCluster } from "${import.meta.resolve("../../mod.ts")}";
     await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, processes: true });
-    await using client = await cluster.connectClient();
-    const futures = [];
-    const add = async (i) => {
-      futures.push(client.submit((i) => new Uint8Array(2 ** 25 + i), i));
-      await futures.at(-1).exception();
-    };
-    for (let i = 0; i < 3; i++) await add(i);
-    gc(); // so that V8 would not collect by itself
-    futures.length = 0;
-    await add(3);
-    const held = async () => Object.values(await client.hasWhat()).flat().length;
-    for (let i = 0; i < 100 && await held() === 4; i++) await new Promise((go) => setTimeout(go, i * 5));
-    console.log(String(await held() < 4));`;
+    for (const collects of [false, true]) {
+      const config = new Config().with({ "distributed.client.collect-garbage": collects }, "a test");
+      await using client = await Client.connect(cluster.schedulerAddress, { security: cluster.security, config });
+      const futures = [];
+      const add = async (i) => {
+        futures.push(client.submit((i) => new Uint8Array(2 ** 25 + i), i, collects));
+        await futures.at(-1).exception();
+      };
+      for (let i = 0; i < 3; i++) await add(i);
+      gc(); // so that V8 would not collect by itself
+      futures.length = 0;
+      await add(3);
+      const held = async () => Object.values(await client.hasWhat()).flat().length;
+      const polls = collects ? 100 : 10;
+      for (let i = 0; i < polls && await held() === 4; i++) await new Promise((go) => setTimeout(go, i * 5));
+      console.log(String(await held() < 4));
+    }`;
   const { stdout, stderr } = await runToEnd({
     command: [
       Deno.execPath(),
@@ -85,5 +89,5 @@ Deno.test("GcTrigger frees a loop's earlier results, even if the program creates
       program,
     ],
   });
-  assertEquals(stdout, "true\n", stderr);
+  assertEquals(stdout, "false\ntrue\n", stderr);
 });

@@ -54,6 +54,8 @@ export interface SessionSettings {
   readonly largeBytes: number;
   /** Whether the client may transfer data to and from workers directly. */
   readonly isDirect: boolean;
+  /** Whether the client triggers garbage collection to free the results of dropped Futures. */
+  readonly collectsGarbage: boolean;
   /** Configuration. */
   readonly config: Config;
   /** Clock, ids and network. */
@@ -90,6 +92,8 @@ export async function connectAndRegister(
   if (place === undefined) throw wrongArgument("A client needs the address of a scheduler");
   const largeBytes = config.bytes("distributed.admin.large-graph-warning-threshold") ?? 10e6;
   const isDirect = options.directToWorkers ?? config.boolean("distributed.client.direct-to-workers") ?? true;
+  const collectsGarbage = config.boolean("distributed.client.collect-garbage") !== false &&
+    platform.isSimulated !== true;
   using search = new SchedulerSearch(place, {
     signal: options.signal,
     timeout: options.timeout ?? links.timeout ?? CONNECT_TIMEOUT,
@@ -105,7 +109,7 @@ export async function connectAndRegister(
     hasReached,
   });
   const registration = { name, client: first.client, task, reconnectMs, ticket: ticketOf(first.start) };
-  const limits = { heartbeatMs, largeBytes };
+  const limits = { heartbeatMs, largeBytes, collectsGarbage };
   const settings = { registration, links, hasHeartbeatThread, ...limits, isDirect, config, platform };
   return { first, settings };
 }

@@ -32,11 +32,8 @@ export interface DriverParts {
   readonly clock: Clock;
   /** The initial connection to the scheduler. */
   readonly connection: MessageSink;
-  /**
-   * Whether the client runs in a simulation with virtual time. If true, the driver never triggers garbage
-   * collection.
-   */
-  readonly isSimulated?: boolean | undefined;
+  /** Whether to trigger garbage collection, which frees the results of dropped Futures. Default: true. */
+  readonly collectsGarbage?: boolean;
 }
 
 /** The sending side of the connection to the scheduler. */
@@ -71,8 +68,10 @@ export class Driver {
   #deadline = Infinity;
   #cancelTimer: (() => void) | undefined;
 
-  constructor({ state, clock, connection, isSimulated }: DriverParts) {
-    this.#forgotten = isSimulated ? undefined : new GcTrigger((key) => state.get(key)?.status === "finished");
+  constructor({ state, clock, connection, collectsGarbage = true }: DriverParts) {
+    this.#forgotten = collectsGarbage
+      ? new GcTrigger((key) => state.get(key)?.status === "finished")
+      : undefined;
     this.#state = state;
     this.#clock = clock;
     this.connection = connection;

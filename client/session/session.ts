@@ -144,7 +144,7 @@ export class Session implements FutureOwner {
       state: parts.makeState({ client, heartbeat, now: clock.now(), sendsAcks, mayResume }),
       clock,
       connection: this.#connection,
-      isSimulated: platform.isSimulated,
+      collectsGarbage: parts.collectsGarbage,
     });
     const fetcher = new ResultFetcher(pool, scheduler, platform, this.routes);
     this.#values = new TaskValues(this, this.#driver, fetcher);

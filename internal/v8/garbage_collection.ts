@@ -1,6 +1,8 @@
 /**
- * Triggers garbage collection (GC). V8 collects only when it allocates, and a paused worker allocates almost
- * nothing: the values that it has dropped would never be freed, and it would stay paused.
+ * Triggers garbage collection (GC), for the few modules that `tools/arch.ts` allows to.
+ *
+ * V8 collects only when it allocates, and a paused worker allocates almost nothing: the values that it has
+ * dropped would never be freed, and it would stay paused.
  *
  * A synchronous GC blocks a thread that holds 100,000 results for 250 ms. V8 can also collect incrementally,
  * but starts doing so only after much allocation. So this module allocates a large buffer and releases it at
@@ -22,8 +24,8 @@ const SYNC_COOL_DOWN = 20;
 const INCREMENTAL_COOL_DOWN = 4;
 /** Heaps below this size in bytes are collected synchronously. Deno then collects twice, in about 50 ms. */
 const SMALL_HEAP_BYTES = 16 * 2 ** 20;
-/** Heap size in bytes below which a paused worker collects synchronously. */
-const SMALL_HEAP_BYTES_PAUSED = 3 * SMALL_HEAP_BYTES;
+/** Heap size in bytes below which an infinitely urgent GC is synchronous. */
+const SMALL_HEAP_BYTES_URGENT = 3 * SMALL_HEAP_BYTES;
 /**
  * Size of the trigger buffer, as a fraction of the heap limit. That usually starts a GC; if not, the size is
  * doubled.
@@ -72,9 +74,12 @@ export function coolDownAfter(took: number, times: number, urgency: number): num
  * Triggers a GC in this thread, synchronous or incremental. Does nothing during the cool-down of the last
  * one.
  *
- * @param urgency Divisor of the cool-down.
+ * @param urgency Divisor of the cool-down. With `Infinity`, a heap of moderate size is collected at once,
+ * because an incremental GC can take two seconds.
  */
 export function collectGarbage(urgency = 1): void {
+  const isQuick = urgency === Infinity && getHeapStatistics().used_heap_size < SMALL_HEAP_BYTES_URGENT;
+  if (isQuick) return collectGarbageSync();
   const now = systemClock.now();
   if (now < (incremental?.until ?? last.ended + coolDownAfter(last.took, last.times, urgency))) return;
   const heap = getHeapStatistics();
@@ -95,16 +100,6 @@ export function collectGarbage(urgency = 1): void {
     new ArrayBuffer(incremental.bytes).transfer(0);
   } catch { // the allocation failed, which made V8 run a synchronous GC
   }
-}
-
-/**
- * Runs a synchronous GC if the heap is small, and returns whether it did. That frees memory sooner than an
- * incremental GC, which can take two seconds.
- */
-export function collectIfQuick(): boolean {
-  if (getHeapStatistics().used_heap_size >= SMALL_HEAP_BYTES_PAUSED) return false;
-  collectGarbageSync();
-  return true;
 }
 
 /** Runs a synchronous GC, however long it takes. */

@@ -7,6 +7,7 @@
 
 import { Slab } from "../../internal/v8/slab.ts";
 import { ndarrayHeader } from "./python/numpy.ts";
+import type { SlicedPayload } from "../msgpack/sliced_payload.ts";
 import { Serialized, type SerializedHeader } from "../msgpack/serialized.ts";
 
 /**
@@ -38,11 +39,16 @@ const BYTES_CLASS = Uint8Array.from([
 ]);
 
 const PLAIN_HEADER: SerializedHeader = Object.freeze({ "serializer": "msgpack", "num-sub-frames": 1 });
+/** The header of the kind `javascript`. */
+export const JAVASCRIPT_HEADER: SerializedHeader = Object.freeze({
+  "serializer": "javascript",
+  "num-sub-frames": 1,
+});
 
 /** Headers that are the same for every frame, by kind. */
 const FIXED_HEADERS: readonly SerializedHeader[] = [
   PLAIN_HEADER,
-  Object.freeze({ "serializer": "javascript", "num-sub-frames": 1 }),
+  JAVASCRIPT_HEADER,
   Object.freeze({
     "sub-header": Object.freeze({}),
     "type": "bytes",
@@ -99,7 +105,7 @@ export function kindOfArray(className: string): number | undefined {
 }
 
 /** Returns the number that can replace a payload's header; undefined if the full header must be sent. */
-export function kindOf({ header, frames }: Serialized): number | undefined { // hot: per task
+export function kindOf({ header, frames }: Serialized | SlicedPayload): number | undefined { // hot: per task
   if (frames.length !== 1) return undefined;
   if (header === PLAIN_HEADER) return PayloadKind.plain;
   if (header["serializer"] !== "msgpack") return kinds.get(header);

@@ -16,14 +16,22 @@ import { decodeMsgpack } from "../msgpack/decode.ts";
 import { typedArrayOf } from "./python/numpy.ts";
 import { unpackerOf } from "./python/msgpack_in_pickle.ts";
 import { joinBytes, joinFrames, ownBytes, sharedBytes } from "../framing/payload_shards.ts";
-import { fromInline, isMarked, kindOfArray, PayloadKind, payloadOfKind } from "./payload_kinds.ts";
+import {
+  fromInline,
+  isMarked,
+  JAVASCRIPT_HEADER,
+  kindOfArray,
+  PayloadKind,
+  payloadOfKind,
+} from "./payload_kinds.ts";
 import { decodePickle } from "../pickle/decode.ts";
 import { encodePlain, encodeUnlessTable } from "../msgpack/plain_encode.ts";
 import { type KnownObjects, plainFromPython } from "./python/convert.ts";
 import { SerializationError, Serialized, type SerializedHeader } from "../msgpack/serialized.ts";
 import { isStoredView, markStored } from "./clone/shared_result_views.ts";
-import { encodeClone, isBuiltinView, viewName } from "./clone/encode.ts";
+import { encodeCloneInSlices, isBuiltinView, viewName } from "./clone/encode.ts";
 import { decodeClone, decodeCloneWithViews } from "./clone/decode.ts";
+import { SlicedPayload } from "../msgpack/sliced_payload.ts";
 import { seemsToSuitColumns } from "../msgpack/columnar_heuristics.ts";
 
 export { SerializationError };
@@ -41,19 +49,32 @@ export function bytesPayload(bytes: Uint8Array): Serialized {
  * @throws {SerializationError} If a part of it can't be serialized; the error has its path.
  */
 export function serializeValue(value: unknown, path = "value"): Serialized {
-  const encoded = encodeData(value, false);
-  if (encoded instanceof Uint8Array) return payloadOfKind(PayloadKind.plain, encoded);
-  return encoded ?? otherPayload(value, path);
+  return joined(serializeInSlices(value, path, true));
 }
 
 /** Like {@linkcode serializeValue}, but plain data is always MessagePack, which Python reads directly. */
 export function serializeWithoutColumns(value: unknown, path = "value"): Serialized {
-  const frame = encodePlain(value);
-  return frame === undefined ? otherPayload(value, path) : payloadOfKind(PayloadKind.plain, frame);
+  return joined(serializeInSlices(value, path, false));
 }
 
-function otherPayload(value: unknown, path: string): Serialized {
-  return (ArrayBuffer.isView(value) ? viewPayload(value) : undefined) ?? clonePayload(value, path);
+/**
+ * Like {@linkcode serializeValue}, but does not yet copy the small buffers of a value that has many.
+ *
+ * @param usesColumns If false, the format is that of {@linkcode serializeWithoutColumns}.
+ */
+// hot: per task
+export function serializeInSlices(
+  value: unknown,
+  path: string,
+  usesColumns: boolean,
+): Serialized | SlicedPayload {
+  const encoded = usesColumns ? encodeData(value, false) : encodePlain(value);
+  if (encoded instanceof Uint8Array) return payloadOfKind(PayloadKind.plain, encoded);
+  return encoded ?? (ArrayBuffer.isView(value) ? viewPayload(value) : undefined) ?? clonePayload(value, path);
+}
+
+function joined(payload: Serialized | SlicedPayload): Serialized { // hot: per task
+  return payload instanceof SlicedPayload ? payload.join((bytes) => new Uint8Array(bytes)) : payload;
 }
 
 /** Returns a MessagePack frame of plain data, or a columnar payload; undefined if neither format fits. */
@@ -79,13 +100,14 @@ function bufferIfUsual(view: ArrayBufferView): ArrayBuffer | undefined {
   return buffer instanceof ArrayBuffer && !buffer.detached && isBuiltinView(view) ? buffer : undefined;
 }
 
-function clonePayload(value: unknown, path: string, addressOf?: AddressOf): Serialized {
-  const { body, buffers } = encodeClone(value, path, { addressOf });
-  if (buffers.length === 0) return payloadOfKind(PayloadKind.javascript, body);
-  return new Serialized({ "serializer": "javascript", "num-sub-frames": 1 + buffers.length }, [
-    body,
-    ...buffers,
-  ]);
+function clonePayload(value: unknown, path: string, addressOf?: AddressOf): Serialized | SlicedPayload {
+  const { body, buffers } = encodeCloneInSlices(value, path, { addressOf });
+  const header = buffers.length === 0
+    ? JAVASCRIPT_HEADER
+    : { "serializer": "javascript", "num-sub-frames": 1 + buffers.length };
+  return body instanceof Uint8Array
+    ? new Serialized(header, [body, ...buffers])
+    : new SlicedPayload(header, [body, ...buffers]);
 }
 
 /**
@@ -255,7 +277,7 @@ function missing(): never {
  * `args[1].rows[3]`.
  */
 export function serializeArguments(args: readonly unknown[], addressOf?: AddressOf): Uint8Array | Serialized {
-  return encodeData(args, true) ?? clonePayload(args, "args", addressOf); // hot: per task
+  return encodeData(args, true) ?? joined(clonePayload(args, "args", addressOf)); // hot: per task
 }
 
 /**

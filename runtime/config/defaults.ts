@@ -109,6 +109,7 @@ export const DEFAULTS: ConfigSection = {
       },
     },
     client: {
+      "collect-garbage": true, // not a Dask setting
       "direct-to-workers": null,
       heartbeat: "5s",
       preload: [],

@@ -248,9 +248,9 @@ export class ActorThreads {
     this.#ending.add(() => thread.starting.then((executor) => executor.close(), () => {}));
   }
 
-  /** Triggers a garbage collection in every actor thread. */
-  collectGarbage(): void {
-    for (const { executor } of [...this.#own, ...this.#shared]) executor?.collectGarbage();
+  /** See `Executor.collectGarbage`. */
+  collectGarbage(isTight: boolean): void {
+    for (const { executor } of [...this.#own, ...this.#shared]) executor?.collectGarbage(isTight);
   }
 
   /** Stops all threads. Idempotent. */

@@ -6,7 +6,7 @@
  */
 
 import { orAborted } from "../../internal/async/deadline.ts";
-import { noteDropped } from "../../internal/v8/shared_memory.ts";
+import { processLedger } from "../../internal/memory/ledger.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { sizeOf } from "../../protocol/messages/requests/actor_handles.ts";
@@ -206,7 +206,7 @@ export class Actors implements AsyncDisposable {
     for (const { outcome } of series) { // hot: per call
       if (outcome?.kind !== "success") break;
       replies.push({ status: "OK", result: toInline(outcome.result) ?? outcome.result });
-      noteDropped(outcome.result.nbytes); // the worker does not store method results
+      processLedger.noteDropped(outcome.result.nbytes); // the worker does not store method results
     }
     series.splice(0, replies.length);
     return replies.length > 0 ? replies : await this.#endSeries(key, actor, series.splice(0));
@@ -238,9 +238,9 @@ export class Actors implements AsyncDisposable {
     this.#threads.leave(actor.thread);
   }
 
-  /** Triggers a garbage collection in the actor threads; called when memory is low. */
-  collectGarbage(): void {
-    this.#threads.collectGarbage();
+  /** See `Executor.collectGarbage`. */
+  collectGarbage(isTight: boolean): void {
+    this.#threads.collectGarbage(isTight);
   }
 
   /** Destroys all actors. Idempotent. */

@@ -99,7 +99,7 @@ Deno.test("Actors triggers garbage collection in its threads", async () => {
   let tries = 0;
   do {
     assert(tries++ < 20);
-    actor.actors.collectGarbage();
+    actor.actors.collectGarbage(true);
   } while ((await read(actor.call(["hasGarbage"])))[0]);
 });
 

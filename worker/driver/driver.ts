@@ -18,7 +18,7 @@ import { type StoryEntry, TRANSITION } from "../../internal/machine/story.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
-import type { KeepResults } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { ComputeTask, KeepResults } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { CheckData } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { fromInline, toInline } from "../../protocol/values/payload_kinds.ts";
@@ -37,15 +37,18 @@ import type {
 } from "../executor/executor.ts";
 import { TaskPermissionError } from "../executor/processes/permission_error.ts";
 import { RECYCLED_BYTES_MIN } from "../../internal/v8/shared_memory.ts";
+import { SIGNIFICANT_BYTES } from "../../internal/memory/policy.ts";
 import { withoutFrames } from "../../internal/v8/stack_filter.ts";
 import { FineMetrics } from "./fine_metrics.ts";
 import { ScatteredValues, type ScatterSender } from "./scattered_values.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "../state/instruction.ts";
 import type { Stimulus } from "../state/stimulus.ts";
 import type { WorkerState } from "../state/worker_state.ts";
-import { detachedCopy } from "../memory/copy_from_message.ts";
+import { detachedCopy, withWholeFrames } from "../memory/copy_from_message.ts";
 import type { Recycler } from "../memory/buffer_recycler.ts";
 import type { Store } from "../memory/store.ts";
+import type { WorkerMemory } from "../memory/worker_memory.ts";
+import { refusalOf } from "./task_admission.ts";
 import { TaskInputs, type Values } from "./task_inputs.ts";
 import type { WorkerSettings } from "./options.ts";
 import type { TaskSpans } from "./task_spans.ts";
@@ -71,6 +74,8 @@ export interface WorkerDriverParts {
   readonly state: WorkerState;
   /** Stores results. */
   readonly store: Store;
+  /** Admits tasks and fetches. Default: there is no memory limit. */
+  readonly memory?: Pick<WorkerMemory, "limit" | "governor" | "inputParking"> | undefined;
   /** Fetches results from peers. */
   readonly peers: PeerData;
   /** Runs transfers and disk reads, and aborts them when the worker closes. */
@@ -104,6 +109,8 @@ export class WorkerDriver {
   /** Function hashes of tasks from Dask's Python scheduler, keyed by their opaque run spec. */
   readonly #packedFunctions = new WeakMap<object, NativeSpec[0]>();
   readonly #inputs: TaskInputs;
+  /** Whether small inputs are in memory twice while a task has them, even if there is no room for that. */
+  readonly #copiesInputs: boolean;
   readonly #recycler: Recycler | undefined;
   readonly #scattered: ScatteredValues;
   /**
@@ -132,7 +139,10 @@ export class WorkerDriver {
     this.#parts = parts;
     this.executor = parts.executor;
     this.bandwidth = parts.settings.bandwidth;
-    this.#inputs = new TaskInputs(parts.store, parts.scope);
+    const hasThreads = parts.executor.isSandbox !== true;
+    const parking = hasThreads ? parts.memory?.inputParking() : undefined;
+    this.#inputs = new TaskInputs(parts.store, parts.scope, parking);
+    this.#copiesInputs = hasThreads && parking === undefined;
     this.#recycler = parts.executor.takesSpares === true ? parts.store.recycler : undefined;
     this.#scattered = new ScatteredValues({
       clock: parts.clock,
@@ -163,6 +173,19 @@ export class WorkerDriver {
       this.close(); // continuing with a wrong state would give wrong results
       this.#parts.onFailure(error);
     }
+  }
+
+  /** Returns whether a task may fit in memory. If not, reports its failure to the scheduler. */
+  admits(task: ComputeTask): boolean { // hot: per task
+    const { memory, state, stream } = this.#parts;
+    const refusal = memory && refusalOf(task, memory.governor.capacity, memory.limit, this.#copiesInputs);
+    if (refusal === undefined || this.#parts.store.has(task.key) || state.executingTask(task.key)) {
+      return true;
+    }
+    this.failedRuns++;
+    logger.error(refusal.exception_text);
+    stream.send(refusal, false);
+    return false;
   }
 
   /** Calls `onTransition`, which must not throw, with each transition from now on. */
@@ -515,7 +538,10 @@ export class WorkerDriver {
     return spec && (isNative(spec) ? spec[0] : this.#packedFunctions.get(spec));
   }
 
-  async #gather({ worker, keys }: GatherDep, signal: AbortSignal): Promise<void> {
+  async #gather({ worker, keys, totalNbytes }: GatherDep, signal: AbortSignal): Promise<void> {
+    if (totalNbytes >= SIGNIFICANT_BYTES) {
+      await this.#parts.memory?.governor.admissions.pass(totalNbytes, (room) => room);
+    }
     const stimulus_id = this.stimulusId("gather-dep");
     const startedAt = this.now();
     let stimulus: Stimulus;
@@ -566,17 +592,22 @@ export class WorkerDriver {
 function requestOf(
   { key, run_id, attempt, timeout, permissions }: Execute,
   spec: NativeSpec,
-  dependencies: Values,
+  { values: dependencies, parked }: Values,
   traceparent: string | undefined,
 ): ExecutionRequest {
-  const [functionHash, args, references, carried] = spec;
+  const [functionHash, given, references, carried] = spec;
+  // Threads can share a large frame only if it is in one piece.
+  const args = given instanceof Uint8Array ? given : withWholeFrames(given);
   const request = { key, runId: run_id, attempt, functionHash, args, references, dependencies, carried };
-  if (timeout === Infinity && permissions === null && traceparent === undefined) return request;
+  if (timeout === Infinity && permissions === null && traceparent === undefined && parked === undefined) {
+    return request;
+  }
   return {
     ...request,
     ...timeout < Infinity && { timeout: Math.round(timeout * 1e6) / 1e3 },
     ...permissions !== null && { permissions },
     ...traceparent !== undefined && { traceparent },
+    ...parked !== undefined && { parked },
   };
 }
 

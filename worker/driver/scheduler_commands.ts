@@ -7,7 +7,11 @@
 
 import { unreachable } from "../../internal/assert.ts";
 import type { Address, RawMessage, WorkerStatus } from "../../protocol/messages/types/field_validators.ts";
-import { type KeepResults, parseWorkerCommand } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import {
+  type ComputeTask,
+  type KeepResults,
+  parseWorkerCommand,
+} from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Executor } from "../executor/executor.ts";
 import type { Stimulus } from "../state/stimulus.ts";
 import type { TaskSpans } from "./task_spans.ts";
@@ -18,6 +22,8 @@ export interface CommandTarget {
   readonly executor: Pick<Executor, "addFunction" | "removeFunctions">;
   /** Creates tracing spans for tasks; undefined if tracing is off. */
   readonly spans?: Pick<TaskSpans, "stampArrival"> | undefined;
+  /** Returns whether a task may fit in memory, and fails it otherwise. Default: all tasks do. */
+  admits?(task: ComputeTask): boolean;
   /** Passes stimuli to the state machine. */
   handle(stimuli: readonly Stimulus[]): void;
   /** Stores results that the scheduler sent. */
@@ -60,7 +66,7 @@ export class Commands {
     for (const command of batch) { // hot: per task
       switch (command.op) {
         case "compute-task":
-          stimuli.push(spans?.stampArrival(command) ?? command);
+          if (this.#driver.admits?.(command) !== false) stimuli.push(spans?.stampArrival(command) ?? command);
           break;
         case "free-keys":
         case "recall-tasks":

@@ -14,20 +14,26 @@ import type { Held, Store } from "../memory/store.ts";
 import type { Execute } from "../state/instruction.ts";
 
 /** Inputs of one task. */
-export type Values = Held["values"];
+export type Values = Pick<Held, "values" | "parked">;
 
-const NONE: Values = [];
+const NONE: Values = { values: [] };
 
 /** Holds the inputs of the tasks that are in the executor, or that are waiting for a disk read. */
 export class TaskInputs {
   readonly #store: Store;
   readonly #scope: AsyncTaskGroup;
+  readonly #parking: Pick<Store, "take"> | undefined;
   readonly #held = new KeyTable<Key, Held>();
   /** Tasks whose inputs are being read from disk. */
   readonly #awaited = new StringMap<Key, Execute>();
 
-  /** Takes inputs from `store`. Disk reads run in `scope`, which receives their errors. */
-  constructor(store: Store, scope: AsyncTaskGroup) {
+  /**
+   * Takes inputs from `store`. Disk reads run in `scope`, which receives their errors.
+   *
+   * @param parking Takes the inputs of tasks from `store`, and may park them. Default: none are parked.
+   */
+  constructor(store: Store, scope: AsyncTaskGroup, parking?: Pick<Store, "take">) {
+    this.#parking = parking;
     this.#store = store;
     this.#scope = scope;
   }
@@ -39,7 +45,7 @@ export class TaskInputs {
    */
   take(execute: Execute, onRead: (values: Values | undefined) => void): Values | undefined { // hot: per task
     if (execute.dependencies.length === 0) return NONE;
-    const taken = this.#store.take(execute.dependencies);
+    const taken = (this.#parking ?? this.#store).take(execute.dependencies);
     if (!(taken instanceof Promise)) return this.#hold(execute, taken);
     this.#awaited.set(execute.key, execute);
     this.#scope.add(() => this.#await(execute, taken, onRead));
@@ -72,7 +78,7 @@ export class TaskInputs {
       return `Task "${key}" needs "${missing.join(`", "`)}", which this worker does not have`;
     });
     this.#held.set(key, held);
-    return held.values;
+    return held;
   }
 
   /** Stops waiting for a task's inputs. Returns its `execute` instruction if it was waiting. */

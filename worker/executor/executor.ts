@@ -68,6 +68,8 @@ export interface ExecutionRequest {
    * {@linkcode ExecutionSuccess.isSelfContained}.
    */
   readonly spares?: readonly Uint8Array[];
+  /** Dependencies that are in a file, and have empty frames here. Only threads take them. Default: none. */
+  readonly parked?: ParkedInputs;
 }
 
 /** A task returned. */
@@ -201,8 +203,12 @@ export interface Executor extends AsyncDisposable {
   removeFunctions(hashes: readonly FunctionHash[]): void;
   /** Returns the sampled call tree of the tasks; undefined if profiling is off. */
   stacks?(asked: Profiled): Profile | undefined;
-  /** Triggers garbage collection in idle threads. Called under memory pressure. */
-  collectGarbage(): void;
+  /**
+   * Tells idle threads that the memory governor collects garbage, so that they free the same results.
+   *
+   * @param isTight Whether memory is tight. The threads then drop their caches and collect in any case.
+   */
+  collectGarbage(isTight: boolean): void;
   /** Stops the threads. Unfinished requests get no outcome. Idempotent. */
   close(): Promise<void>;
 }
@@ -238,6 +244,22 @@ export interface ConsoleLine {
   readonly level: LineLevel;
   /** The formatted output. */
   readonly text: string;
+}
+
+/** Inputs of a task whose frames are in a file, one after the other. */
+export interface ParkedInputs {
+  /** Path of the file. */
+  readonly path: string;
+  /** For each dependency, the lengths of its frames; empty if it is not in the file. */
+  readonly lengths: readonly (readonly number[])[];
+}
+
+/** Disk space for values that memory can't hold twice; see `guest/memory/parked_result.ts`. */
+export interface Parking {
+  /** A directory that the worker may read and write. */
+  readonly directory: string;
+  /** Maximum bytes of one file; null for no limit. */
+  readonly maxBytes: number | null;
 }
 
 /** Settings of the sampling profiler in executor threads. */
@@ -280,6 +302,8 @@ export interface ExecutorOptions {
   readonly heapBytes?: number;
   /** Bytes of memory that each process that runs tasks may use; 0 for no limit. Default: 0. */
   readonly memoryBytes?: number;
+  /** Where threads may park large results on their way to the worker. Default: nowhere. */
+  readonly parking?: Parking | undefined;
   /** Settings of the sampling profiler, which needs `--allow-sys`. Default: off. */
   readonly sampling?: Sampling | undefined;
   /** Called with outcomes in batches. May call `execute` and `withdraw`. */

@@ -6,7 +6,7 @@
 
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { messageMax } from "../../protocol/values/errors/size_limits.ts";
-import type { ExecutorOptions, Sampling } from "./executor.ts";
+import type { ExecutorOptions, Parking, Sampling } from "./executor.ts";
 
 /**
  * Default limit of a thread's JavaScript heap, in bytes. It is not higher, because V8 takes longer to report
@@ -15,10 +15,6 @@ import type { ExecutorOptions, Sampling } from "./executor.ts";
 const HEAP_BYTES_DEFAULT = 2 * 2 ** 30;
 /** Default grace period: milliseconds that a task gets to stop by itself after a stop request. */
 const GRACE_MS_DEFAULT = 1000;
-/** Fraction of the memory limit that garbage from earlier tasks may take, summed over all threads. */
-const GARBAGE_SHARE = 1 / 8;
-/** Minimum garbage allowance per thread, in bytes. V8's young generation alone can be that large. */
-const GARBAGE_BYTES_MIN = 48 * 2 ** 20;
 
 /** Permissions of tasks in a process. */
 export interface GivenPermissions {
@@ -52,8 +48,8 @@ export interface TaskSettings {
   readonly isIrreplaceable: boolean;
   /** Number of threads or processes that run tasks. */
   readonly nthreads: number;
-  /** Bytes of garbage at which a thread runs a garbage collection between two tasks; 0 for never. */
-  readonly garbageBytes: number;
+  /** Where a thread may park large results; undefined for nowhere. */
+  readonly parking: Parking | undefined;
   /** Maximum length of an error message, in characters. */
   readonly errorLength: number;
   /** Settings of the sampling profiler; undefined if it is off. */
@@ -66,7 +62,6 @@ export interface TaskSettings {
 
 /** Derives the task settings from an executor's options, and fills in defaults. */
 export function settingsOf(options: ExecutorOptions): TaskSettings {
-  const { memoryBytes = 0, nthreads } = options;
   return {
     worker: options.address ?? "" as Address,
     scheduler: options.scheduler ?? "" as Address,
@@ -77,8 +72,8 @@ export function settingsOf(options: ExecutorOptions): TaskSettings {
     validate: options.validate ?? false,
     keepsState: options.keepsState ?? false,
     isIrreplaceable: options.isIrreplaceable ?? false,
-    nthreads,
-    garbageBytes: memoryBytes && Math.max(memoryBytes * GARBAGE_SHARE / nthreads, GARBAGE_BYTES_MIN),
+    nthreads: options.nthreads,
+    parking: options.parking,
     errorLength: messageMax,
     sampling: options.sampling,
     ...options.localCluster !== undefined && { localCluster: options.localCluster },

@@ -17,7 +17,8 @@
 import { newSize } from "../../internal/v8/buffer_sizes.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { KeyTable } from "../../internal/collections/string_hash_table.ts";
-import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../internal/v8/shared_memory.ts";
+import { RECYCLED_BYTES_MIN, sharedMemory } from "../../internal/v8/shared_memory.ts";
+import { type Ledger, processLedger } from "../../internal/memory/ledger.ts";
 import { sum } from "../../internal/sum.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
@@ -44,18 +45,14 @@ export class Recycler {
   /** Sizes of the large frames in each function's last result, if it had any. */
   readonly #sizes = new Map<FunctionHash, readonly number[]>();
   readonly #runs = new KeyTable<Key, Run>();
-  /** Remaining budget, in bytes, for spare buffers lent to tasks. */
-  #budget: number;
+  readonly #ledger: Ledger;
+  readonly #unregister: () => void;
 
-  /** Pools at most `maxBytes` of spare buffers. About `maxBytes` more may be on loan to running tasks. */
-  constructor(clock: Pick<Clock, "timer">, maxBytes: number) {
-    this.#spares = new SpareBuffers(clock, maxBytes);
-    this.#budget = maxBytes;
-  }
-
-  /** Total size of the spare buffers that {@linkcode Recycler.clear} would drop. */
-  get spareBytes(): number {
-    return this.#spares.nbytes;
+  /** The spare buffers, including those lent to tasks, count towards the cache budget of `ledger`. */
+  constructor(clock: Pick<Clock, "timer">, ledger: Ledger = processLedger) {
+    this.#spares = new SpareBuffers(clock, ledger);
+    this.#ledger = ledger;
+    this.#unregister = ledger.register(this.#spares);
   }
 
   /** Counts a new reader of a result: a task, a transfer or a disk write. */
@@ -73,7 +70,7 @@ export class Recycler {
     const spare = nbytes < RECYCLED_BYTES_MIN ? undefined : this.#spares.take(nbytes);
     if (spare === undefined) return sharedMemory(nbytes);
     if (spare.length >= nbytes) return spare.subarray(0, nbytes);
-    noteDropped(spare.length);
+    this.#ledger.noteDropped(spare.length);
     return sharedMemory(newSize([spare], nbytes)).subarray(0, nbytes);
   }
 
@@ -84,11 +81,13 @@ export class Recycler {
 
   /** Called when a result leaves the store's memory. Pools its buffers if it has no readers. */
   release(value: Serialized): void { // hot: per task
-    if (value.nbytes < RECYCLED_BYTES_MIN || this.#readers.get(value) !== 0) return noteDropped(value.nbytes);
+    if (value.nbytes < RECYCLED_BYTES_MIN || this.#readers.get(value) !== 0) {
+      return this.#ledger.noteDropped(value.nbytes);
+    }
     this.#readers.delete(value);
     for (const frame of value.frames) {
       if (frame.length >= RECYCLED_BYTES_MIN) this.#spares.add(new Uint8Array(frame.buffer));
-      else noteDropped(frame.length);
+      else this.#ledger.noteDropped(frame.length);
     }
   }
 
@@ -107,9 +106,8 @@ export class Recycler {
   begin(key: Key, hash: FunctionHash, inputs: Inputs): Uint8Array[] | undefined { // hot: per task
     const sizes = this.#sizes.size === 0 ? undefined : this.#sizes.get(hash);
     if (sizes === undefined && !inputs.some(isLarge)) return undefined;
-    const wanted = this.#budget > 0 ? sizes : undefined;
-    const spares = wanted?.flatMap((nbytes) => this.#spares.take(nbytes) ?? []) ?? [];
-    this.#budget -= sum(spares, ({ length }) => length);
+    const spares = sizes?.flatMap((nbytes) => this.#spares.take(nbytes) ?? []) ?? [];
+    this.#ledger.addCached(sum(spares, ({ length }) => length));
     this.#runs.set(key, { hash, inputs, spareSizes: spares.map(({ length }) => length) });
     return spares;
   }
@@ -129,9 +127,9 @@ export class Recycler {
       : largeFrames(result).map(({ buffer }) => buffer.byteLength);
     const unmatched = [...resultSizes];
     for (const nbytes of run.spareSizes) {
-      this.#budget += nbytes;
+      this.#ledger.addCached(-nbytes);
       const index = unmatched.indexOf(nbytes);
-      if (index < 0) noteDropped(nbytes);
+      if (index < 0) this.#ledger.noteDropped(nbytes);
       else unmatched.splice(index, 1);
     }
     if (result === undefined) return;
@@ -140,15 +138,11 @@ export class Recycler {
     else this.#sizes.delete(run.hash);
   }
 
-  /** Drops the spare buffers, so that the next garbage collection frees them. */
-  clear(): void {
-    this.#spares.clear();
-  }
-
   /** Drops the spare buffers, and forgets the tasks that were still in the executor. */
   close(): void {
-    this.clear();
-    this.#runs.clear();
+    for (const key of [...this.#runs.keys()]) this.end(key, undefined);
+    this.#spares.shed();
+    this.#unregister();
   }
 
   #count(value: Serialized, change: number): void { // hot: per input

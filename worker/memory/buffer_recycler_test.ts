@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
+import { Ledger } from "../../internal/memory/ledger.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { bytesPayload } from "../../protocol/values/serialize.ts";
@@ -18,6 +19,13 @@ const [X, Y] = ["x" as Key, "y" as Key];
 const [MAKE, USE] = ["make" as FunctionHash, "use" as FunctionHash];
 const SMALL = bytesPayload(new Uint8Array(1));
 
+/** Returns the accounts of a process whose caches may take `bytes`. */
+function ledgerOf(bytes: number): Ledger {
+  const ledger = new Ledger();
+  ledger.publish({ limit: 4 * bytes, pauseBytes: Infinity, killBytes: Infinity });
+  return ledger;
+}
+
 function spilling(recycler: Recycler): SpillingStore {
   const openFolder = () => new Promise<never>(() => {}); // spills never complete
   const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
@@ -30,7 +38,7 @@ function isReused<S extends Store>(
   use: (store: S) => unknown,
   isSelfContained = true,
 ): boolean {
-  const recycler = new Recycler(new ManualClock(), Infinity);
+  const recycler = new Recycler(new ManualClock(), ledgerOf(Infinity));
   const store = makeStore(recycler);
   // like a string, it does not fill its buffer
   const result = bytesPayload(sharedMemory(SIZE + 8).subarray(0, SIZE));
@@ -66,7 +74,8 @@ Deno.test("Recycler does not reuse a result that is being written to disk", () =
 async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   const parent = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
   const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
-  const recycler = new Recycler(clock, Infinity);
+  const ledger = ledgerOf(Infinity);
+  const recycler = new Recycler(clock, ledger);
   const parts = { openFolder: () => SpillFolder.create(parent), recycler, scope, clock, onLost() {} };
   const store = stack.use(new SpillingStore({ ...parts, target, maxSpill: 1e9 }));
   stack.use(scope);
@@ -78,7 +87,7 @@ async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   store.set(X, result);
   store.evict(SIZE);
   await scope.idle();
-  return { store, recycler, scope, memory };
+  return { store, recycler, ledger, scope, memory };
 }
 
 Deno.test("Recycler reuses a spilled result's buffer for a disk read", async () => {
@@ -93,25 +102,27 @@ Deno.test("Recycler reuses a spilled result's buffer for a disk read", async () 
 Deno.test("Recycler reuses a result that was read back only when all its readers are done", async () => {
   for (const [target, done, isSpare] of [[1e9, 2, true], [1e9, 1, false], [0, 0, false]] as const) {
     await using stack = new AsyncDisposableStack();
-    const { store, recycler } = await withSpilled(stack, target);
-    for (const { values } of (await Promise.all([store.take([X]), store.take([X])])).slice(0, done)) {
+    const { store, recycler, ledger } = await withSpilled(stack, target);
+    const all = await Promise.all([store.take([X]), store.take([X])]);
+    for (const { values } of all.slice(0, done)) {
       recycler.begin(Y, USE, values);
       recycler.end(Y, SMALL);
     }
+    for (const held of all) held[Symbol.dispose]();
     store.evict(SIZE);
-    assertEquals([store.nbytes.memory, recycler.spareBytes > 0], [0, isSpare], `${done} are done`);
+    assertEquals([store.nbytes.memory, ledger.cached > 0], [0, isSpare], `${done} are done`);
   }
 });
 
 Deno.test("Recycler reuses a result that was read for a task that was withdrawn meanwhile", async () => {
   await using stack = new AsyncDisposableStack();
-  const { store, recycler, scope, memory } = await withSpilled(stack);
+  const { store, ledger, scope, memory } = await withSpilled(stack);
   const inputs = new TaskInputs(store, scope);
   inputs.take({ key: Y, dependencies: [X] } as unknown as Execute, () => {});
   inputs.withdraw(Y);
   await scope.idle();
   store.evict(SIZE);
-  assertEquals(recycler.spareBytes, memory.length);
+  assertEquals(ledger.cached, memory.length);
 });
 
 Deno.test("Recycler allocates an oversized buffer for a read if the spare one is slightly too small", async () => {
@@ -120,8 +131,9 @@ Deno.test("Recycler allocates an oversized buffer for a read if the spare one is
   assertEquals([length, buffer.byteLength], [SIZE + 16, (SIZE + 16) * 17 / 16]);
 });
 
-Deno.test("Recycler lends tasks no more buffers once its limit is reached", () => {
-  const recycler = new Recycler(new ManualClock(), SIZE);
+Deno.test("Recycler counts the buffers that it has lent towards the cache budget", () => {
+  const ledger = ledgerOf(SIZE);
+  const recycler = new Recycler(new ManualClock(), ledger);
   const results = [0, 1].map(() => bytesPayload(sharedMemory(SIZE)));
   for (const result of results) {
     recycler.learn(MAKE, result);
@@ -132,19 +144,20 @@ Deno.test("Recycler lends tasks no more buffers once its limit is reached", () =
     recycler.release(result);
     return recycler.begin(i === 0 ? X : Y, MAKE, [])?.length;
   });
-  recycler.end(X, undefined);
-  assertEquals([...given, recycler.begin(X, MAKE, [])?.length], [1, 0, 1]);
+  assertEquals([...given, ledger.cached], [1, 0, SIZE]);
+  recycler.close();
+  assertEquals(ledger.cached, 0);
 });
 
 Deno.test("SpareBuffers hands out each buffer once, by size, and stays within its limit", () => {
-  const spares = new SpareBuffers(new ManualClock(), 10);
+  const spares = new SpareBuffers(new ManualClock(), ledgerOf(10));
   for (const size of [4, 5, 4]) spares.add(new Uint8Array(size));
   assertEquals([3, 4, 4, 5].map((size) => spares.take(size)?.length), [undefined, 4, undefined, 5]);
 });
 
 Deno.test("SpareBuffers drops buffers that were unused for a full timer period", () => {
   const clock = new ManualClock();
-  const spares = new SpareBuffers(clock, 10);
+  const spares = new SpareBuffers(clock, ledgerOf(10));
   for (const size of [1, 2, 3]) spares.add(new Uint8Array(size));
   const endTerm = () => clock.timers.keys().next().value?.();
   endTerm();
@@ -152,13 +165,14 @@ Deno.test("SpareBuffers drops buffers that were unused for a full timer period",
   spares.add(new Uint8Array(4));
   endTerm();
   assertEquals([3, 4].map((size) => spares.take(size)?.length), [undefined, 4]);
-  spares.clear();
+  spares.shed();
   assertEquals(clock.timers.size, 0);
 });
 
 Deno.test("SpareBuffers gives the smallest buffer that fits, and else one that is a little too small", () => {
-  const spares = new SpareBuffers(new ManualClock(), Infinity);
+  const ledger = ledgerOf(Infinity);
+  const spares = new SpareBuffers(new ManualClock(), ledger);
   for (const size of [88, 89, 101, 112, 113]) spares.add(new Uint8Array(size));
   assertEquals([100, 100, 100, 100].map((size) => spares.take(size)?.length), [101, 112, 89, undefined]);
-  assertEquals(spares.nbytes, 88 + 113);
+  assertEquals(ledger.cached, 88 + 113);
 });

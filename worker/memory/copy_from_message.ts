@@ -24,11 +24,16 @@ const slab = new Slab(BLOCK_BYTES);
  * into shards for the transfer are joined again, so that threads can use them.
  */
 export function detachedCopy(received: Serialized): Serialized { // hot: per result
-  const payload = withOwnBuffers(rejoined(received));
+  const payload = withWholeFrames(received);
   const { header, frames } = payload;
   const isConstant = Object.isFrozen(header); // a shared constant, not decoded from a message
   if (isConstant && !frames.some(retainsLargerBuffer)) return payload;
   return new Serialized(isConstant ? header : copied(header), copied(frames));
+}
+
+/** Returns a received payload with each large frame in one piece, and in a buffer of its own. */
+export function withWholeFrames(received: Serialized): Serialized { // hot: per result
+  return withOwnBuffers(rejoined(received));
 }
 
 /**

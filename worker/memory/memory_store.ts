@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { noteDropped } from "../../internal/v8/shared_memory.ts";
+import { processLedger } from "../../internal/memory/ledger.ts";
 import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
@@ -57,7 +57,7 @@ export class MemoryStore implements Store {
     if (value === undefined) return;
     this.#values.delete(key);
     this.#memory -= value.nbytes;
-    if (this.recycler === undefined) noteDropped(value.nbytes);
+    if (this.recycler === undefined) processLedger.noteDropped(value.nbytes);
     else this.recycler.release(value);
     assert(this.#memory >= 0, "The store's byte count is negative");
   }
@@ -65,7 +65,7 @@ export class MemoryStore implements Store {
   /** See {@linkcode Store.clear}. */
   clear(): void {
     this.#values.clear();
-    noteDropped(this.#memory);
+    processLedger.noteDropped(this.#memory);
     this.#memory = 0;
   }
 

@@ -6,7 +6,7 @@
 
 import { bestFit, nearMiss } from "../../internal/v8/buffer_sizes.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { noteDropped } from "../../internal/v8/shared_memory.ts";
+import type { Cache, Ledger } from "../../internal/memory/ledger.ts";
 import { sum } from "../../internal/sum.ts";
 
 /** Minimum time that a buffer stays in the pool, in ms. It expires within twice this time. */
@@ -15,33 +15,27 @@ const KEPT_MS = 500;
 const COUNT_MAX = 256;
 
 /** A pool of unused buffers. Buffers that it rejects or expires are counted as garbage. */
-export class SpareBuffers {
+export class SpareBuffers implements Cache {
   readonly #clock: Pick<Clock, "timer">;
-  readonly #maxBytes: number;
+  readonly #ledger: Ledger;
   /** The pooled buffers, oldest first. */
   readonly #buffers: Uint8Array[] = [];
-  #nbytes = 0;
   /** Number of buffers, from the front, that expire when the timer fires. */
   #expiring = 0;
   #cancelTimer: (() => void) | undefined;
 
-  /** Creates a pool that holds at most `maxBytes`. */
-  constructor(clock: Pick<Clock, "timer">, maxBytes: number) {
+  /** Creates a pool within the cache budget of `ledger`. */
+  constructor(clock: Pick<Clock, "timer">, ledger: Ledger) {
     this.#clock = clock;
-    this.#maxBytes = maxBytes;
-  }
-
-  /** Total size of the pooled buffers. */
-  get nbytes(): number {
-    return this.#nbytes;
+    this.#ledger = ledger;
   }
 
   /** Adds a buffer, unless the pool is full. */
   add(buffer: Uint8Array): void {
-    const isFull = this.#buffers.length === COUNT_MAX || this.#nbytes + buffer.length > this.#maxBytes;
-    if (isFull) return noteDropped(buffer.length);
+    const isFull = this.#buffers.length === COUNT_MAX || buffer.length > this.#ledger.cacheRoom;
+    if (isFull) return this.#ledger.noteDropped(buffer.length);
     this.#buffers.push(buffer);
-    this.#nbytes += buffer.length;
+    this.#ledger.addCached(buffer.length);
     if (this.#cancelTimer === undefined) this.#dropOldest(0);
   }
 
@@ -56,20 +50,20 @@ export class SpareBuffers {
     if (index < 0) return undefined;
     if (index < this.#expiring) this.#expiring--;
     const [buffer] = this.#buffers.splice(index, 1) as [Uint8Array];
-    this.#nbytes -= buffer.length;
+    this.#ledger.addCached(-buffer.length);
     return buffer;
   }
 
   /** Drops all buffers, and cancels the timer. */
-  clear(): void {
+  shed(): void {
     this.#dropOldest(Infinity);
   }
 
   /** Drops the oldest `count` buffers, and schedules the expiry of the rest. */
   #dropOldest(count: number): void {
     const nbytes = sum(this.#buffers.splice(0, count), ({ length }) => length);
-    this.#nbytes -= nbytes;
-    noteDropped(nbytes);
+    this.#ledger.addCached(-nbytes);
+    this.#ledger.noteDropped(nbytes);
     this.#expiring = this.#buffers.length;
     this.#cancelTimer?.();
     this.#cancelTimer = this.#expiring === 0

@@ -158,7 +158,7 @@ function* slicesOf(frames: readonly Uint8Array[], size: number): Generator<Uint8
 }
 
 /** Coalesces small slices, because each write call has a high fixed cost. */
-class WriteBuffer {
+export class WriteBuffer {
   readonly #file: Deno.FsFile;
   #bytes: Uint8Array | undefined;
   #used = 0;

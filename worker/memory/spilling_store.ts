@@ -12,11 +12,11 @@ import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { bytesText } from "../../internal/units.ts";
-import { noteDropped } from "../../internal/v8/shared_memory.ts";
+import { processLedger } from "../../internal/memory/ledger.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HeldInMemory } from "./memory_store.ts";
-import type { ReadThrottle } from "./read_throttle.ts";
+import type { AdmissionQueue } from "./admission_queue.ts";
 import { ReadRetries } from "./read_retries.ts";
 import type { Recycler } from "./buffer_recycler.ts";
 import type { Spilled, SpillFolder } from "./spill_folder.ts";
@@ -55,8 +55,8 @@ export interface SpillingStoreParts {
   readonly target: number;
   /** Maximum number of bytes on disk. */
   readonly maxSpill: number;
-  /** Returns the gate that throttles disk reads, if there is one. */
-  readonly gate?: () => ReadThrottle | undefined;
+  /** Holds back disk reads until there is room. Default: they start at once. */
+  readonly admissions?: AdmissionQueue;
   /** See {@linkcode Store.recycler}. */
   readonly recycler?: Recycler;
   /** Runs the background writes, and aborts them on close. */
@@ -82,8 +82,12 @@ export class SpillingStore implements Store {
   readonly #retries: ReadRetries;
   /** Results that are too small to spill. */
   readonly #small = new KeyTable<Key, Serialized>();
-  /** The results in memory that are large enough to spill, least recently used first. */
+  /** The results in memory that are large enough to spill. */
   readonly #large = new KeyTable<Key, Serialized>();
+  /** Those of them that are not in use, least recently used first. Spilling the others would free nothing. */
+  readonly #unused = new KeyTable<Key, Serialized>();
+  /** Number of tasks and transfers that use each result, if it is large enough to spill. */
+  readonly #users = new KeyTable<Key, number>();
   /** Results on disk. Those that were read back are also in memory. */
   readonly #spilled = new KeyTable<Key, Spilled>();
   /** Results that are both on disk and in memory. */
@@ -119,9 +123,9 @@ export class SpillingStore implements Store {
     return { memory: this.#memory, disk: this.#disk };
   }
 
-  /** Whether any result in memory is large enough to be spilled. */
+  /** Whether any result in memory can be spilled now. */
   get mayEvict(): boolean {
-    return this.#large.size > 0;
+    return this.#unused.size > 0;
   }
 
   /** See {@linkcode Store.size}. */
@@ -146,6 +150,11 @@ export class SpillingStore implements Store {
     return nbytes;
   }
 
+  /** Returns the bytes of a result; 0 if the store does not have it. */
+  sizeOf(key: Key): number {
+    return (this.#small.get(key) ?? this.#large.get(key) ?? this.#spilled.get(key))?.nbytes ?? 0;
+  }
+
   /** See {@linkcode Store.has}. */
   has(key: Key): boolean {
     return this.#small.has(key) || this.#large.has(key) || this.#spilled.has(key);
@@ -154,7 +163,15 @@ export class SpillingStore implements Store {
   /** See {@linkcode Store.set}. */
   set(key: Key, value: Serialized): void { // hot: per task
     this.delete(key);
-    (value.nbytes < SPILL_BYTES_MIN ? this.#small : this.#large).set(key, value);
+    this.#add(key, value);
+  }
+
+  #add(key: Key, value: Serialized): void { // hot: per task
+    if (value.nbytes < SPILL_BYTES_MIN) this.#small.set(key, value);
+    else {
+      this.#large.set(key, value);
+      if (!this.#users.has(key)) this.#unused.set(key, value);
+    }
     this.#memory += value.nbytes;
     if (this.#memory > this.#parts.target) this.evict(0);
   }
@@ -183,7 +200,7 @@ export class SpillingStore implements Store {
   delete(key: Key): void { // hot: per task
     const value = this.#small.get(key) ?? this.#large.get(key);
     if (value !== undefined) {
-      if (!this.#small.delete(key)) this.#large.delete(key);
+      if (!this.#small.delete(key) && this.#large.delete(key)) this.#unused.delete(key);
       this.#noteLeft(value);
     }
     if (this.#spilled.size === 0) return;
@@ -198,36 +215,48 @@ export class SpillingStore implements Store {
 
   /** See {@linkcode Store.clear}. Files stay until the store is disposed. */
   clear(): void {
-    for (const table of [this.#small, this.#large, this.#spilled, this.#readBack, this.#reading]) {
-      table.clear();
-    }
-    noteDropped(this.#memory);
+    const tables = [this.#small, this.#large, this.#unused, this.#spilled, this.#readBack, this.#reading];
+    for (const table of tables) table.clear();
+    processLedger.noteDropped(this.#memory);
     this.#memory = this.#disk = 0;
   }
 
   /** See {@linkcode Store.take}. */
   take(keys: readonly Key[]): Held | Promise<Held> { // hot: per task
     const found: Found[] = [];
+    const used: Key[] = [];
     let isWhole = true;
     for (const key of keys) {
-      const value = this.#small.get(key) ?? this.#use(key) ?? this.#read(key);
+      const small = this.#small.get(key);
+      const value = small ?? this.#large.get(key) ?? this.#read(key);
       if (value === undefined) continue;
+      if (small === undefined) {
+        this.#users.set(key, (this.#users.get(key) ?? 0) + 1);
+        this.#unused.delete(key);
+        used.push(key);
+      }
       if (value instanceof Promise) isWhole = false;
       else this.recycler?.noteReader(value);
       found.push([key, value]);
     }
-    return isWhole ? new HeldInMemory(found as Held["values"]) : readAll(found);
+    const hold = (values: Held["values"]): Held =>
+      used.length === 0 ? new HeldInMemory(values) : { values, [Symbol.dispose]: () => this.#endUse(used) };
+    return isWhole ? hold(found as Held["values"]) : readAll(found).then(hold);
   }
 
-  /** Returns a large in-memory result, and marks it as recently used. */
-  #use(key: Key): Serialized | undefined {
-    const value = this.#large.get(key);
-    // To save time, update the LRU order only when spilling may start soon: above half of the target size.
-    if (value !== undefined && 2 * this.#memory > this.#parts.target) {
-      this.#large.delete(key);
-      this.#large.set(key, value);
+  /** Makes results spillable again, as the most recently used ones. Empties `keys`. */
+  #endUse(keys: Key[]): void {
+    for (const key of keys.splice(0)) {
+      const users = (this.#users.get(key) as number) - 1;
+      if (users > 0) {
+        this.#users.set(key, users);
+        continue;
+      }
+      this.#users.delete(key);
+      const value = this.#large.get(key);
+      if (value !== undefined) this.#unused.set(key, value);
     }
-    return value;
+    if (this.#memory > this.#parts.target) this.evict(0);
   }
 
   /** Reads a spilled result; undefined if the key is not on disk. Concurrent reads of a key are merged. */
@@ -241,18 +270,16 @@ export class SpillingStore implements Store {
     }
     const startedAt = this.#parts.clock.now();
     const readWith = (room?: Promise<void>) => spilled.read({ room, memory: this.recycler });
-    const read = () => this.#parts.gate?.()?.pass(spilled.nbytes, readWith) ?? readWith();
+    const read = () => this.#parts.admissions?.pass(spilled.nbytes, readWith) ?? readWith();
     const isKept = () => this.#spilled.get(key) === spilled; // once deleted, its file may be gone
     const result = this.#retries.run(read, isKept).then((value) => {
       this.#count(this.traffic.read, [value], startedAt);
       if (this.#reading.get(key) !== reading) return value; // deleted meanwhile
       this.#reading.delete(key);
       this.recycler?.noteReadBack(value, reading.waiters); // before it can be evicted again
-      this.#large.set(key, value);
       this.#readBack.set(key, value);
-      this.#memory += value.nbytes;
       this.#disk -= value.nbytes;
-      if (this.#memory > this.#parts.target) this.evict(0);
+      this.#add(key, value);
       return value;
     }).catch((error) => {
       if (this.#reading.get(key) === reading) this.#lose(key, error);
@@ -292,7 +319,7 @@ export class SpillingStore implements Store {
     for (const [key, value] of this.#readBack) {
       if (this.#memory <= this.#parts.target && this.#excess === 0) break;
       assert(this.#large.has(key), "A result that was read back is not in memory");
-      this.#drop(key, value);
+      if (this.#unused.has(key)) this.#drop(key, value);
     }
     this.#excess = 0;
   }
@@ -328,7 +355,7 @@ export class SpillingStore implements Store {
     let isFull = false;
     const { maxSpill } = this.#parts;
     const written = this.#folder?.nbytes ?? 0;
-    for (const [key, value] of this.#large) {
+    for (const [key, value] of this.#unused) {
       if (left <= 0 || size >= FILE_BYTES || batch.length >= FILE_RESULTS_MAX) break;
       left -= value.nbytes;
       if (this.#spilled.has(key)) {
@@ -361,7 +388,8 @@ export class SpillingStore implements Store {
       this.recycler?.noteDone(value);
       if (this.#large.get(key) === value) {
         this.#spilled.set(key, spilled);
-        this.#drop(key, value);
+        if (this.#unused.has(key)) this.#drop(key, value);
+        else this.#readBack.set(key, value); // taken meanwhile
       } else {
         spilled.free(); // deleted or replaced meanwhile
       }
@@ -389,6 +417,7 @@ export class SpillingStore implements Store {
   #drop(key: Key, value: Serialized): void {
     assert(this.#spilled.has(key), "Evicting a result that is not on disk");
     this.#large.delete(key);
+    this.#unused.delete(key);
     this.#readBack.delete(key);
     this.#noteLeft(value);
     this.#disk += value.nbytes;
@@ -399,7 +428,7 @@ export class SpillingStore implements Store {
     const { nbytes } = value;
     this.#memory -= nbytes;
     this.#excess = Math.max(this.#excess - nbytes, 0);
-    if (this.recycler === undefined) noteDropped(nbytes);
+    if (this.recycler === undefined) processLedger.noteDropped(nbytes);
     else this.recycler.release(value);
     assert(this.#memory >= 0, "The store's byte count is negative");
   }
@@ -408,7 +437,7 @@ export class SpillingStore implements Store {
 /** A key with its result, or with the pending read of it. */
 type Found = readonly [Key, Serialized | Promise<Serialized | undefined>];
 
-async function readAll(found: readonly Found[]): Promise<Held> {
+async function readAll(found: readonly Found[]): Promise<Held["values"]> {
   const read = await Promise.all(found.map(async ([key, value]) => [key, await value] as const));
-  return new HeldInMemory(read.filter((one): one is readonly [Key, Serialized] => one[1] !== undefined));
+  return read.filter((one): one is readonly [Key, Serialized] => one[1] !== undefined);
 }

@@ -56,7 +56,7 @@ Deno.test("SpillingStore spills the least recently used results, and reads them 
   const { store, scope } = fixture;
   for (let i = 0; i < 5; i++) store.set(key(i), valueOf(2000, i));
   assertEquals(store.nbytes, { memory: 10_000, disk: 0 });
-  assert(!(store.take([key(0)]) instanceof Promise)); // makes it the most recently used
+  (store.take([key(0)]) as Disposable)[Symbol.dispose](); // makes it the most recently used
   store.set(key("new"), valueOf(4000, 9));
   await scope.idle();
   assertEquals(store.nbytes, { memory: 10_000, disk: 4000 });
@@ -69,6 +69,21 @@ Deno.test("SpillingStore spills the least recently used results, and reads them 
   assertEquals(held.values, [[key(2), valueOf(2000, 2)], [key(0), valueOf(2000, 0)]]);
   await scope.idle();
   assertEquals(store.nbytes, { memory: 10_000, disk: 4000 }, "another one left instead");
+});
+
+Deno.test("SpillingStore spills a result only after its last user has finished", async () => {
+  await using fixture = new Fixture();
+  const { store, scope } = fixture;
+  store.set(key("a"), valueOf(9000, 1));
+  const [first, second] = [await store.take([key("a")]), await store.take([key("a")])];
+  first[Symbol.dispose]();
+  store.evict(9000);
+  await scope.idle();
+  assertEquals([store.nbytes.disk, store.mayEvict], [0, false]);
+  second[Symbol.dispose]();
+  store.evict(9000);
+  await scope.idle();
+  assertEquals(store.nbytes.disk, 9000);
 });
 
 Deno.test("SpillingStore deletes a file with its last result, while reads in progress still succeed", async () => {

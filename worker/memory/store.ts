@@ -6,6 +6,7 @@
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import type { ParkedInputs } from "../executor/executor.ts";
 import type { Recycler } from "./buffer_recycler.ts";
 
 /** Total size of the stored results, in bytes, by where they are stored. */
@@ -30,6 +31,8 @@ export interface Traffic {
 export interface Held extends Disposable {
   /** The results, in the order of the requested keys. Keys that the store does not have are left out. */
   readonly values: readonly (readonly [Key, Serialized])[];
+  /** The file that has the frames of some of the results; see `input_parking.ts`. */
+  readonly parked?: ParkedInputs;
 }
 
 /** Stores results. Adding and removing are synchronous; only reading a value can be asynchronous. */

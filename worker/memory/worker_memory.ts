@@ -1,5 +1,5 @@
 /**
- * Sets up a worker's memory management: its limit, its result store, and the monitor that enforces the limit.
+ * Sets up a worker's memory management: its limit, its result store, and its place under the governor.
  *
  * @module
  */
@@ -8,26 +8,22 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import { droppedBytes, freeAtEnd, makeRoom } from "../../internal/v8/shared_memory.ts";
+import { type MemoryThresholds, TRANSFER_SHARE } from "../../internal/memory/policy.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import { MemoryMonitor, type MemoryMonitorParts } from "./memory_monitor.ts";
+import type { Parking } from "../executor/executor.ts";
+import { type GovernedWorker, type MemoryGovernor, processGovernor } from "./governor.ts";
+import { InputParking } from "./input_parking.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
-import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";
 import { MemoryStore } from "./memory_store.ts";
 import { Recycler } from "./buffer_recycler.ts";
 import type { SpillCompression } from "./spill_compression.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Store } from "./store.ts";
-import { Trimmer } from "./malloc_trim.ts";
 import { makeParent, removeStaleDirectories } from "./scratch_directory.ts";
 
 const logger = getLogger("distributed.worker.memory");
-
-/** Cap on spare buffers kept for reuse: a fraction of the memory limit, and an absolute size. */
-const SPARE_SHARE = 1 / 4;
-const SPARE_BYTES_MAX = 512 * 2 ** 20;
 
 /** A worker's memory settings. */
 export interface MemorySettings extends MemoryThresholds {
@@ -55,11 +51,12 @@ export class WorkerMemory implements AsyncDisposable {
   readonly directory: string;
   /** The result store. */
   readonly store: Store;
+  /** The governor of the process. */
+  readonly governor: MemoryGovernor;
   readonly #settings: MemorySettings;
   readonly #clock: Clock;
   readonly #scope: AsyncTaskGroup | undefined;
-  readonly #trimmer: Trimmer;
-  #guard: MemoryMonitor | undefined;
+  #membership: Disposable | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(
@@ -68,13 +65,14 @@ export class WorkerMemory implements AsyncDisposable {
     directory: string,
     clock: Clock,
     onLost: (key: Key) => void,
+    governor: MemoryGovernor,
   ) {
     this.#settings = settings;
     this.#clock = clock;
-    this.#trimmer = new Trimmer(clock);
+    this.governor = governor;
     this.limit = limit;
     this.directory = directory;
-    const recycler = new Recycler(clock, Math.min((limit || Infinity) * SPARE_SHARE, SPARE_BYTES_MAX));
+    const recycler = new Recycler(clock);
     if (directory === "") {
       this.store = new MemoryStore(recycler);
       return;
@@ -84,7 +82,7 @@ export class WorkerMemory implements AsyncDisposable {
       openFolder: () => SpillFolder.create(directory, settings.spillCompression),
       target: limit * settings.target,
       maxSpill: settings.maxSpill,
-      gate: () => this.#guard?.reads,
+      admissions: governor.admissions,
       recycler,
       scope: this.#scope,
       clock,
@@ -115,6 +113,7 @@ export class WorkerMemory implements AsyncDisposable {
     nthreads: number,
     clock: Clock,
     onLost: (key: Key) => void = () => {},
+    governor: MemoryGovernor = processGovernor,
   ): Promise<WorkerMemory> {
     const limit = parseMemoryLimit(settings.limit, nthreads, await machineMemory());
     const canSpill = limit > 0 && Math.min(settings.target, settings.spill) < Infinity;
@@ -126,7 +125,7 @@ export class WorkerMemory implements AsyncDisposable {
       // Create and test the directory only after the clean-up above, which may free space on a full disk.
       if (settings.directory !== undefined) await makeParent(directory);
     }
-    return new WorkerMemory(settings, limit, directory, clock, onLost);
+    return new WorkerMemory(settings, limit, directory, clock, onLost, governor);
   }
 
   /** Formats the limit for the log. */
@@ -134,28 +133,40 @@ export class WorkerMemory implements AsyncDisposable {
     return this.limit === 0 ? "no limit" : bytesText(this.limit);
   }
 
-  /** Starts monitoring the process's memory usage, if there is a limit. */
-  watch(
-    { hasNanny, ...callbacks }: Pick<MemoryMonitorParts, "used" | "isBusy" | "onLowMemory" | "onPause"> & {
-      readonly hasNanny: boolean;
-    },
-  ): void {
+  /**
+   * The limit on the inputs of the tasks that run at once, for a worker with a nanny: with a copy of each,
+   * they stay below the pause threshold.
+   */
+  get inputLimit(): { runningInputBytesLimit: number } {
+    return { runningInputBytesLimit: (this.limit || Infinity) * this.#settings.pause / 2 };
+  }
+
+  /** Where threads may park large results; undefined if spilling is off. */
+  get parking(): Parking | undefined {
+    const { maxSpill } = this.#settings;
+    if (this.directory === "") return undefined;
+    return { directory: this.directory, maxBytes: maxSpill === Infinity ? null : maxSpill };
+  }
+
+  /** Returns what passes small inputs to threads through the disk; undefined if spilling is off. */
+  inputParking(): InputParking | undefined {
+    const { store, parking } = this;
+    return parking && store instanceof SpillingStore
+      ? new InputParking(store, parking, this.governor)
+      : undefined;
+  }
+
+  /** Puts the worker under the governor. */
+  watch(hasNanny: boolean, callbacks: Pick<GovernedWorker, "isBusy" | "askThreads" | "onPause">): void {
+    if (this.#closing !== undefined) return;
     const { store, limit } = this;
-    const terminate = hasNanny ? this.#settings.terminate : Infinity;
-    if (limit === 0) return;
     const spilling = store instanceof SpillingStore ? store : undefined;
-    this.#guard = new MemoryMonitor({
+    this.#membership = this.governor.add({
       clock: this.#clock,
       limit,
-      thresholds: { ...this.#settings, terminate },
+      thresholds: { ...this.#settings, terminate: hasNanny ? this.#settings.terminate : Infinity },
       intervalMs: this.#settings.intervalMs,
       ...callbacks,
-      dropped: () => droppedBytes() + (store.recycler?.spareBytes ?? 0),
-      collect: (isPaused) => {
-        store.recycler?.clear();
-        makeRoom(isPaused);
-      },
-      trim: (room) => this.#trimmer.trim(room),
       results: () => {
         const nbytes = store.nbytes.memory;
         return { nbytes, mayLeave: spilling?.mayEvict ?? nbytes > 0 };
@@ -164,23 +175,16 @@ export class WorkerMemory implements AsyncDisposable {
     });
   }
 
-  /** See {@linkcode MemoryMonitor.noteResults}. */
-  noteResults(nbytes: number): void { // hot: per batch
-    if (this.#closing === undefined) this.#guard?.noteResults(nbytes);
-  }
-
   /** Stops monitoring, and frees all results in memory and on disk. Idempotent. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#closing ??= this.#close();
   }
 
   async #close(): Promise<void> {
-    this.#guard?.[Symbol.dispose]();
     // Free the memory now, or other workers in this process would count it as their own.
     this.store.recycler?.close();
     this.store.clear();
-    freeAtEnd();
-    this.#trimmer[Symbol.dispose]();
+    this.#membership?.[Symbol.dispose]();
     await this.#scope?.close();
     if (!(this.store instanceof SpillingStore)) return;
     await this.store[Symbol.asyncDispose]().catch((error) =>

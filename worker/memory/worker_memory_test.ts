@@ -1,7 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import { systemClock } from "../../internal/async/clock.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { FakeProcess } from "../../tests/support/governed_process.ts";
 import { type MemorySettings, WorkerMemory } from "./worker_memory.ts";
 
 const SETTINGS: MemorySettings = {
@@ -68,16 +69,21 @@ Deno.test("WorkerMemory closes although its files can't be removed", async () =>
 
 /** Returns the sequence of pause and resume events while the process uses `used` bytes. */
 async function pauses(used: number, hasNanny: boolean, terminate = SETTINGS.terminate): Promise<boolean[]> {
-  const looks: (() => void)[] = [];
-  const clock: Clock = { ...systemClock, every: (_, look) => (looks.push(look), () => {}) };
+  const process = new FakeProcess();
   const directory = await Deno.makeTempDir({ prefix: "dask-spill-" });
   const seen: boolean[] = [];
   {
-    await using memory = await WorkerMemory.open({ ...SETTINGS, terminate, directory }, 1, clock);
+    await using memory = await WorkerMemory.open(
+      { ...SETTINGS, terminate, directory },
+      1,
+      process.clock,
+      undefined,
+      process.governor,
+    );
     memory.store.set("a" as Key, new Serialized({}, [new Uint8Array(8)]));
     const onPause = (isPaused: boolean) => seen.push(isPaused);
-    memory.watch({ hasNanny, used: () => used, isBusy: () => false, onLowMemory() {}, onPause });
-    for (let i = 0; i < 100; i++) for (const look of looks) look();
+    memory.watch(hasNanny, { isBusy: () => false, askThreads() {}, onPause });
+    process.check(used, 100);
   }
   await Deno.remove(directory, { recursive: true });
   return seen;
@@ -95,32 +101,27 @@ Deno.test("WorkerMemory keeps a worker paused only if a nanny is about to kill i
 });
 
 Deno.test("WorkerMemory reads spilled results once there is room, even if they were deleted meanwhile", async () => {
-  const looks: (() => void)[] = [];
-  const clock: Clock = { ...systemClock, every: (_, look) => (looks.push(look), () => {}) };
+  const process = new FakeProcess();
   const directory = await Deno.makeTempDir({ prefix: "dask-spill-" });
   {
-    await using memory = await WorkerMemory.open({ ...SETTINGS, target: 0, directory }, 1, clock);
+    await using memory = await WorkerMemory.open(
+      { ...SETTINGS, target: 0, directory },
+      1,
+      process.clock,
+      undefined,
+      process.governor,
+    );
     const { store } = memory;
     const [early, late] = ["early" as Key, "late" as Key];
     for (const key of [early, late]) {
       store.set(key, new Serialized({}, [new Uint8Array(key === early ? 5e6 : 2000)]));
       while (store.nbytes.memory > 0) await systemClock.sleep(1);
     }
-    let used = 700_000;
-    memory.watch({
-      hasNanny: true,
-      used: () => used,
-      isBusy: () => true,
-      onLowMemory() {},
-      onPause() {},
-    });
+    memory.watch(true, { isBusy: () => true, askThreads() {}, onPause() {} });
     const [first, second] = [store.take([early]), store.take([late])];
-    used = 850_000;
     store.delete(late);
+    process.check(0, 21); // the first is larger than the limit, so it is read only after a wait
     await first;
-    assertEquals(store.traffic?.read.count, 1, "the small one would have overtaken it");
-    used = 700_000;
-    for (const look of looks) look();
     assertEquals((await second).values.length, 1);
   }
   await Deno.remove(directory, { recursive: true });

@@ -6,7 +6,6 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Clock, TIMER_MAX_MS } from "../../internal/async/clock.ts";
-import { freeIfIdle } from "../../internal/v8/shared_memory.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import type { HeartbeatWorkerReply } from "../../protocol/messages/requests/membership.ts";
@@ -92,7 +91,6 @@ export class Heartbeats {
     if (this.#isStopped) return;
     const { clock, scope, maxIntervalMs } = this.#parts;
     this.#cancelTimer = clock.timer(Math.min(this.#seconds * 1000, maxIntervalMs, TIMER_MAX_MS), () => {
-      freeIfIdle();
       scope.add(async (signal) => {
         await this.#beat(signal);
         this.#schedule();

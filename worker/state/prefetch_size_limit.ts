@@ -37,16 +37,17 @@ export class LargeInputs {
   #nbytes = 0;
 
   /**
-   * Whether `ts` may be queued in a thread. Inputs that it shares with tasks already in the executor do not
-   * count towards the limit.
+   * Whether `ts` may join the tasks in the executor. Inputs that it shares with them are counted once.
+   *
+   * @param limit Maximum bytes of all their inputs. Default: the limit for a task that would be queued.
    */
-  haveRoomFor(ts: TaskState): boolean { // hot: per task
+  haveRoomFor(ts: TaskState, limit: number = AHEAD_BYTES): boolean { // hot: per task
     const least = largeThresholdOf(ts);
     let added = 0;
     for (const input of ts.dependencies) {
       if (input.nbytes < least || this.#uses.has(input)) continue;
       added += input.nbytes;
-      if (added >= LARGE && this.#nbytes + added > AHEAD_BYTES) return false;
+      if (added >= LARGE && this.#nbytes + added > limit) return false;
     }
     return true;
   }

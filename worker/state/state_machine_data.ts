@@ -57,6 +57,8 @@ export interface WorkerStateOptions {
   readonly transferIncomingCountLimit?: number;
   /** Maximum total bytes in flight; the first key is exempt. Default unlimited. */
   readonly transferIncomingBytesLimit?: number;
+  /** Maximum total bytes of the inputs of running tasks; the first task is exempt. Default unlimited. */
+  readonly runningInputBytesLimit?: number;
   /** Assumed bytes of a result while its size is unknown. Default 1024. */
   readonly defaultDataSize?: number;
   /** Number of entries kept for {@linkcode WorkerState.story}. Default 1000. */
@@ -134,6 +136,8 @@ export class WorkerMachine {
   readonly transferIncomingCountLimit: number;
   /** See {@linkcode WorkerStateOptions.transferIncomingBytesLimit}. */
   readonly transferIncomingBytesLimit: number;
+  /** See {@linkcode WorkerStateOptions.runningInputBytesLimit}. */
+  readonly runningInputBytesLimit: number;
   /** See {@linkcode WorkerStateOptions.transitionCounterMax}. */
   readonly transitionCounterMax: number;
   /** See {@linkcode WorkerStateOptions.tasksPerThread}. */
@@ -208,6 +212,7 @@ export class WorkerMachine {
     this.transferMessageBytesLimit = options.transferMessageBytesLimit ?? 50_000_000;
     this.transferIncomingCountLimit = options.transferIncomingCountLimit ?? 10;
     this.transferIncomingBytesLimit = options.transferIncomingBytesLimit ?? Infinity;
+    this.runningInputBytesLimit = options.runningInputBytesLimit ?? Infinity;
     this.transitionCounterMax = options.transitionCounterMax ?? Infinity;
     this.random = seedOf(options.address);
   }
@@ -375,7 +380,7 @@ export class WorkerMachine {
   hasSlotFor(ts: TaskState): boolean { // hot: per task
     const { atOnce, slots } = this.prefetchDepth;
     const { size } = this.executing;
-    if (size < atOnce) return true;
+    if (size < atOnce) return size === 0 || this.largeInputs.haveRoomFor(ts, this.runningInputBytesLimit);
     return size < slots && this.largeInputs.haveRoomFor(ts) && !this.#chain.wouldBreak(ts, this.now);
   }
 

@@ -33,6 +33,8 @@ import {
 } from "../../msgpack/plain_data.ts";
 import { type RecordShape, shapeCacheFor } from "../../msgpack/record_shapes.ts";
 import { SerializationError, shownPath, Written } from "../../msgpack/serialized.ts";
+import { joinSlices, type SlicedFrame } from "../../msgpack/sliced_payload.ts";
+import { SLICE_BYTES, slicedBody } from "./sliced_body.ts";
 import { adviceFor } from "./error_hints.ts";
 import { classWithPrototype, type Codec, platformType, type ValueType } from "./value_types.ts";
 
@@ -62,9 +64,9 @@ function bigintText(value: bigint): string {
 const TRANSFERRED = "its memory was transferred to another thread or object";
 
 /** An encoded value. */
-export interface ClonedValue {
+export interface ClonedValue<Body = Uint8Array> {
   /** The encoded value, except for its large buffers. */
-  readonly body: Uint8Array;
+  readonly body: Body;
   /** Large buffers, not copied. */
   readonly buffers: readonly Uint8Array[];
 }
@@ -107,6 +109,19 @@ let nesting = 0;
  * @throws {SerializationError} If it contains a value that structured clone does not support.
  */
 export function encodeClone(value: unknown, path: string, options: EncodeOptions = {}): ClonedValue {
+  const { body, buffers } = encodeCloneInSlices(value, path, options);
+  return {
+    body: body instanceof Uint8Array ? body : joinSlices(body, (bytes) => new Uint8Array(bytes)),
+    buffers,
+  };
+}
+
+/** Like {@linkcode encodeClone}, but a body with many bytes of small buffers is not yet joined. */
+export function encodeCloneInSlices(
+  value: unknown,
+  path: string,
+  options: EncodeOptions = {},
+): ClonedValue<Uint8Array | SlicedFrame> {
   const out = spares.pop() ?? new Encoder(false);
   const cloned = new CloneWriter(out, path, options).write(value);
   spares.push(out);
@@ -136,7 +151,7 @@ class CloneWriter {
     this.#options = options;
   }
 
-  write(value: unknown): ClonedValue {
+  write(value: unknown): ClonedValue<Uint8Array | SlicedFrame> {
     const out = this.#out;
     out.begin();
     out.value(null); // placeholder for the buffer table
@@ -145,6 +160,7 @@ class CloneWriter {
     const body = out.end();
     if (this.#buffers === undefined) return { body, buffers: [] };
     const { table, tableBytes, frames } = this.#buffers.finish();
+    if (tableBytes > SLICE_BYTES) return { body: slicedBody(table, body.subarray(1)), buffers: frames };
     out.begin(undefined, tableBytes + body.length);
     out.value(table);
     out.value(new Written(body.subarray(1), 0));

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { noteDropped } from "../../../internal/v8/shared_memory.ts";
+import { processLedger } from "../../../internal/memory/ledger.ts";
 import { sum } from "../../../internal/sum.ts";
 import { NONE_STARTED } from "../../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../../protocol/messages/requests/actors.ts";
@@ -21,7 +21,7 @@ import {
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { CallActor, TaskCalls } from "../executor.ts";
 import type { DroppedCalls, PackedCalls } from "./messages.ts";
-import { Copied, isShared, type PackedBytes, Packer, unpackPayload } from "./batch_format.ts";
+import { Copied, type PackedBytes, Packer, unpackPayload } from "./batch_format.ts";
 
 /** A packed payload: the index of its header, then the location and length of each frame. */
 type Row = [header: number, ...places: number[]];
@@ -63,7 +63,6 @@ export class CallSender<Large> {
   /** Handles one part of a reply. */
   handle({ text, bytes }: PackedCalls): void {
     const [id, hasMore, replies] = JSON.parse(text) as Part;
-    notePassed(bytes);
     const onPart = this.#open.get(id);
     if (onPart === undefined) return; // the reply was in flight when its calls were dropped
     if (onPart({ replies: replies.map((reply) => unpackReply(bytes, reply)), hasMore })) return;
@@ -111,7 +110,7 @@ export class CallServer<Large> {
     });
     const onPart = (part: ActorReplies) => dropped.signal.aborted || this.#answer(id, part);
     this.#callActor({ worker, actor, calls }, onPart, dropped.signal, this.#permissions);
-    notePassed(bytes);
+    notePassed(bytes.buffers);
   }
 
   #answer(id: number, { replies, hasMore }: ActorReplies): void {
@@ -124,7 +123,9 @@ export class CallServer<Large> {
       );
     });
     const part: Part = [id, hasMore, packed];
-    this.#end.post({ op: "calls", text: JSON.stringify(part), bytes: packer.take() });
+    const bytes = packer.take();
+    notePassed(bytes.buffers);
+    this.#end.post({ op: "calls", text: JSON.stringify(part), bytes });
     if (!hasMore) this.#open.delete(id);
   }
 
@@ -159,7 +160,9 @@ function unpackReply(bytes: PackedBytes, [status, row]: PackedReply): ActorReply
   return status === "OK" ? { status, result: payload } : { status, exception: payload };
 }
 
-/** Counts a message's shared frames as dropped, as this thread keeps no reference to them. */
-function notePassed({ buffers }: PackedBytes): void {
-  noteDropped(sum(buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
+/** Counts a message's shared frames as dropped, as the worker keeps no reference to them. */
+function notePassed(buffers: readonly unknown[]): void {
+  processLedger.noteDropped(
+    sum(buffers, (buffer) => buffer instanceof SharedArrayBuffer ? buffer.byteLength : 0),
+  );
 }

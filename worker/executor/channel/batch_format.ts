@@ -4,7 +4,7 @@
  * Deno's `node:worker_threads` scans every message for ports, including typed arrays element by element (70
  * ms for 1 MB), and clones small objects slowly. So a batch consists of one JSON string, one transferred
  * `ArrayBuffer` with all small frames (the arena), and one shared buffer per large frame. Once the arena of a
- * task batch reaches 4 MiB, medium frames get their own buffers too.
+ * task batch reaches 4 MiB, small frames get their own buffers too.
  *
  * @module
  */
@@ -15,17 +15,21 @@ import { fillsBuffer } from "../../../internal/v8/buffer_sizes.ts";
 import { sharedCopy } from "../../../internal/v8/shared_memory.ts";
 import { copiedPayload, kindOf, PayloadKind, payloadOfKind } from "../../../protocol/values/payload_kinds.ts";
 import { Serialized, type SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
+import {
+  joinSlices,
+  type SlicedFrame,
+  type SlicedPayload,
+} from "../../../protocol/msgpack/sliced_payload.ts";
+import type { ParkedInputs } from "../executor.ts";
 
 /** Minimum bytes of a frame that always gets its own buffer. */
 const LARGE_FRAME_BYTES = 64 * 1024;
 const ARENA_BYTES_START = 64 * 1024;
 /**
- * Size limit in bytes of the arena, the buffer that holds a batch's small frames. A larger arena takes no
- * more medium frames, and is not reused for the next batch.
+ * Size limit in bytes of the arena, the buffer that holds a batch's small frames. The arena of a batch of
+ * outcomes can grow beyond it, and is then not reused for the next batch.
  */
 const ARENA_BYTES_KEPT = 4 * 2 ** 20;
-/** Minimum bytes of a "medium" frame. It gets its own buffer once the common buffer (the arena) is full. */
-const MEDIUM_FRAME_BYTES = 4096;
 
 /** Minimum bytes of an input whose decoded value may be cached. Caching smaller ones saves little. */
 export const REUSED_BYTES_MIN = 4096;
@@ -64,6 +68,8 @@ export interface PackedExtras {
    * this task.
    */
   readonly spares?: readonly number[];
+  /** Inputs that the thread reads from a file. */
+  readonly parked?: ParkedInputs;
   /** Inputs inlined in the task: the frame that lists their values, and their paths in the arguments. */
   readonly carried?: readonly [place: number, length: number, places: InlinedInputs[1]];
 }
@@ -160,7 +166,7 @@ export type PackedOutcome = [
 export interface PackedBytes<Large = ArrayBufferLike> {
   /** One buffer that holds all frames without a buffer of their own. */
   readonly arena: ArrayBuffer;
-  /** Buffers of the large frames, and of the medium frames that were added after the arena was full. */
+  /** Buffers of the large frames, and of the small frames that were added after the arena was full. */
   readonly buffers: readonly Large[];
   /** Headers of the payloads that match no predefined kind (`protocol/values/payload_kinds.ts`). */
   readonly headers: readonly SerializedHeader[];
@@ -190,7 +196,8 @@ export function movable(frame: Uint8Array): ArrayBufferLike {
 /** Collects the frames of a batch. One instance is reused for consecutive batches. */
 export class Packer<Large = ArrayBuffer> {
   readonly #large: (frame: Uint8Array) => Large;
-  readonly #medium: ((frame: Uint8Array) => Large) | undefined;
+  readonly #overflow: ((frame: Uint8Array) => Large) | undefined;
+  readonly #sliced: (frame: SlicedFrame) => Large;
   #arena = new Uint8Array(ARENA_BYTES_START);
   #used = 0;
   #buffers: Large[] = [];
@@ -198,12 +205,18 @@ export class Packer<Large = ArrayBuffer> {
 
   /**
    * @param large Converts a large frame for sending: {@linkcode shared}, or the identity.
-   * @param medium Converts a medium frame once the arena is full. Without it the arena keeps growing, and its
-   * contents are in memory three times.
+   * @param overflow Converts a small frame once the arena is full. Without it the arena keeps growing, and
+   * its contents are in memory three times.
+   * @param sliced Converts a sliced frame. Default: it is joined, and passed to `large`.
    */
-  constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
+  constructor(
+    large: (frame: Uint8Array) => Large,
+    overflow?: (frame: Uint8Array) => Large,
+    sliced?: (frame: SlicedFrame) => Large,
+  ) {
+    this.#sliced = sliced ?? ((frame) => large(joinSlices(frame, (bytes) => new Uint8Array(bytes))));
     this.#large = large;
-    this.#medium = medium;
+    this.#overflow = overflow;
   }
 
   /** Whether any frame of the current batch has its own buffer. */
@@ -216,8 +229,8 @@ export class Packer<Large = ArrayBuffer> {
     const size = frame.byteLength;
     if (size >= LARGE_FRAME_BYTES) return -this.#buffers.push(this.#large(frame));
     const place = this.#used;
-    if (place + size > ARENA_BYTES_KEPT && size >= MEDIUM_FRAME_BYTES && this.#medium !== undefined) {
-      return -this.#buffers.push(this.#medium(frame));
+    if (place + size > ARENA_BYTES_KEPT && this.#overflow !== undefined) {
+      return -this.#buffers.push(this.#overflow(frame));
     }
     if (place + size > this.#arena.byteLength) this.#grow(place + size);
     this.#arena.set(frame, place);
@@ -226,11 +239,14 @@ export class Packer<Large = ArrayBuffer> {
   }
 
   /** Adds the frames of a payload, appends their locations to `row`, and returns the index of the header. */
-  payload(payload: Serialized, row: (number | string)[]): number { // hot: per task
+  payload(payload: Serialized | SlicedPayload, row: (number | string)[]): number { // hot: per task
     const { frames, header } = payload;
     for (let i = 0; i < frames.length; i++) {
-      const frame = frames[i] as Uint8Array;
-      row.push(this.frame(frame), frame.byteLength);
+      const frame = frames[i] as Uint8Array | SlicedFrame;
+      const place = frame instanceof Uint8Array
+        ? this.frame(frame)
+        : -this.#buffers.push(this.#sliced(frame));
+      row.push(place, frame.byteLength);
     }
     const kind = kindOf(payload);
     return kind === undefined ? this.#headers.push(header) - 1 : -1 - kind;
@@ -311,12 +327,14 @@ export function unpackPayload(
     return copiedPayload(-1 - header, frameView(bytes, row[first] as number, row[first + 1] as number));
   }
   const frames: Uint8Array[] = [];
+  // Decoding the first frame of this family copies all of its contents, so it can be read in place.
+  const hasBody = header === JAVASCRIPT ||
+    (header >= 0 && bytes.headers[header]?.["serializer"] === "javascript");
   for (let i = first; i < row.length; i += 2) {
     const place = row[i] as number;
     const view = frameView(bytes, place, row[i + 1] as number);
-    const isCopied = place >= 0 || copied === Copied.all ||
-      (copied === Copied.shared && isShared(view.buffer));
-    frames.push(isCopied ? view.slice() : view);
+    const isOthers = copied === Copied.all || (copied === Copied.shared && isShared(view.buffer));
+    frames.push(place >= 0 || (isOthers && !(hasBody && i === first)) ? view.slice() : view);
   }
   if (header < 0 && frames[0] !== undefined) return payloadOfKind(-1 - header, frames[0]);
   const found = bytes.headers[header];

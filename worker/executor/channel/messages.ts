@@ -5,6 +5,7 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
+import type { LedgerMemory } from "../../../internal/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { LineLevel } from "../executor.ts";
@@ -59,8 +60,10 @@ export type ThreadCommand =
     readonly message: ProxyMessage;
   }
   | {
-    /** Triggers garbage collection. */
+    /** See `Executor.collectGarbage`. */
     readonly op: "collect-garbage";
+    /** Whether memory is tight. */
+    readonly isTight: boolean;
   }
   | {
     /** Shuts the thread down. */
@@ -148,8 +151,8 @@ export interface ThreadData {
   port?: MessagePort;
   /** Shared memory of the thread's `ThreadChannel`. */
   mailboxes?: SharedArrayBuffer;
-  /** `processMemoryLimit` of the main thread. */
-  processLimit?: Float64Array;
+  /** Shared memory of the thread's `Ledger`. */
+  ledger?: LedgerMemory;
   /** Main module of the process. */
   program?: string;
   /** Settings for running tasks. A pre-started thread gets them in its first message instead. */

@@ -55,9 +55,9 @@ export class TaskPacker<Large> {
   readonly #numbers = new WeakMap<Serialized, number>();
   #lastNumber = 0;
 
-  /** `large` and `medium` convert frames of those sizes for sending; see {@linkcode Packer}. */
-  constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
-    this.#packer = new Packer(large, medium);
+  /** `large` and `overflow` convert frames for sending; see {@linkcode Packer}. */
+  constructor(large: (frame: Uint8Array) => Large, overflow?: (frame: Uint8Array) => Large) {
+    this.#packer = new Packer(large, overflow);
   }
 
   /** Forgets functions; they are sent again if a task needs them. The next batch notifies the receiver. */
@@ -123,7 +123,7 @@ export class TaskPacker<Large> {
       const spares = sendCount === 1 ? request.spares : undefined;
       if (
         attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
-        after !== undefined || spares !== undefined
+        after !== undefined || spares !== undefined || request.parked !== undefined
       ) {
         task.push(extrasOf(request, isAlone, spares, packer));
       }
@@ -137,7 +137,7 @@ export class TaskPacker<Large> {
 }
 
 function extrasOf<Large>(
-  { attempt = 1, timeout = Infinity, traceparent, carried, after }: ExecutionRequest,
+  { attempt = 1, timeout = Infinity, traceparent, carried, after, parked }: ExecutionRequest,
   isAlone: boolean,
   spares: ExecutionRequest["spares"],
   packer: Packer<Large>,
@@ -148,6 +148,7 @@ function extrasOf<Large>(
     ...isAlone && { alone: true },
     ...traceparent !== undefined && { traceparent },
     ...after !== undefined && { after },
+    ...parked !== undefined && { parked },
     ...spares !== undefined && { spares: spares.map((spare) => packer.frame(spare)) },
     ...carried !== undefined && { carried: [packer.frame(carried[0]), carried[0].byteLength, carried[1]] },
   };

@@ -13,9 +13,10 @@ import process from "node:process";
 import { clearInterval, setInterval } from "node:timers";
 import { getHeapStatistics } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
-import { noteDropped } from "../../../internal/v8/shared_memory.ts";
+import { Ledger } from "../../../internal/memory/ledger.ts";
 import { hideWorkerGlobals } from "./program_globals.ts";
 import { startTaskLoop } from "./setup.ts";
+import { ThreadGovernor } from "./memory/thread_governor.ts";
 import { ThreadChannel } from "../channel/thread_channel.ts";
 import { noteProgram } from "./modules/lock_file_imports.ts";
 import { movedWith, type ThreadCommand, type ThreadData, type ThreadReport } from "../channel/messages.ts";
@@ -27,7 +28,7 @@ const data = workerData as ThreadData | null;
 const port = data?.port;
 const memory = data?.slots;
 const mailboxes = data?.mailboxes;
-const processLimit = data?.processLimit;
+const ledger = new Ledger(data?.ledger);
 if (!data || port === undefined || memory === undefined || mailboxes === undefined) {
   throw new Error("This module can't be run directly: it is the entry point of a worker's executor threads");
 }
@@ -39,7 +40,7 @@ delete data.port;
 delete data.slots;
 delete data.settings;
 delete data.mailboxes;
-delete data.processLimit;
+delete data.ledger;
 
 const channel = new ThreadChannel<ThreadReport, ThreadCommand>(port, mailboxes, false);
 const post = (report: ThreadReport): void => {
@@ -72,19 +73,11 @@ function onAwait(is: boolean): void {
   if (is) heapTimer ??= setInterval(checkHeap, HEAP_CHECK_MS);
 }
 
-/** Moves a result's frame to shared memory. Once it is reported, only the worker refers to it. */
-function toShared(frame: Uint8Array): ArrayBufferLike {
-  const buffer = shared(frame);
-  // Count new memory as dropped. A reused buffer was already counted when it arrived.
-  if (buffer !== frame.buffer) noteDropped(frame.byteLength);
-  return buffer;
-}
-
 /**
  * Converts a large frame of a result for sending. An actor's result has only one reader, so it is
  * transferred, not shared, which saves the reader a copy.
  */
-const large = settings.keepsState ? (frame: Uint8Array) => frame.slice().buffer : toShared;
+const large = settings.keepsState ? (frame: Uint8Array) => frame.slice().buffer : shared;
 
 hideWorkerGlobals();
 // Define the global `self`: modules written for Web Workers use it, and Node's threads lack it.
@@ -145,11 +138,11 @@ const slots = new Slots(memory);
 const { handle, end } = startTaskLoop({
   slots,
   settings,
-  processLimit,
+  governor: new ThreadGovernor(ledger, settings.nthreads),
   post,
   sharesResults: !settings.keepsState,
   large,
-  largeArgument: toShared,
+  largeArgument: shared,
   exit,
   onAwait,
 });

@@ -6,6 +6,7 @@
 
 import { encodeFailure } from "../../../protocol/values/errors/remote_error.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
+import { type SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
 import type { Job } from "./task/thread_task_state.ts";
 import type { ThreadReport } from "../channel/messages.ts";
 import { OutcomeKind, type PackedOutcome, Packer } from "../channel/batch_format.ts";
@@ -18,9 +19,12 @@ export class OutcomeBatch<Large> {
   #rows: PackedOutcome[] = [];
   #since = 0;
 
-  /** `large` converts a large frame for sending. */
-  constructor(large: (frame: Uint8Array) => Large) {
-    this.#packer = new Packer(large);
+  /**
+   * @param large Converts a large frame for sending.
+   * @param sliced Converts a sliced frame for sending. Default: it is joined first.
+   */
+  constructor(large: (frame: Uint8Array) => Large, sliced?: (frame: SlicedFrame) => Large) {
+    this.#packer = new Packer(large, undefined, sliced);
   }
 
   /** Whether the batch has a large result, whose memory its task may still be able to modify. */
@@ -43,17 +47,20 @@ export class OutcomeBatch<Large> {
    * result can't be packed.
    */
   // hot: per task
-  success(job: Job, ended: number, stop: number, typename: string, result: Serialized): void {
+  success(job: Job, ended: number, stop: number, typename: string, result: Serialized | SlicedPayload): void {
     const { slot, start, called, waited } = job;
     const spares = sparesOf(job);
+    const own = spares === undefined || result instanceof SlicedPayload
+      ? undefined
+      : intoSpares(spares, result);
     this.#add(
       slot,
-      spares === undefined ? OutcomeKind.success : OutcomeKind.selfContained,
+      own === undefined ? OutcomeKind.success : OutcomeKind.selfContained,
       start,
       stop,
       typename,
       "",
-      spares === undefined ? result : intoSpares(spares, result),
+      own ?? result,
       called - start,
       waited,
       stop - ended,
@@ -85,7 +92,7 @@ export class OutcomeBatch<Large> {
     stop: number,
     name: string,
     detail: string,
-    payload: Serialized,
+    payload: Serialized | SlicedPayload,
     deserialize = 0,
     waited = 0,
     serialize = 0,

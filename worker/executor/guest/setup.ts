@@ -5,7 +5,6 @@
  */
 
 import process from "node:process";
-import { makeRoom } from "../../../internal/v8/shared_memory.ts";
 import { type ClientTask, registerTaskServices } from "../../../internal/task_client_interface.ts";
 import { setErrorLength } from "../../../protocol/values/errors/size_limits.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
@@ -30,7 +29,7 @@ import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
 import type { TaskSettings } from "../task_settings.ts";
 
 /** What the hosting thread or process provides to the task loop. */
-export interface TaskHost<Large> extends Pick<TaskLoopParts<Large>, "sharesResults" | "processLimit"> {
+export interface TaskHost<Large> extends Pick<TaskLoopParts<Large>, "sharesResults" | "governor" | "sliced"> {
   /** The shared task table, through which tasks are withdrawn and stopped. */
   readonly slots: Slots;
   /** Settings for running tasks. */
@@ -59,11 +58,6 @@ export interface RunningTasks {
 function onExit(act: () => void): void {
   process.on("exit", act);
   addEventListener("unload", act);
-}
-
-function freeMemory(inputs: SharedInputs): void {
-  inputs.clear();
-  makeRoom();
 }
 
 /**
@@ -105,6 +99,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const builtins = new Builtins();
   const inputs = new SharedInputs(
     settings,
+    host.governor.ledger,
     builtins,
     (text, slot) => post({ op: "log", level: "warning", text, slot }),
   );
@@ -156,7 +151,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
 
   const handle = (command: ThreadCommand): void => {
     if (command.op === "close") end();
-    else if (command.op === "collect-garbage") freeMemory(inputs);
+    else if (command.op === "collect-garbage") host.governor.onRequest(command.isTight);
     else if (command.op === "interrupt") loop.interrupt(command.slot);
     else if (command.op === "link") links.handle(command.message);
     else if (command.op === "calls") calls.handle(command);

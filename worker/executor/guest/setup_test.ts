@@ -6,11 +6,13 @@ Deno.test("startTaskLoop exits its thread once, although both a message and the 
   const source = `
     import { startTaskLoop } from ${beside("./setup.ts")};
     import { ALL, Slots } from ${beside("../channel/shared_task_status.ts")};
+    import { Ledger } from ${beside("../../../internal/memory/ledger.ts")};
     import { settingsOf } from ${beside("../task_settings.ts")};
     const slots = new Slots();
+    const governor = { ledger: new Ledger() };
     let exits = 0;
     const exit = () => exits++;
-    const { handle, end } = startTaskLoop({ slots, settings: settingsOf({}), post() {}, large() {}, exit });
+    const { handle, end } = startTaskLoop({ slots, governor, settings: settingsOf({}), post() {}, large() {}, exit });
     slots.setCount(ALL);
     handle({ op: "close" });
     await slots.onClosing(end);

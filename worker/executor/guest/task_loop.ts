@@ -9,17 +9,21 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { DistributedError } from "../../../internal/errors.ts";
 import { isPromiseLike } from "../../../internal/async/promise_like.ts";
-import { sum } from "../../../internal/sum.ts";
 import type { ClientTask } from "../../../internal/task_client_interface.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
-import { serializeValue, serializeWithoutColumns, typenameOf } from "../../../protocol/values/serialize.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
+import type { SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
+import { typenameOf } from "../../../protocol/values/serialize.ts";
+import { bytesText } from "../../../internal/units.ts";
 import { type Builtins, type Change, isArrayIterationIntact } from "./guards/restore_builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
 import { Inbox } from "./batch_queue.ts";
 import { type Batch, Job, TaskInfo } from "./task/thread_task_state.ts";
-import { isLargeString, shareString } from "./inputs/large_strings.ts";
-import { GcTrigger } from "./inputs/gc_trigger.ts";
+import { encodeResult } from "./encode_result.ts";
+import { ParkedResult } from "./memory/parked_result.ts";
+import { MEASURE_MS } from "./memory/thread_governor.ts";
 import { callImportedBy, classesOf } from "./functions/load_function.ts";
 import { LoadedFunctions } from "./functions/function_cache.ts";
 import { explainImportError } from "./modules/import_errors.ts";
@@ -27,22 +31,14 @@ import { explainPermissionError } from "./guards/missing_permission.ts";
 import { type IoPauses, LONG_MS } from "./yield_for_io.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
 import type { RunTasks, ThreadReport } from "../channel/messages.ts";
-import {
-  frameView,
-  isShared,
-  OutcomeKind,
-  type PackedTask,
-  type PackedTasks,
-} from "../channel/batch_format.ts";
+import { frameView, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/batch_format.ts";
 import { NOBODY, type Slots, SlotState, STOP, StopRequest } from "../channel/shared_task_status.ts";
 import { RunSpans } from "./task/tracing_spans.ts";
 import { Series } from "./task/task_chain_limits.ts";
-import { sparesOf } from "./inputs/spare_buffers.ts";
 import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./functions/cancellation_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
 import type { TaskSettings } from "../task_settings.ts";
 import { callLater, callWithin } from "./guards/sync_timeout.ts";
-import { UsedInputs } from "./inputs/release_inputs.ts";
 
 /** Maximum milliseconds that outcomes are buffered. They are flushed before any task that may take longer. */
 const BATCH_MS = 1;
@@ -66,20 +62,28 @@ const GRACE_SHARE = 0.9;
 const now = performance.now.bind(performance);
 const { captureStackTrace } = Error;
 
+/** A task whose function returned at the time `ended`, and whose result is on disk. */
+interface Parked {
+  readonly job: Job;
+  readonly ended: number;
+  readonly typename: string;
+  readonly result: ParkedResult;
+}
+
 /** Dependencies of a {@linkcode TaskLoop}. */
 export interface TaskLoopParts<Large> extends ArgumentParts {
   /** The task table that is shared with the executor. */
   readonly slots: Slots;
   /** Settings for running tasks. */
   readonly settings: TaskSettings;
-  /** See `processMemoryLimit`. Default: none. */
-  readonly processLimit?: ArrayLike<number> | undefined;
   /** Sends a report to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
   /** Whether the worker keeps large results in memory that it shares with this thread. Default: false. */
   readonly sharesResults?: boolean;
   /** Converts a large frame of a result for sending. Called before any other code runs. */
   readonly large: (frame: Uint8Array) => Large;
+  /** Like `large`, for a frame in slices. Default: the frame is joined first. */
+  readonly sliced?: (frame: SlicedFrame) => Large;
   /** Called when the loop starts or stops awaiting asynchronous tasks. */
   readonly onAwait: (isAwaiting: boolean) => void;
   /** Pauses the loop, so that the clients of seceded tasks can do I/O. */
@@ -103,7 +107,6 @@ export class TaskLoop<Large> {
   readonly #functions: LoadedFunctions;
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #spans = RunSpans.open();
-  readonly #garbage: GcTrigger;
   /** Limits how many actor calls run back to back. Set only in threads that keep state, as for actors. */
   readonly #series: Series | undefined;
   readonly #inbox = new Inbox();
@@ -142,17 +145,17 @@ export class TaskLoop<Large> {
   #isInspected = true;
   #flushTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   #inspectionTimer: ReturnType<typeof setTimeout> | undefined = undefined;
-  readonly #inputs = new UsedInputs(() =>
-    !this.#isScheduled && this.#awaited.size === 0 && this.#isInspected
-  );
+  /** Whether a task has ended since the governor was last asked to collect. */
+  #hasEnded = false;
+  /** Tasks that have returned, and whose results are on disk until the next turn. */
+  #parked: Parked[] = [];
 
   /** Creates an idle loop, and defines the globals of the stop checks. */
   constructor(parts: TaskLoopParts<Large>) {
     this.#parts = parts;
-    this.#outcomes = new OutcomeBatch(parts.large);
+    this.#outcomes = new OutcomeBatch(parts.large, parts.sliced);
     this.#slots = parts.slots;
     this.#settings = parts.settings;
-    this.#garbage = new GcTrigger(parts.settings, parts.processLimit);
     this.#series = parts.settings.keepsState ? new Series() : undefined;
     const { loopChecks, tasksPerThread } = parts.settings;
     const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
@@ -292,7 +295,6 @@ export class TaskLoop<Large> {
       this.#functions.add(hash, frameView(bytes, bodies[i + 1] as number, bodies[i + 2] as number));
     }
     const batch: Batch = { bytes, values, reused };
-    this.#inputs.add(sum(bytes.buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
     if (this.#next > 0) { // drop finished tasks, or a thread that is never idle would retain them
       this.#queue = this.#queue.slice(this.#next);
       this.#next = 0;
@@ -324,10 +326,12 @@ export class TaskLoop<Large> {
     if (this.#justStopped !== undefined) this.#noteRunner();
     this.#justStopped = undefined;
     this.#parts.inputs.noteOtherCode(); // user timers and promises may have run between turns
+    while (this.#parked.length > 0) this.#unpark(this.#parked.shift() as Parked);
     this.#runQueue();
     if (this.#heldMs > 0) return this.#pause();
     this.#isScheduled = false;
-    if (this.#awaited.size > 0) this.#flushLater();
+    if (this.#parked.length > 0) this.#runSoon();
+    else if (this.#awaited.size > 0) this.#flushLater();
     else this.#onIdle();
   }
 
@@ -351,9 +355,10 @@ export class TaskLoop<Large> {
       if (!this.#isInspected && now() - this.#inspectedAt > IDLE_INSPECTION_MS) this.#inspect(this.#previous);
       this.#inbox.drain((batch) => this.#take(batch));
     }
+    let time = now();
     while (this.#next < this.#queue.length && !this.#isUnusable && this.#heldMs === 0) { // hot: per task
       const job = this.#queue[this.#next] as Job;
-      if (this.#awaited.size > 0 && !this.#canOverlap(job)) break;
+      if (this.#parked.length > 0 || (this.#awaited.size > 0 && !this.#canOverlap(job))) break;
       if (job.fn?.longest === Infinity && !this.#isInspected && this.#inspect(this.#previous)) break;
       this.#next++;
       if (this.#series?.admit(job.after, now()) === false) {
@@ -363,7 +368,7 @@ export class TaskLoop<Large> {
       // Report earlier outcomes first. This task may block or crash the thread, and the earlier tasks can't
       // be rerun.
       if (this.#settings.keepsState) this.flush();
-      this.#garbage.beforeTask(job.fn?.longest ?? 0);
+      if (this.#hasEnded) this.#collectIfDue(time);
       if (!this.#claim(job)) {
         this.#outcomes.empty(job.slot, OutcomeKind.skipped);
         continue;
@@ -372,12 +377,19 @@ export class TaskLoop<Large> {
       this.#begin(job);
       if (job.fn?.onlyReads !== true) this.#parts.inputs.noteOtherCode();
       if (this.#seceded.size > 0) this.#noteHeld(job);
-      if (this.#outcomes.age(now()) > BATCH_MS) this.flush();
+      time = now();
+      if (this.#outcomes.age(time) > BATCH_MS) this.flush();
     }
     if (this.#next === this.#queue.length || this.#isUnusable) {
       this.#queue = [];
       this.#next = 0;
     }
+  }
+
+  /** Lets the governor free what ended tasks have left. Before a task, its inputs would count as garbage. */
+  #collectIfDue(time: number): void { // hot: per task
+    this.#hasEnded = false;
+    this.#parts.governor.betweenTasks(time);
   }
 
   /** Marks a task as started. Returns false if it was withdrawn. */
@@ -401,11 +413,12 @@ export class TaskLoop<Large> {
       this.#previous = { key: this.#previous.key, hash: this.#previous.hash };
     }
     this.flush();
+    if (this.#hasEnded) this.#collectIfDue(now());
     this.#inspectionTimer ??= setTimeout(() => {
       this.#inspectionTimer = undefined;
       if (this.#isScheduled || this.#awaited.size > 0) return;
       if (!this.#isInspected) this.#inspect(this.#previous);
-      this.#inputs.rest();
+      this.#parts.governor.whenIdle(() => !this.#isScheduled && this.#awaited.size === 0);
     }, IDLE_INSPECTION_MS / 2);
   }
 
@@ -516,13 +529,35 @@ export class TaskLoop<Large> {
       (job.start - this.#inspectedAt > INSPECTION_MS && this.#next < this.#queue.length);
     if ((isDue || !isArrayIterationIntact()) && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
-    this.#garbage.beforeResult(job.called - job.start);
-    const isLargeResultString = isLargeString(value) && this.#parts.sharesResults === true;
-    const serialize = job.fn?.isForPython === true ? serializeWithoutColumns : serializeValue;
-    const result = isLargeResultString ? shareString(value, sparesOf(job)) : serialize(value, "result");
+    if (job.called - job.start >= MEASURE_MS) this.#parts.governor.afterCall();
+    const result = encodeResult(job, value, this.#parts);
+    if (!(result instanceof ParkedResult)) return this.#report(job, ended, typenameOf(value), result);
+    // Finish in the next turn, when no stack frame or promise refers to the value.
+    this.#parked.push({ job, ended, typename: typenameOf(value), result });
+    this.#current = undefined;
+    this.#noteRunner();
+  }
+
+  #unpark({ job, ended, typename, result }: Parked): void {
+    using parked = result;
+    const { governor } = this.#parts;
+    try {
+      governor.afterParking();
+      governor.makeRoom(
+        parked.nbytes,
+        () => [keyText(job.key), `its result has ${bytesText(parked.nbytes)}`],
+      );
+      this.#report(job, ended, typename, parked.read());
+    } catch (error) {
+      this.#fail(job, error);
+    }
+  }
+
+  // hot: per task
+  #report(job: Job, ended: number, typename: string, result: Serialized | SlicedPayload): void {
     const stop = now();
     job.fn?.ran(stop - job.start);
-    this.#outcomes.success(job, ended, stop, typenameOf(value), result);
+    this.#outcomes.success(job, ended, stop, typename, result);
     this.#series?.noteResult(job.key, result.nbytes);
     this.#end(job);
     if (this.#outcomes.hasLarge) this.flush(); // before the task's code can modify the result
@@ -565,6 +600,7 @@ export class TaskLoop<Large> {
     job.end();
     this.#current = undefined;
     this.#previous = job;
+    this.#hasEnded = true;
     this.#noteRunner();
   }
 

@@ -10,14 +10,15 @@
  */
 
 import process from "node:process";
+import { processLedger } from "../../../internal/memory/ledger.ts";
 import { hideWorkerGlobals } from "../guest/program_globals.ts";
 import { startTaskLoop } from "../guest/setup.ts";
+import { ThreadGovernor } from "../guest/memory/thread_governor.ts";
 import { Slots } from "../channel/shared_task_status.ts";
 import { KeptFrames } from "./frame_cache.ts";
 import type { EntryArguments } from "./launch.ts";
 import { commandFrom, encodeReport } from "./ipc_messages.ts";
-import { writeIpcMessage } from "./ipc_framing.ts";
-import { PipedInputGc } from "./piped_input_gc.ts";
+import { type Piece, writeIpcMessage } from "./ipc_framing.ts";
 import { startRelay } from "./control_thread.ts";
 import { revokeStartPermissions } from "./start_permissions.ts";
 
@@ -45,21 +46,22 @@ const { settings, memoryBytes, ...forStart } = JSON.parse(Deno.args[0] ?? "") as
 revokeStartPermissions(forStart);
 const slots = new Slots();
 const frames = new KeptFrames();
-const garbage = new PipedInputGc(memoryBytes);
+const limit = memoryBytes || Infinity;
+processLedger.publish({ limit, pauseBytes: limit, killBytes: limit });
+const governor = new ThreadGovernor(processLedger, 1);
 const lock = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
 const post = (report: Parameters<typeof encodeReport>[0]): void => {
   writeIpcMessage(writeSync, lock, encodeReport(report));
-  if (report.op === "outcomes") garbage.afterTasks();
 };
 
+const asIs = (frame: Piece) => frame;
 const exit = process.exit.bind(process, 0);
-const { handle } = startTaskLoop({ slots, settings, post, large: (frame) => frame, exit });
+const { handle } = startTaskLoop<Piece>({ slots, settings, governor, post, large: asIs, sliced: asIs, exit });
 startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }, (data) => {
   // Report readiness only once the relay thread reads the worker's messages. Otherwise the worker would count
   // the relay's start-up as a task's run time.
   if (data === "reading") return post({ op: "ready", timeOrigin: performance.timeOrigin });
   try {
-    garbage.add(data);
     handle(commandFrom(data, frames));
   } catch (error) { // otherwise the command's tasks would be lost silently
     post({

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { collectGarbage } from "../../../internal/v8/garbage_collection.ts";
-import { noteDropped } from "../../../internal/v8/shared_memory.ts";
+import { processLedger } from "../../../internal/memory/ledger.ts";
+import { cacheBudget } from "../../../internal/memory/policy.ts";
 import { shared } from "../channel/batch_format.ts";
 
 /**
@@ -14,16 +14,8 @@ import { shared } from "../channel/batch_format.ts";
  * once or twice.
  */
 const PIPED_TIMES = 3;
-/**
- * Maximum cache size as a fraction of the memory limit: for one process, and for all processes of a worker.
- */
-const FRACTION_PER_PROCESS = 1 / 16;
-const FRACTION_PER_WORKER = 1 / 4;
-/**
- * Cache size per process in bytes if there is no memory limit. With a limit, `FRACTION_PER_WORKER` never
- * reduces a process's cache below this size.
- */
-const DEFAULT_BYTES = 256 * 2 ** 20;
+/** The part of the worker's cache budget that one process may take, since it has a limit of its own. */
+const PART_PER_PROCESS = 1 / 4;
 /**
  * Number of polls after which an unused frame is dropped. A cached frame is never evicted to make room for
  * another, because the next task may need it.
@@ -52,16 +44,9 @@ interface Piped {
   unusedPolls: number;
 }
 
-/**
- * Returns the cache size in bytes for each of `processes` processes. `memoryBytes` is their limit, or 0 for
- * none.
- */
-export function keptBytesOf(memoryBytes: number, processes: number): number {
-  if (memoryBytes === 0) return DEFAULT_BYTES;
-  return Math.min(
-    memoryBytes * FRACTION_PER_PROCESS,
-    Math.max(memoryBytes * FRACTION_PER_WORKER / processes, DEFAULT_BYTES),
-  );
+/** Returns the cache size in bytes of a process whose limit is `memoryBytes`, or 0 for none. */
+export function keptBytesOf(memoryBytes: number): number {
+  return cacheBudget(memoryBytes || Infinity) * PART_PER_PROCESS;
 }
 
 /** The worker's side: tracks which frames one process has cached. */
@@ -69,6 +54,7 @@ export class PipedFrames {
   readonly #piped = new WeakMap<Uint8Array, Piped>();
   readonly #kept = new Set<Piped>();
   readonly #dropped: number[] = [];
+  readonly #unregister = processLedger.register(this);
   #room: number;
   #lastNumber = 0;
 
@@ -94,9 +80,13 @@ export class PipedFrames {
       this.#piped.set(frame, known);
       known.unusedPolls = 0;
       const isThere = known.number > 0;
-      if (!isThere && ++known.times >= PIPED_TIMES && known.bytes <= this.#room) {
+      if (
+        !isThere && ++known.times >= PIPED_TIMES &&
+        known.bytes <= Math.min(this.#room, processLedger.cacheRoom)
+      ) {
         known.number = ++this.#lastNumber;
         this.#room -= known.bytes;
+        processLedger.addCached(known.bytes);
         this.#kept.add(known);
       }
       numbers.push(known.number);
@@ -107,13 +97,26 @@ export class PipedFrames {
 
   /** Called periodically: drops frames that no task has used for a while. */
   poll(): void {
-    for (const known of this.#kept) {
-      if (++known.unusedPolls < UNUSED_POLLS) continue;
-      this.#kept.delete(known);
-      this.#dropped.push(known.number);
-      this.#room += known.bytes;
-      known.number = known.times = 0;
-    }
+    for (const known of this.#kept) if (++known.unusedPolls >= UNUSED_POLLS) this.#drop(known);
+  }
+
+  /** Drops all frames. */
+  shed(): void {
+    for (const known of this.#kept) this.#drop(known);
+  }
+
+  /** Returns the cache's budget; called when the process has ended. */
+  close(): void {
+    this.shed();
+    this.#unregister();
+  }
+
+  #drop(known: Piped): void {
+    this.#kept.delete(known);
+    this.#dropped.push(known.number);
+    this.#room += known.bytes;
+    processLedger.addCached(-known.bytes);
+    known.number = known.times = 0;
   }
 }
 
@@ -124,10 +127,9 @@ export class KeptFrames {
   /** Applies the cache instructions, and returns the batch's large frames with placeholders filled in. */
   complete(piped: readonly ArrayBuffer[], { numbers, dropped }: CacheUpdate): ArrayBufferLike[] {
     for (const number of dropped) {
-      noteDropped(this.#kept.get(number)?.byteLength ?? 0);
+      processLedger.noteDropped(this.#kept.get(number)?.byteLength ?? 0);
       this.#kept.delete(number);
     }
-    if (dropped.length > 0) collectGarbage(); // dropped frames count towards the memory limit
     return piped.map((buffer, i) => {
       const number = numbers[i] ?? 0;
       const kept = this.#kept.get(number);

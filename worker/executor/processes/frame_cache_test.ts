@@ -1,9 +1,10 @@
 import { assertEquals } from "@std/assert";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
+import { processLedger } from "../../../internal/memory/ledger.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
 import { type AnyFunction, Harness, success } from "../../../tests/support/executor_harness.ts";
-import { keptBytesOf, KeptFrames, PipedFrames } from "./frame_cache.ts";
+import { KeptFrames, PipedFrames } from "./frame_cache.ts";
 
 /** Both sides of a frame cache of 100 bytes. */
 function ends() {
@@ -21,9 +22,13 @@ function ends() {
   return { worker, send, poll };
 }
 
-Deno.test("keptBytesOf grows with the memory limit, which all processes share", () => {
-  const mib = (gib: number, processes: number) => keptBytesOf(gib * 2 ** 30, processes) / 2 ** 20;
-  assertEquals([mib(0, 1), mib(1, 1), mib(16, 2), mib(16, 8), mib(16, 64)], [256, 64, 1024, 512, 256]);
+Deno.test("PipedFrames counts towards the worker's cache budget, and drops its frames under pressure", () => {
+  const before = processLedger.cached;
+  const { worker, send } = ends();
+  const frame = new Uint8Array(60);
+  assertEquals([[1, 2, 3, 4].map(() => send(frame)), processLedger.cached - before], [[60, 60, 60, 0], 60]);
+  worker.shed();
+  assertEquals([send(frame), processLedger.cached - before], [60, 0]);
 });
 
 Deno.test("PipedFrames pipes a frame three times, and those that don't fit each time", () => {

@@ -9,6 +9,10 @@
  */
 
 import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
+import type { SlicedFrame } from "../../../protocol/msgpack/sliced_payload.ts";
+
+/** Bytes to write. */
+export type Piece = Uint8Array | SlicedFrame;
 
 /** Types of IPC messages. */
 export const IpcKind = {
@@ -39,26 +43,41 @@ export interface IpcMessage {
 
 /** Buffers up to this size in bytes are concatenated into one write. */
 const JOINED_BYTES = 64 * 1024;
+/** Maximum bytes of a message that are concatenated, and so are in memory twice. */
+const JOINED_TOTAL_BYTES = 8 * 2 ** 20;
 
 /** Encodes a message as a few chunks to write in order. Large buffers are not copied. */
 export function encodeIpcMessage(
   kind: number,
   record: Readonly<Record<string, unknown>>,
   buffers: readonly (ArrayBuffer | Uint8Array)[],
-): Uint8Array[] {
+): Uint8Array[];
+/** Like the above, with buffers that {@linkcode writeIpcMessage} writes in slices. */
+export function encodeIpcMessage(
+  kind: number,
+  record: Readonly<Record<string, unknown>>,
+  buffers: readonly (ArrayBuffer | Piece)[],
+): Piece[];
+export function encodeIpcMessage(
+  kind: number,
+  record: Readonly<Record<string, unknown>>,
+  buffers: readonly (ArrayBuffer | Piece)[],
+): Piece[] {
   const text = encodeMsgpack(record);
-  const bodies = buffers.map((buffer) => buffer instanceof Uint8Array ? buffer : new Uint8Array(buffer));
+  const bodies = buffers.map((buffer) => buffer instanceof ArrayBuffer ? new Uint8Array(buffer) : buffer);
   const sizes = [kind, text.byteLength, ...bodies.map((body) => body.byteLength)];
   // native byte order, as both ends are on one machine
   const head = new Uint8Array(new Float64Array([sizes.length, ...sizes]).buffer);
-  const pieces: Uint8Array[] = [];
+  const pieces: Piece[] = [];
   let small: Uint8Array[] = [];
+  let room = JOINED_TOTAL_BYTES;
   for (const piece of [head, text, ...bodies]) {
-    if (piece.byteLength <= JOINED_BYTES) {
+    if (piece instanceof Uint8Array && piece.byteLength <= JOINED_BYTES && (room -= piece.byteLength) >= 0) {
       small.push(piece);
       continue;
     }
-    pieces.push(joined(small), piece);
+    if (small.length > 0) pieces.push(joined(small));
+    pieces.push(piece);
     small = [];
   }
   if (small.length > 0) pieces.push(joined(small));
@@ -158,13 +177,17 @@ export class IpcReader {
 export function writeIpcMessage(
   write: (bytes: Uint8Array) => number,
   lock: Int32Array<SharedArrayBuffer>,
-  pieces: readonly Uint8Array[],
+  pieces: readonly Piece[],
 ): void {
+  const writeAll = (bytes: Uint8Array) => {
+    for (let at = 0; at < bytes.byteLength;) at += write(bytes.subarray(at));
+  };
   while (Atomics.compareExchange(lock, 0, 0, 1) !== 0) Atomics.wait(lock, 0, 1);
   try {
     for (let i = 0; i < pieces.length; i++) {
-      const piece = pieces[i] as Uint8Array;
-      for (let at = 0; at < piece.byteLength;) at += write(piece.subarray(at));
+      const piece = pieces[i] as Piece;
+      if (piece instanceof Uint8Array) writeAll(piece);
+      else piece.forEachSlice(writeAll);
     }
   } finally {
     Atomics.store(lock, 0, 0);

@@ -18,7 +18,7 @@ import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../chan
 import { OutcomeKind, type PackedOutcome } from "../channel/batch_format.ts";
 import type { ProxyMessage } from "../connection_proxy.ts";
 import type { CacheUpdate, KeptFrames, PipedFrames } from "./frame_cache.ts";
-import { encodeIpcMessage, IpcKind, type IpcMessage, recordOf } from "./ipc_framing.ts";
+import { encodeIpcMessage, IpcKind, type IpcMessage, type Piece, recordOf } from "./ipc_framing.ts";
 
 /** A large frame, which is written to the pipe without copying. */
 export type Frame = Uint8Array;
@@ -125,9 +125,12 @@ export function commandFrom(given: IpcMessage, frames: KeptFrames): ThreadComman
 }
 
 /** Encodes a report for the worker. */
+export function encodeReport(report: ThreadReport<Frame>): Uint8Array[];
+/** Like the above, for a report whose frames may be in slices. */
+export function encodeReport(report: ThreadReport<Piece>): Piece[];
 export function encodeReport(
-  report: ThreadReport<Frame>,
-): Uint8Array[] {
+  report: ThreadReport<Piece>,
+): Piece[] {
   if (report.op === "link") {
     const { record, buffers } = linkParts(report.message);
     return encodeIpcMessage(IpcKind.tasks, record, buffers);

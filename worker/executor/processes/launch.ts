@@ -42,8 +42,6 @@ export interface ProcessOptions extends EntryArguments {
   readonly entry: string;
   /** Limit of a process's JavaScript heap, in MiB. */
   readonly heapMib: number;
-  /** Size in bytes of a process's cache of input frames. */
-  readonly keptBytes: number;
   /** Proxies connections for tasks. Absent if tasks can't have clients. */
   readonly startProxy?: StartProxy | undefined;
   /** Calls actors on behalf of tasks. */

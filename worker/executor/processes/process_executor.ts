@@ -30,7 +30,6 @@ import { heapMibOf, settingsOf } from "../task_settings.ts";
 import { logFromTask } from "../failure_and_output_reports.ts";
 import { timeoutError } from "../stopped_task_errors.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
-import { keptBytesOf } from "./frame_cache.ts";
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
 import { SpareProcesses } from "./spare_processes.ts";
@@ -114,10 +113,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       entry: options.entry ?? ENTRY,
       heapMib: heapMibOf(options),
       memoryBytes: options.memoryBytes ?? 0,
-      keptBytes: keptBytesOf(options.memoryBytes ?? 0, this.nthreads),
       startProxy: options.startProxy,
       callActor: options.callActor,
-      settings: settingsOf(options),
+      settings: settingsOf({ ...options, parking: undefined }), // results are piped, not copied
     };
     this.#spares = new SpareProcesses(this.nthreads, this.#options.memoryBytes);
     this.#listener = {
@@ -252,8 +250,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /** See {@linkcode Executor.collectGarbage}. */
-  collectGarbage(): void {
-    for (const process of this.#processes) if (process.isIdle) process.collectGarbage();
+  collectGarbage(isTight: boolean): void {
+    for (const process of this.#processes) if (process.isIdle) process.collectGarbage(isTight);
   }
 
   /** See {@linkcode BaseExecutor.end}. */

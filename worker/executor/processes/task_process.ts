@@ -16,7 +16,7 @@ import { CallServer } from "../channel/actor_calls.ts";
 import type { ThreadCommand } from "../channel/messages.ts";
 import { OutcomeKind, type PackedBytes } from "../channel/batch_format.ts";
 import { SLOTS, StopRequest } from "../channel/shared_task_status.ts";
-import { PipedFrames } from "./frame_cache.ts";
+import { keptBytesOf, PipedFrames } from "./frame_cache.ts";
 import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {
   encodeCallReply,
@@ -159,7 +159,7 @@ export class TaskProcess {
   readonly #listener: ProcessListener;
   readonly #child: Launched;
   readonly #pipes: Pipes;
-  readonly #packer = new TaskPacker<Frame>((frame) => frame);
+  readonly #packer = new TaskPacker<Frame>((frame) => frame, (frame) => frame);
   readonly #frames: PipedFrames;
   /** Entries by slot, in the order they were given. */
   readonly #entries = new Map<number, Entry>();
@@ -233,7 +233,7 @@ export class TaskProcess {
     this.#keepsState = options.settings.keepsState;
     this.#tasksPerThread = options.settings.tasksPerThread;
     this.#maxMemory = maxMemory(options.memoryBytes);
-    this.#frames = new PipedFrames(options.keptBytes);
+    this.#frames = new PipedFrames(keptBytesOf(options.memoryBytes));
     this.#child = launch(options, sandbox.permissions, sandbox.byClient);
     this.#pipes = new Pipes(this.#child, {
       // Tasks can write to the same pipe, so every report is validated.
@@ -420,9 +420,9 @@ export class TaskProcess {
     if (this.isIdle && hasNews) this.#pipes.write(encodeRun(this.#packer.pack([]), [], this.#frames));
   }
 
-  /** Triggers garbage collection in the process. */
-  collectGarbage(): void {
-    this.#send({ op: "collect-garbage" });
+  /** See `Executor.collectGarbage`. */
+  collectGarbage(isTight: boolean): void {
+    this.#send({ op: "collect-garbage", isTight });
   }
 
   /**
@@ -477,6 +477,7 @@ export class TaskProcess {
     this.#isEnded = true;
     this.#links?.close();
     this.#calls.close();
+    this.#frames.close();
     clearTimeout(this.#endTimer);
     this.#listener.onEnd(this, {
       code,

@@ -5,7 +5,7 @@ import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { readOnly } from "../../../client/functions/read_only_inputs.ts";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
-import { addToProcessLimit } from "../../../internal/process_memory_limit.ts";
+import { processLedger } from "../../../internal/memory/ledger.ts";
 import { sharedMemory } from "../../../internal/v8/shared_memory.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
@@ -287,7 +287,7 @@ Deno.test("A thread keeps a table that tasks go on using over collections of gar
   const use = () => harness.run(collect).then(count);
   // On a busy machine, the cached input may expire.
   for (let tries = 0; await use() !== 2; tries++) assert(tries < 30, "it is decoded each time");
-  harness.executor.collectGarbage();
+  harness.executor.collectGarbage(true);
   assertEquals(await use(), 1);
 });
 
@@ -400,7 +400,7 @@ Deno.test("Read-only functions share any operand, and one that changes it harms 
         assert(tries < 30, "it is decoded each time");
       }
       assertEquals([await use(fn), await use((table: { bytes: Uint8Array }) => table.bytes[0])], [1, 0]);
-      harness.executor.collectGarbage();
+      harness.executor.collectGarbage(true);
       assertEquals(await use(readOnly(fn)), 1);
     }
   }
@@ -509,9 +509,11 @@ Deno.test("A large string passes through a task without a copy of its bytes", as
 });
 
 Deno.test("If memory is scarce, a large operand is freed before the result of its task is serialized", async () => {
-  await using harness = await Harness.start({ memoryBytes: 1 });
+  await using harness = await Harness.start();
   using stack = new DisposableStack();
-  stack.defer(addToProcessLimit(1));
+  const { limit, pauseBytes, killBytes } = processLedger;
+  stack.defer(() => processLedger.publish({ limit, pauseBytes, killBytes }));
+  processLedger.publish({ limit: 1, pauseBytes: 1, killBytes: Infinity });
   const measure = (rows: readonly unknown[]) => {
     const before = Deno.memoryUsage().heapUsed;
     return {

@@ -9,7 +9,7 @@
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
 import { threadUrl } from "../../../internal/modules/import_module.ts";
 import { mayLoadPackage, packageModule } from "../../../internal/modules/package_files.ts";
-import { processMemoryLimit } from "../../../internal/process_memory_limit.ts";
+import { processLedger } from "../../../internal/memory/ledger.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import type {} from "../guest/entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import { CHANNEL_BYTES } from "../channel/thread_channel.ts";
@@ -75,11 +75,12 @@ function start(entry: string, heapMib: number, settings: TaskSettings | undefine
   const { port1, port2 } = new MessageChannel();
   const slots = new Slots();
   const mailboxes = new SharedArrayBuffer(CHANNEL_BYTES);
+  const ledger = processLedger.forThread();
   const workerData: ThreadData = {
     slots: slots.memory,
     port: port2,
     mailboxes,
-    processLimit: processMemoryLimit,
+    ledger,
     program: runtime.mainModule,
     ...settings !== undefined && { settings },
   };
@@ -89,5 +90,6 @@ function start(entry: string, heapMib: number, settings: TaskSettings | undefine
     env: SHARE_ENV, // copying the environment would make Deno prompt for permission
     resourceLimits: { maxOldGenerationSizeMb: heapMib },
   });
+  worker.on("exit", () => processLedger.settle(ledger));
   return { worker, port: port1, mailboxes, slots, heapMib, startedAt };
 }

@@ -7,6 +7,7 @@
 import type { MessagePort, Worker } from "node:worker_threads";
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import { messageOf } from "../../../internal/errors.ts";
+import { processLedger } from "../../../internal/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { CallActor, ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
@@ -96,7 +97,7 @@ export class ExecutorThread {
   #freeCount = SLOTS;
   readonly #entries = new Entries();
   /**
-   * Packs tasks for the thread. Large frames are shared. Medium frames are copied and transferred instead, so
+   * Packs tasks for the thread. Large frames are shared. Smaller ones are copied and transferred instead, so
    * that V8 counts their memory, and a task can own them.
    */
   readonly #packer = new TaskPacker<ArrayBufferLike>(shared, (frame) => new Uint8Array(frame).buffer);
@@ -287,10 +288,10 @@ export class ExecutorThread {
     if (this.#packer.hasForgotten) this.#post();
   }
 
-  /** Triggers garbage collection in the thread. */
-  collectGarbage(): void {
+  /** See `Executor.collectGarbage`. */
+  collectGarbage(isTight: boolean): void {
     if (this.#isEnded) return;
-    const command: ThreadCommand = { op: "collect-garbage" };
+    const command: ThreadCommand = { op: "collect-garbage", isTight };
     this.#channel.post(command);
   }
 
@@ -492,6 +493,8 @@ export class ExecutorThread {
         ? { kind: "withdrawn", key: request.key, runId: request.runId }
         : unpackOutcome(request, row, bytes, zeroTime, this.number);
       this.#outcomes.push(outcome);
+      const { args } = request;
+      processLedger.noteDropped(args instanceof Uint8Array ? args.byteLength : args.nbytes);
       this.#release(entry);
     }
     this.#freeSlots[this.#freeCount++] = slot;

@@ -204,8 +204,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /** See {@linkcode Executor.collectGarbage}. */
-  collectGarbage(): void {
-    for (const thread of this.#threads) if (thread.load === 0) thread.collectGarbage();
+  collectGarbage(isTight: boolean): void {
+    for (const thread of this.#threads) if (thread.load === 0) thread.collectGarbage(isTight);
   }
 
   #startThread(number: number): ExecutorThread {

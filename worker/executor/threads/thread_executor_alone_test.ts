@@ -18,7 +18,7 @@ Deno.test("ThreadExecutor.collectGarbage frees the inputs of a task, also if it 
     // Garbage collection has longer cool-downs on a busy machine.
     assert(polls < 5000, `${used() - before} bytes more are used`);
     collectGarbage();
-    harness.executor.collectGarbage();
+    harness.executor.collectGarbage(true);
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 });

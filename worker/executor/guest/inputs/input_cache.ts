@@ -6,22 +6,11 @@
  */
 
 import { setTimeout } from "node:timers";
-import { freeDropped, noteDropped } from "../../../../internal/v8/shared_memory.ts";
+import type { Cache, Ledger } from "../../../../internal/memory/ledger.ts";
 import type { InputSize } from "./input_size.ts";
 
 /** An entry is dropped if no task has used it for a whole period of this many milliseconds. */
 const PERIOD_MS = 2000;
-
-/** Limits of an {@linkcode InputCache}, in bytes. */
-export interface CacheLimits {
-  /** Maximum JavaScript heap that all entries may take together. This limit is never exceeded. */
-  readonly heapBytes: number;
-  /**
-   * Maximum memory that all entries may take together. The inputs of the latest task may exceed this limit,
-   * because that task needs them in memory anyway.
-   */
-  readonly totalBytes: number;
-}
 
 interface Entry<Value> {
   readonly value: Value;
@@ -31,19 +20,31 @@ interface Entry<Value> {
   usedAt: number;
 }
 
-/** A cache that drops its least recently used entries. */
-export class InputCache<Key, Value> {
+/**
+ * A cache that drops its least recently used entries. The inputs of the latest task may exceed the budget of
+ * the process's caches, because that task needs them in memory anyway.
+ */
+export class InputCache<Key, Value> implements Cache {
   readonly #entries = new Map<Key, Entry<Value>>();
-  readonly #limits: CacheLimits;
+  readonly #ledger: Ledger;
+  readonly #heapLimit: number;
   readonly #later: (act: () => void, ms: number) => unknown;
   #heapBytes = 0;
-  #totalBytes = 0;
   #uses = 0;
   #hasTimer = false;
 
-  /** @param later Sets a timer. Default: `setTimeout`. */
-  constructor(limits: CacheLimits, later: (act: () => void, ms: number) => unknown = setTimeout) {
-    this.#limits = limits;
+  /**
+   * @param heapLimit Bytes of JavaScript heap that all entries may take together. It is never exceeded.
+   * @param later Sets a timer. Default: `setTimeout`.
+   */
+  constructor(
+    ledger: Ledger,
+    heapLimit: number,
+    later: (act: () => void, ms: number) => unknown = setTimeout,
+  ) {
+    this.#ledger = ledger;
+    this.#heapLimit = heapLimit;
+    ledger.register(this);
     this.#later = later;
   }
 
@@ -56,7 +57,7 @@ export class InputCache<Key, Value> {
 
   /** Drops entries that the next task does not need, until the others are within the limits. */
   trim(isNeeded: (key: Key) => boolean): void {
-    this.#evict(isNeeded, () => this.#totalBytes <= this.#limits.totalBytes);
+    this.#evict(isNeeded, () => this.#ledger.cacheRoom >= 0);
   }
 
   /**
@@ -70,23 +71,23 @@ export class InputCache<Key, Value> {
     isNeeded: (key: Key) => boolean,
   ): boolean {
     const { heapBytes } = size;
-    const fits = () => this.#heapBytes + heapBytes <= this.#limits.heapBytes;
+    const fits = () => this.#heapBytes + heapBytes <= this.#heapLimit;
     if (!fits()) {
       let neededBytes = heapBytes;
       for (const [other, entry] of this.#entries) if (isNeeded(other)) neededBytes += entry.heapBytes;
-      if (neededBytes > this.#limits.heapBytes) return false;
+      if (neededBytes > this.#heapLimit) return false;
       this.#evict(isNeeded, fits);
     }
     const totalBytes = heapBytes + size.bufferBytes + size.storedBytes;
     this.#entries.set(key, { value, heapBytes, totalBytes, usedAt: ++this.#uses });
     this.#heapBytes += heapBytes;
-    this.#totalBytes += totalBytes;
+    this.#ledger.addCached(totalBytes);
     if (!this.#hasTimer) this.#beginPeriod();
     return true;
   }
 
   /** Drops all entries. */
-  clear(): void {
+  shed(): void {
     for (const [key, entry] of this.#entries) this.#drop(key, entry);
   }
 
@@ -104,16 +105,15 @@ export class InputCache<Key, Value> {
     const usesBefore = this.#uses;
     this.#later(() => {
       this.#hasTimer = false;
-      if (this.#entries.size === 0) return void freeDropped(true);
       for (const [key, entry] of this.#entries) if (entry.usedAt <= usesBefore) this.#drop(key, entry);
-      this.#beginPeriod();
+      if (this.#entries.size > 0) this.#beginPeriod();
     }, PERIOD_MS);
   }
 
   #drop(key: Key, { heapBytes, totalBytes }: Entry<Value>): void {
     this.#entries.delete(key);
     this.#heapBytes -= heapBytes;
-    this.#totalBytes -= totalBytes;
-    noteDropped(totalBytes);
+    this.#ledger.addCached(-totalBytes);
+    this.#ledger.noteDropped(totalBytes);
   }
 }

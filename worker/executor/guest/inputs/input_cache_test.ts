@@ -1,9 +1,12 @@
 import { assertEquals } from "@std/assert";
+import { Ledger } from "../../../../internal/memory/ledger.ts";
 import { InputCache } from "./input_cache.ts";
 
 function makeCache(limits: { heapBytes: number; totalBytes: number }) {
   const timers: (() => void)[] = [];
-  const cache = new InputCache<string, string>(limits, (act) => timers.push(act));
+  const ledger = new Ledger();
+  ledger.publish({ limit: 4 * limits.totalBytes, pauseBytes: Infinity, killBytes: Infinity });
+  const cache = new InputCache<string, string>(ledger, limits.heapBytes, (act) => timers.push(act));
   return {
     cache,
     add: (key: string, heapBytes: number, bufferBytes = 0, needed = "") =>

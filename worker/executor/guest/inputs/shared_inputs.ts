@@ -13,6 +13,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { getHeapStatistics } from "node:v8";
+import type { Ledger } from "../../../../internal/memory/ledger.ts";
 import { type InputUse, sharesValues } from "../../../../protocol/messages/types/input_access_mode.ts";
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../../protocol/values/serialize.ts";
@@ -28,8 +29,6 @@ import type { TaskSettings } from "../../task_settings.ts";
 
 /** Part of the thread's heap that cached inputs may take. */
 const HEAP_PART = 1 / 4;
-/** Bytes that cached inputs may take on a worker without a memory limit. */
-const UNLIMITED_BYTES = 2 ** 30;
 /**
  * Size that the cache counts for an `"uncached"` marker, which records that an input is not worth keeping, or
  * does not fit.
@@ -85,22 +84,20 @@ export class SharedInputs {
 
   /** @param warn Logs a line for the task in a slot. */
   constructor(
-    rules: Pick<TaskSettings, "garbageBytes" | "validate">,
+    rules: Pick<TaskSettings, "validate">,
+    ledger: Ledger,
     builtins: Pick<Builtins, "isIntact">,
     warn: (message: string, slot: number) => void,
   ) {
     this.validates = rules.validate;
     this.#builtins = builtins;
-    this.#cache = new InputCache({
-      heapBytes: getHeapStatistics().heap_size_limit * HEAP_PART,
-      totalBytes: rules.garbageBytes || UNLIMITED_BYTES,
-    });
+    this.#cache = new InputCache(ledger, getHeapStatistics().heap_size_limit * HEAP_PART);
     this.#warn = warn;
   }
 
-  /** Empties the cache, as memory is scarce. */
+  /** Empties the cache. */
   clear(): void {
-    this.#cache.clear();
+    this.#cache.shed();
   }
 
   /**

@@ -5,7 +5,7 @@
  */
 
 import { bestFit, newSize } from "../../../../internal/v8/buffer_sizes.ts";
-import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../../../internal/v8/shared_memory.ts";
+import { RECYCLED_BYTES_MIN, sharedMemory } from "../../../../internal/v8/shared_memory.ts";
 import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";
 import type { Job } from "../task/thread_task_state.ts";
@@ -30,8 +30,6 @@ function buffersAt(bytes: PackedBytes, places: readonly number[]): Uint8Array[] 
  */
 export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
   const index = bestFit(spares, nbytes);
-  // Count new memory as dropped. A spare buffer was already counted when it arrived.
-  if (index < 0) noteDropped(nbytes);
   const memory = index < 0 ? sharedMemory(newSize(spares, nbytes)) : spares.splice(index, 1)[0] as Uint8Array;
   return memory.subarray(0, nbytes);
 }
@@ -44,7 +42,7 @@ export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized
   const frames = result.frames.map((frame) => {
     const isOwn = !isStoredView(frame);
     if (frame.length < RECYCLED_BYTES_MIN) return isOwn ? frame : frame.slice();
-    if (isOwn && isShared(frame.buffer)) return frame; // a large string, which `shareString` has put there
+    if (isOwn && isShared(frame.buffer)) return frame; // it was serialized to shared memory
     const memory = memoryFor(frame.length, spares);
     memory.set(frame);
     return memory;

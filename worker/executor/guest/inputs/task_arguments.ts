@@ -7,6 +7,9 @@
  */
 
 import { crc32 } from "node:zlib";
+import { sum } from "../../../../internal/sum.ts";
+import { bytesText } from "../../../../internal/units.ts";
+import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { InputUse } from "../../../../protocol/messages/types/input_access_mode.ts";
 import type { ActorAt } from "../../../../protocol/values/clone/format.ts";
 import { decodeColumns } from "../../../../protocol/values/columns/decode.ts";
@@ -20,6 +23,7 @@ import {
 } from "../../../../protocol/values/serialize.ts";
 import type { Batch, Job } from "../task/thread_task_state.ts";
 import { largeAsciiIn } from "./large_strings.ts";
+import { readParked } from "../memory/parked_inputs.ts";
 import { FunctionLoadError, inputUseOfFunction, type TaskFunction } from "../functions/load_function.ts";
 import {
   Copied,
@@ -33,12 +37,15 @@ import {
   unpackPayload,
 } from "../../channel/batch_format.ts";
 import { placeCarried, placeInputs } from "../../substitute_dependencies.ts";
+import type { ThreadGovernor } from "../memory/thread_governor.ts";
 import type { SharedInputs } from "./shared_inputs.ts";
 
 /** What a thread provides for the arguments of its tasks. */
 export interface ArgumentParts {
   /** Inputs that several tasks take. */
   readonly inputs: SharedInputs;
+  /** Makes room for copies. */
+  readonly governor: ThreadGovernor;
   /** Returns the handle of an actor. Default: tasks take no actors. */
   readonly actorAt?: ActorAt;
 }
@@ -60,10 +67,14 @@ export function functionOf(job: Job): TaskFunction {
  *
  * @throws {SerializationError} If an argument or a result can't be decoded.
  * @throws {ReferenceError} If a result is missing.
+ * @throws {RangeError} If the copies do not fit in memory.
  */
-export function decodeArguments(job: Job, { inputs, actorAt }: ArgumentParts): unknown[] { // hot: per task
+export function decodeArguments(job: Job, parts: ArgumentParts): unknown[] { // hot: per task
+  const { inputs, actorAt, governor } = parts;
   const [, , , place, length, references, dependencies, extras] = job.task;
+  if (extras?.parked !== undefined) readParked(job, extras.parked, governor);
   const { batch } = job;
+  if (length < 0) makeRoomFor(job, valueAt(batch, place), governor);
   const given = length < 0 ? unpackOwn(batch, valueAt(batch, place)) : frameView(batch.bytes, place, length);
   let hasActor = false;
   const args = deserializeArguments(given, actorAt && ((address) => (hasActor = true, actorAt(address))));
@@ -79,17 +90,37 @@ export function decodeArguments(job: Job, { inputs, actorAt }: ArgumentParts): u
     }
     const index = dependencies[position] as number;
     const row = valueAt(batch, index);
-    const copy = () => decodeOwn(batch, row, isRepeat);
     const isSmall = row.length === 4 && (row[3] as number) < REUSED_BYTES_MIN; // most have one frame
-    if (isSmall) return copy();
+    if (isSmall) return decodeOwn(batch, row, isRepeat);
     use ??= inputs.useFor(inputUseOfFunction(functionOf(job)), hasActor);
     const hasViews = use.sharing === "memory" && claimViews(job, position, row, inputs.validates);
-    const decode = () => hasViews ? deserializeWithViews(unpack(batch, row, Copied.small)) : copy();
+    const decode = () => {
+      if (hasViews) return deserializeWithViews(unpack(batch, row, Copied.small));
+      makeRoomFor(job, row, governor);
+      return decodeOwn(batch, row, isRepeat);
+    };
     const number = batch.reused.at(index) ?? undefined;
     if (number === undefined) return decode();
     return inputs.get(job, use, { number, hasViews, decode, payload: () => unpack(batch, row, Copied.all) });
   });
   return args;
+}
+
+/** Waits for room for a task's own copy of a payload. */
+function makeRoomFor({ key, batch, task }: Job, row: PackedValue, governor: ThreadGovernor): void {
+  // The last task that uses a payload takes the buffers that the thread owns, without a copy.
+  const isTaken = row[1] === 1 && row[0] !== PLAIN && row[0] !== JAVASCRIPT &&
+    !largeFramesOf(batch.bytes, row).some(isShared);
+  governor.makeRoom(isTaken ? 0 : sizeOf(row), () => {
+    const rows = [...task[6], ...task[4] < 0 ? [task[3]] : []].map((index) => valueAt(batch, index));
+    return [keyText(key), `it needs its own copy of ${bytesText(sum(rows, sizeOf))} of inputs and arguments`];
+  });
+}
+
+function sizeOf(row: PackedValue): number {
+  let nbytes = 0;
+  for (let i = 3; i < row.length; i += 2) nbytes += row[i] as number;
+  return nbytes;
 }
 
 function valueAt(batch: Batch, index: number): PackedValue {

@@ -1,21 +1,23 @@
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
-import { guardWith } from "../../tests/support/memory_guard.ts";
+import { processGovernor } from "./governor.ts";
 
-Deno.test("MemoryMonitor resumes after results are freed, even if nothing else triggers a garbage collection", async () => {
+Deno.test("MemoryGovernor resumes after results are freed, even if nothing else triggers a garbage collection", async () => {
   const used = () => Deno.memoryUsage().rss;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let results: Uint8Array[] = [];
   let looks = 0;
-  using _guard = guardWith({
+  using _guard = processGovernor.add({
     clock: systemClock,
     limit: used() + 150e6,
     thresholds: { target: Infinity, spill: Infinity, pause: 1, terminate: Infinity },
     intervalMs: 10,
-    used: () => {
+    results: () => ({ nbytes: 0, mayLeave: false }),
+    isBusy: () => {
       if (++looks > 20_000) reject(new Error("It is still paused"));
-      return used();
+      return true;
     },
+    askThreads: () => {},
     evict: undefined,
     onPause: (isPaused) => {
       results = [];

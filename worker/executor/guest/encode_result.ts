@@ -1,0 +1,48 @@
+/**
+ * Serializes a task's result for the worker, with as few copies as possible.
+ *
+ * @module
+ */
+
+import { sharedMemory } from "../../../internal/v8/shared_memory.ts";
+import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
+import { serializeInSlices } from "../../../protocol/values/serialize.ts";
+import { SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
+import { isShared } from "../channel/batch_format.ts";
+import type { TaskSettings } from "../task_settings.ts";
+import { isLargeString, shareString } from "./inputs/large_strings.ts";
+import { sparesOf } from "./inputs/spare_buffers.ts";
+import { ParkedResult } from "./memory/parked_result.ts";
+import type { Job } from "./task/thread_task_state.ts";
+import type { ThreadGovernor } from "./memory/thread_governor.ts";
+
+/** What a thread provides for the results of its tasks. */
+export interface ResultParts {
+  readonly settings: Pick<TaskSettings, "parking">;
+  readonly governor: ThreadGovernor;
+  /** Whether the worker keeps large results in memory that it shares with this thread. Default: false. */
+  readonly sharesResults?: boolean;
+}
+
+/**
+ * Serializes a result. Parks it on disk if memory has no room for the worker's copy beside it.
+ *
+ * @throws {SerializationError} If a part of the value can't be serialized.
+ */
+// hot: per task
+export function encodeResult(
+  job: Job,
+  value: unknown,
+  parts: ResultParts,
+): Serialized | SlicedPayload | ParkedResult {
+  const { sharesResults = false, governor, settings: { parking } } = parts;
+  if (sharesResults && isLargeString(value)) return shareString(value, sparesOf(job));
+  const result = serializeInSlices(value, "result", job.fn?.isForPython !== true);
+  if (sharesResults && parking !== undefined && !governor.mayCopy(result.nbytes)) {
+    const isStored = result.frames.some((frame) => frame instanceof Uint8Array && isShared(frame.buffer));
+    const mayPark = !isStored && result.nbytes <= (parking.maxBytes ?? Infinity);
+    const parked = mayPark ? ParkedResult.write(parking.directory, result) : undefined;
+    if (parked !== undefined) return parked;
+  }
+  return sharesResults && result instanceof SlicedPayload ? result.join(sharedMemory) : result;
+}

@@ -1,0 +1,42 @@
+/**
+ * Reads the inputs that the worker has parked in a file (`worker/memory/input_parking.ts`).
+ *
+ * @module
+ */
+
+import { sum } from "../../../../internal/sum.ts";
+import { bytesText } from "../../../../internal/units.ts";
+import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
+import type { PackedValue } from "../../channel/batch_format.ts";
+import type { ParkedInputs } from "../../executor.ts";
+import { readExactly } from "./parked_result.ts";
+import type { Job } from "../task/thread_task_state.ts";
+import type { ThreadGovernor } from "./thread_governor.ts";
+
+/** Captured at load time, because tasks can replace it. */
+const { openSync } = Deno;
+
+/**
+ * Gives a task a batch of its own, in which each parked frame has a buffer that the task may take.
+ *
+ * @throws {RangeError} If the inputs do not fit in memory.
+ * @throws {Error} If the file can't be read.
+ */
+export function readParked(job: Job, { path, lengths }: ParkedInputs, governor: ThreadGovernor): void {
+  const { batch } = job;
+  const buffers = [...batch.bytes.buffers];
+  const describe = () => {
+    const size = bytesText(sum(lengths.flat(), (length) => length));
+    return [keyText(job.key), `it needs its own copy of ${size} of small inputs`] as const;
+  };
+  using file = openSync(path);
+  lengths.forEach((frames, position) => {
+    const row = batch.values[job.task[6][position] as number] as PackedValue; // no other task has this row
+    frames.forEach((length, i) => {
+      governor.makeRoom(length, describe);
+      row[2 + 2 * i] = -buffers.push(readExactly(file, new Uint8Array(length)).buffer);
+      row[3 + 2 * i] = length;
+    });
+  });
+  job.batch = { ...batch, bytes: { ...batch.bytes, buffers } };
+}

@@ -1,0 +1,161 @@
+/**
+ * The memory governor's part in an executor thread or task process. Only a thread itself can collect its
+ * garbage and drop its caches, so it applies the policy (`internal/memory/policy.ts`) between tasks and
+ * before it copies a large value.
+ *
+ * @module
+ */
+
+import { setTimeout } from "node:timers";
+import type { Ledger } from "../../../../internal/memory/ledger.ts";
+import {
+  admission,
+  hasDroppedEnough,
+  hasGrownEnough,
+  headroom,
+  IDLE_MS,
+  STEP_BYTES,
+  urgencyOf,
+} from "../../../../internal/memory/policy.ts";
+import { doesNotFit } from "../../../../internal/memory/does_not_fit.ts";
+import { bytesText } from "../../../../internal/units.ts";
+import {
+  collectGarbage,
+  collectGarbageSync,
+  onCollected,
+} from "../../../../internal/v8/garbage_collection.ts";
+
+/** Minimum milliseconds between two measurements of memory. Less work than that allocates little. */
+export const MEASURE_MS = 10;
+
+// Captured at load time, because tasks can replace them.
+const { memoryUsage } = Deno;
+const { wait } = Atomics;
+const { min } = Math;
+const now = performance.now.bind(performance);
+const CAN_TRIM = Deno.build.os === "linux";
+const sleeper = new Int32Array(new SharedArrayBuffer(4));
+
+/** Governs the memory of one thread. */
+export class ThreadGovernor {
+  /** The accounts of the process. */
+  readonly ledger: Ledger;
+  readonly #threads: number;
+  /** The smallest sizes of the heap and of the buffers since the last collection between two tasks. */
+  #least = { heap: 0, buffers: 0 };
+  /** The ledger's count of dropped bytes at the last collection. */
+  #collected: number;
+  #measuredAt = 0;
+  /** Bytes that may still be copied without measuring again. */
+  #allowed = 0;
+  /** When the thread last ran out of tasks; undefined if no timer waits for it to stay idle. */
+  #idleSince: number | undefined = undefined;
+
+  /** @param threads Number of threads that run tasks in this process. */
+  constructor(ledger: Ledger, threads: number) {
+    this.ledger = ledger;
+    this.#threads = threads;
+    this.#collected = ledger.dropped;
+    onCollected(() => this.#collected = ledger.dropped);
+  }
+
+  /** Collects the garbage of earlier tasks if there is a lot. `time` is `performance.now()`. */
+  betweenTasks(time: number, isIdle = false): void { // hot: per task
+    if (time - this.#measuredAt < MEASURE_MS && !isIdle) return;
+    this.#measuredAt = time;
+    const { heapUsed, external, rss } = memoryUsage();
+    this.#least = { heap: min(this.#least.heap, heapUsed), buffers: min(this.#least.buffers, external) };
+    if (this.#hasGrown(heapUsed + external, rss)) {
+      collectGarbageSync();
+      const after = memoryUsage();
+      this.#least = { heap: after.heapUsed, buffers: after.external };
+    } else if (hasDroppedEnough(this.ledger, rss, this.#dropped, isIdle)) {
+      collectGarbage(urgencyOf(this.#dropped, false));
+    }
+  }
+
+  /** Bytes that the process has dropped since this thread's last collection. */
+  get #dropped(): number {
+    return this.ledger.dropped - this.#collected;
+  }
+
+  /** Frees the decoded arguments of a task if they are large, before its result is serialized. */
+  afterCall(): void {
+    const { heapUsed, external, rss } = memoryUsage();
+    if (this.#hasGrown(heapUsed + external, rss)) collectGarbageSync();
+  }
+
+  #hasGrown(own: number, used: number): boolean {
+    const { heap, buffers } = this.#least;
+    const thread = { growth: own - heap - buffers, liveHeap: heap, threads: this.#threads };
+    return hasGrownEnough(this.ledger, used, thread);
+  }
+
+  /** Collects in a moment if the thread is still idle then, and results were dropped. */
+  whenIdle(isIdle: () => boolean): void {
+    const hasTimer = this.#idleSince !== undefined;
+    this.#idleSince = now();
+    const check = () => {
+      const left = (this.#idleSince as number) + IDLE_MS - now();
+      if (left > 0) return void setTimeout(check, left);
+      this.#idleSince = undefined;
+      if (isIdle()) this.betweenTasks(now(), true);
+    };
+    if (!hasTimer) check();
+  }
+
+  /** Follows a collection of the main thread. Under memory pressure, also drops the caches. */
+  onRequest(isTight: boolean): void {
+    if (!isTight) return this.betweenTasks(now(), true);
+    this.ledger.shed();
+    collectGarbage(urgencyOf(this.#dropped, false));
+  }
+
+  /** Whether there is room to hold a copy of `nbytes` beside the original. */
+  mayCopy(nbytes: number): boolean { // hot: per task
+    return nbytes < STEP_BYTES || nbytes <= headroom(this.ledger, memoryUsage().rss, this.#threads);
+  }
+
+  /** Frees a result that was written to disk. `malloc` keeps the memory of small buffers until a trim. */
+  afterParking(): void {
+    const before = memoryUsage();
+    collectGarbageSync();
+    const goal = before.rss - (before.external - memoryUsage().external) / 2;
+    this.ledger.wantsTrim = CAN_TRIM && memoryUsage().rss > goal + STEP_BYTES;
+    for (const until = now() + IDLE_MS; this.ledger.wantsTrim && now() < until;) {
+      if (memoryUsage().rss <= goal) break;
+      wait(sleeper, 0, 0, MEASURE_MS);
+    }
+    this.ledger.wantsTrim = false;
+  }
+
+  /**
+   * Blocks until the process has room for `nbytes` more, or can free no more memory.
+   *
+   * @param describe Returns the key of the task, and what it needs the memory for, with the size.
+   * @throws {RangeError} If the allocation would get the process killed.
+   */
+  makeRoom(nbytes: number, describe: () => readonly [key: string, need: string]): void { // hot: per input
+    if ((this.#allowed -= nbytes) >= 0) return;
+    const { ledger } = this;
+    const wanted = nbytes + (this.#allowed = STEP_BYTES);
+    let used = memoryUsage().rss;
+    if (used + wanted <= min(ledger.pauseBytes, ledger.killBytes)) return;
+    if (!ledger.mayFree && used + wanted <= ledger.killBytes) return;
+    ledger.addWanted(wanted);
+    let verdict: ReturnType<typeof admission> = "wait";
+    for (let least = Infinity, progressAt = now(); verdict === "wait";) {
+      if (used + wanted > ledger.killBytes) ledger.shed();
+      if (least === Infinity || this.#dropped > 0) collectGarbageSync();
+      else wait(sleeper, 0, 0, MEASURE_MS);
+      used = memoryUsage().rss;
+      if (used < least - STEP_BYTES) [least, progressAt] = [used, now()];
+      verdict = admission(ledger, used + wanted, ledger.mayFree, now() - progressAt);
+    }
+    ledger.addWanted(-wanted);
+    if (verdict === "admit") return;
+    this.#allowed = 0;
+    const [key, need] = describe();
+    throw doesNotFit(key, `${need}, and its process already uses ${bytesText(used)}`, ledger.limit);
+  }
+}

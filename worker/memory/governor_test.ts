@@ -1,0 +1,70 @@
+import { assertEquals } from "@std/assert";
+import { FakeProcess } from "../../tests/support/governed_process.ts";
+
+const MB = 1e6;
+
+Deno.test("MemoryGovernor drops caches, spills, collects, trims and pauses, in that order", () => {
+  const process = new FakeProcess();
+  using _worker = process.add("w", 1000);
+  process.ledger.register({ shed: () => process.seen.push("shed") });
+  assertEquals(process.check(690), []);
+  assertEquals(process.check(900), ["shed", "w spills 300", "collect", "trim", "w pauses"]);
+  assertEquals(process.check(500), ["w resumes"]);
+});
+
+Deno.test("MemoryGovernor pools the limits of a process's workers, and collects once for all", () => {
+  const process = new FakeProcess();
+  {
+    using _first = process.add("first", 1000);
+    assertEquals(process.check(900).at(-1), "first pauses");
+    using _second = process.add("second", 3000);
+    assertEquals(process.check(900), ["first resumes"]);
+    assertEquals(process.check(3000), ["first spills 150", "second spills 450", "collect", "trim"]);
+  }
+  assertEquals([process.check(10_000), process.ledger.limit], [[], Infinity]);
+});
+
+Deno.test("MemoryGovernor frees dropped results in all threads of an idle worker, also without a limit", () => {
+  const process = new FakeProcess();
+  using _worker = process.add("w", 0, { askThreads: (isTight) => process.seen.push(`threads ${isTight}`) });
+  process.ledger.noteDropped(100 * MB);
+  assertEquals(process.check(200 * MB, 9), []);
+  assertEquals(process.check(200 * MB, 50), ["threads false", "collect"]);
+});
+
+Deno.test("MemoryGovernor.noteResults pauses before the next check, and measures only after many bytes", () => {
+  const process = new FakeProcess();
+  using _worker = process.add("w", 1000 * MB);
+  const pausesAfter = (megabytes: number) => {
+    process.governor.noteResults(megabytes * MB);
+    return process.seen.splice(0).includes("w pauses");
+  };
+  process.used = 750 * MB;
+  assertEquals(pausesAfter(100), false);
+  process.used = 810 * MB;
+  assertEquals([5, 5].map(pausesAfter), [false, true]);
+});
+
+Deno.test("MemoryGovernor holds an allocation back while results leave, and two seconds longer", async () => {
+  const process = new FakeProcess();
+  let nbytes = 100;
+  using _worker = process.add("w", 1000 * MB, { results: () => ({ nbytes, mayLeave: true }) });
+  let begun = 0;
+  const allocate = () => void process.governor.admissions.pass(300 * MB, (room) => room.then(() => begun++));
+  const begunAfter = async (checks: number) => (process.check(process.used, checks), await 0, begun);
+  process.used = 600 * MB;
+  allocate();
+  assertEquals(process.check()[0], `w spills ${300 * MB}`);
+  for (; nbytes > 95; nbytes--) assertEquals(await begunAfter(10), 0);
+  assertEquals([await begunAfter(19), await begunAfter(2)], [0, 1]);
+  allocate();
+  assertEquals(await begunAfter(0), 2, "it waits only once for memory that never frees up");
+});
+
+Deno.test("MemoryGovernor.capacity is the room between the idle process and the nanny's threshold", () => {
+  const process = new FakeProcess();
+  process.used = 120;
+  using _worker = process.add("w", 1000);
+  for (const used of [100, 600]) process.check(used);
+  assertEquals(process.governor.capacity, 850);
+});
