@@ -88,6 +88,6 @@ Deno.test("A worker whose task's inputs exceed its memory is not sent the task, 
   assertEquals(
     fixture.state.tasks.get("not" as Key)?.failure?.exception,
     `MemoryError: Cannot run task "not": it has 101 bytes worth of input dependencies, but worker ${A} has ` +
-      "memory_limit set to 100 bytes. Pass smaller pieces to it, or raise the limit",
+      "memory_limit set to 100 bytes. Pass smaller inputs and arguments, or start workers with a higher --memory-limit",
   );
 });

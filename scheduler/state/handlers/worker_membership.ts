@@ -23,6 +23,7 @@ import { EXAMINED_MAX } from "../model/unrunnable_tasks.ts";
 import { transition } from "../transitions/transitions.ts";
 import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
 import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
+import { isLarger, mayBeRefused } from "../placement/memory_fit.ts";
 import { haveSameConstraints, isPossibleWorker, mustRunAlone } from "../placement/constraints.ts";
 
 /**
@@ -94,6 +95,17 @@ export function scheduleUnrunnable(m: SchedulerMachine, ws: WorkerState): void {
   m.recommendAll(runnable.filter((ts) => mustRunAlone(m, ts)), State.PROCESSING);
 }
 
+/** Places the `no-worker` tasks that may have waited for a worker that has left, because it was larger. */
+function scheduleOnSmaller(m: SchedulerMachine, left: WorkerState): void {
+  const { unrunnable, running } = left.pool;
+  if (unrunnable.size === 0) return;
+  const smaller = [...running].filter((ws) => isLarger(left, ws));
+  m.recommendAll(
+    [...unrunnable].filter((ts) => smaller.some((ws) => mayBeRefused(ts, ws))),
+    State.PROCESSING,
+  );
+}
+
 /** Removes a worker. Its tasks are placed again, and results that only it held are computed again. */
 export function removeWorker(
   m: SchedulerMachine,
@@ -107,6 +119,7 @@ export function removeWorker(
   const unique: TaskState[] = [];
   if (options.close ?? true) m.outbox.sendToWorker(ws, { op: "close", reason: "scheduler-remove-worker" });
   unregister(m, ws);
+  scheduleOnSmaller(m, ws); // first, so that the recommendations below replace these
   const processing = [...ws.processing];
   for (const ts of processing) {
     if (!expected) m.groups.noteDeath(ts.group);

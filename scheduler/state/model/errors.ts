@@ -130,7 +130,7 @@ export class ActorLost extends Error {
   }
 }
 
-/** The inputs of a task don't fit into the worker's memory. */
+/** The inputs and arguments of a task don't fit into the worker's memory. */
 export class InputsTooLarge extends Error {
   /** Name of the error: that of the corresponding Python exception. */
   override readonly name = "MemoryError";
@@ -149,7 +149,7 @@ export class InputsTooLarge extends Error {
           key.startsWith("finalize")
             ? "It seems that you called client.compute() on a large collection. "
             : ""
-        }Pass smaller pieces to it, or raise the limit`,
+        }Pass smaller inputs and arguments, or start workers with a higher --memory-limit`,
     );
     this.stack = stackOf(this);
     this.key = key;

@@ -14,6 +14,8 @@ import { inputBytes, type TaskState } from "./task_state.ts";
  * bytes. Dask has no such limit.
  */
 const PRODUCER_INPUT_BYTES_MAX = 2 ** 16;
+/** Roughly the bytes that any task takes on a worker. Smaller arguments make no difference. */
+const TASK_OVERHEAD_BYTES = 4096;
 
 /** Returns the pool of workers that can run a task. */
 export function poolOf(ts: TaskState): Pool {
@@ -29,12 +31,23 @@ export function isUnconstrained(ts: TaskState): boolean { // hot: per task
   return ts.restrictions === null && ts.resources === null;
 }
 
+/**
+ * Whether a task's arguments outweigh its inputs. Workers can't spill arguments, so such tasks must not all
+ * be sent at once. Python's tasks follow Dask's rules.
+ */
+function carriesItsData(ts: TaskState): boolean { // hot: per task
+  const { argumentBytes } = ts;
+  return argumentBytes > TASK_OVERHEAD_BYTES && poolOf(ts).runtime !== "python" &&
+    argumentBytes > inputBytes(ts);
+}
+
 /** Whether a task loads data, or has few inputs and many siblings. It is queued until a worker has room. */
 export function isRootish(ts: TaskState): boolean {
   if (!isUnconstrained(ts) || !ts.isQueueable || ts.isActor) return false;
   const { size, isLarge, dependencies, rules } = ts.group;
   // Group size is ignored for data producers: each of many input files can form a small group of its own.
   if (ts.producesData && inputBytes(ts) <= PRODUCER_INPUT_BYTES_MAX) return true;
+  if (carriesItsData(ts)) return true;
   if ((size <= poolOf(ts).nthreads * 2 && !isLarge) || dependencies.length >= rules.rootishGroups) {
     return false;
   }

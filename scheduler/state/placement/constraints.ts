@@ -16,9 +16,10 @@ import { assertTask } from "../../../internal/assert.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { Pool } from "../model/worker_pool.ts";
-import { inputBytes, type TaskState } from "../model/task_state.ts";
+import type { TaskState } from "../model/task_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { fitsInMemory, isLarger, mayBeRefused } from "./memory_fit.ts";
 
 /** A reason why a task may not be sent to a worker. */
 export type Obstacle =
@@ -30,7 +31,7 @@ export type Obstacle =
   | "restrictions"
   /** The worker does not declare the task's abstract resources. */
   | "resources"
-  /** The task's inputs exceed the worker's memory limit. */
+  /** The task exceeds the worker's memory limit, or comes close to it while a larger worker exists. */
   | "memory"
   /** A task that may have crashed a worker would endanger other tasks. */
   | "suspect"
@@ -49,7 +50,7 @@ export function obstacleOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState):
   if (ws.status !== "running") return "status";
   if (!isNamed(m, ts, ws)) return "restrictions";
   if (ts.resources !== null && !hasResources(ws, ts.resources)) return "resources";
-  if (!fitsInMemory(ts, ws)) return "memory";
+  if (!fitsInMemory(ts, ws) || needsLargerWorker(m, ts, ws)) return "memory";
   if (endangersOthers(m, ts, ws)) return "suspect";
   if (!canFetchInputs(m, ts, ws)) return "unreachable";
   return null;
@@ -75,9 +76,12 @@ export function isNamed(m: SchedulerMachine, ts: TaskState, ws: WorkerState): bo
   return ws.aliases.some((name) => names.has(name) && m.workersByName.get(name)?.has(ws) === true);
 }
 
-/** Whether a task's inputs fit within a worker's memory limit. */
-function fitsInMemory(ts: TaskState, ws: WorkerState): boolean { // hot: per task
-  return ws.memoryLimit === 0 || inputBytes(ts) <= ws.memoryLimit;
+/** Whether a worker might refuse a task for lack of memory, while a larger one could run it now or later. */
+function needsLargerWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  return mayBeRefused(ts, ws) &&
+    ws.pool.workers.some((other) =>
+      isLarger(other, ws) && isPossibleWorker(m, ts, other) && canFetchInputs(m, ts, other)
+    );
 }
 
 /**

@@ -18,14 +18,8 @@ import { decideWorker, decideWorkerNonRootish } from "../placement/placement.ts"
 import { decideWorkerRootish } from "../placement/root_tasks.ts";
 import { addReplica, addToProcessing, exitProcessing, noteProgress } from "../dispatch/worker_accounting.ts";
 import { inMemoryReport, reportToWanters, sendTask } from "../dispatch/task_messages.ts";
-import {
-  inputBytes,
-  runsBefore,
-  secondsBetween,
-  State,
-  type TaskState,
-  tickOf,
-} from "../model/task_state.ts";
+import { runsBefore, secondsBetween, State, type TaskState, tickOf } from "../model/task_state.ts";
+import { bytesOn } from "../placement/memory_fit.ts";
 import { noteHeldBack, noteIsolated } from "../placement/suspects.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
@@ -90,13 +84,13 @@ export function noWorkerProcessing(m: SchedulerMachine, ts: TaskState): void {
   place(m, ts, ws);
 }
 
-/** Fails a task whose inputs are too large for all workers that could run it. Returns whether it did. */
+/** Fails a task that is too large for all workers that could run it. Returns whether it did. */
 function failsForSize(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
-  const ws = ts.dependencies.size === 0 || ts.waitingOn.size > 0 ? null : largestIfTooSmall(m, ts);
+  const ws = ts.waitingOn.size > 0 ? null : largestIfTooSmall(m, ts);
   if (ws === null) return false;
   stopWaitingForWorker(ts);
   ws.pool.placements++;
-  refuse(m, ts, ws, new InputsTooLarge(ts.key, inputBytes(ts), ws.address, ws.memoryLimit));
+  refuse(m, ts, ws, new InputsTooLarge(ts.key, bytesOn(ts, ws), ws.address, ws.memoryLimit));
   return true;
 }
 

@@ -1,0 +1,67 @@
+/** Workers stay within their memory limit. `tests/support/memory_sweep.ts` has the whole sweep. */
+
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { Client, Nanny, Scheduler, Security } from "../../mod.ts";
+import { codeOf, messageOf } from "../../internal/errors.ts";
+import { seedOf } from "../../internal/random.ts";
+import { nameOf, runCase, SWEEP } from "../support/memory_sweep.ts";
+
+const MIB = 2 ** 20;
+/** Selects the sample. `MEMORY_SEED=N` selects another one. */
+const SEED = Deno.env.get("MEMORY_SEED") ?? "1";
+
+for (const load of [0.25, 2]) {
+  // Pieces of 100 bytes take too long for the gate.
+  const cases = SWEEP.filter((one) => one.load === load && one.piece > 100);
+  const one = cases[seedOf(`${SEED} ${load}`) % cases.length] as typeof cases[number];
+  Deno.test(
+    `A worker is not killed by data of ${nameOf(one)}`,
+    { ignore: Deno.build.os !== "linux" },
+    async () => {
+      await runCase(one, 640 * MIB);
+    },
+  );
+}
+
+Deno.test("A worker with 500 MiB takes large results, and fails only the tasks that can't fit", async (t) => {
+  const security = await Security.temporary();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
+  await using nanny = await Nanny.start(scheduler.address, { nthreads: 1, memoryLimit: 500 * MIB, security });
+  await using client = await Client.connect(scheduler.address, { security });
+  const { pid } = nanny;
+  const assertTooLarge = (error: unknown, sizes: RegExp) => {
+    assertEquals(codeOf(error), "INPUTS_TOO_LARGE", messageOf(error));
+    assertMatch(messageOf(error), /limit of 500.0 MiB: .*--memory-limit/);
+    assertMatch(messageOf(error), sizes);
+  };
+  const make = (mib: number, byte: number) => new Uint8Array(mib * 2 ** 20).fill(byte);
+  const large = client.submit(make, 220, 1);
+
+  await t.step("a result that does not fit twice arrives, and a task can read it", async () => {
+    assertEquals(await client.submit((a: Uint8Array) => [a.length, a.at(-1)], large).result(), [
+      220 * MIB,
+      1,
+    ]);
+  });
+  await t.step("a task fails if its own copy of an input does not fit", async () => {
+    const error = await client.submit((a: Uint8Array) => a.fill(2).length, large).exception();
+    assertTooLarge(error, /own copy of 220.0 MiB/);
+  });
+  await t.step("a task fails if its inputs do not fit", async () => {
+    large.release();
+    const bytes = Array.from({ length: 42 }, (_, i) => i);
+    const parts = client.map(make, bytes.map(() => 10), bytes);
+    const error = await client.submit((all: Uint8Array[]) => all.length, parts).exception();
+    await client.cancel(parts);
+    assertTooLarge(error, /42 inputs have 420.0 MiB/);
+  });
+  await t.step("a function that keeps its large result still has it afterwards", async () => {
+    const keep = async () =>
+      await (Reflect.get(globalThis, "kept") ??
+        Object.assign(globalThis, { kept: new Uint8Array(13e7).fill(3) }).kept);
+    const last = client.submit((a: Uint8Array) => a.at(-1), client.submit(keep));
+    assertEquals(await last.result(), 3);
+    assertEquals(await client.submit(() => Reflect.get(globalThis, "kept").at(-1)).result(), 3);
+  });
+  assert(nanny.pid === pid, "the worker was restarted");
+});
