@@ -35,6 +35,7 @@ import { PRELOAD_FLAGS, preloadFromFlags } from "./preload_flags.ts";
 import { printText, type RunningRole, VERSION } from "./run_as_process.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
+import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 
 /**
  * Maximum values of `--nworkers`, `--nthreads` and `--tasks-per-thread`, so that a typo does not freeze the
@@ -223,7 +224,7 @@ export async function startWorkers(
   const { protocol, "death-timeout": deathTimeout, "worker-port": port } = flags.text;
   const { "scheduler-sni": schedulerSni } = flags.text;
   const { "memory-limit": memoryLimit, "local-directory": localDirectory, resources } = flags.text;
-  const { count, nthreads } = sizesFromFlags(flags, navigator.hardwareConcurrency);
+  const { count, nthreads } = sizesFromFlags(flags, coreCount());
   const config = configFromFlags(flags);
   const security = securityFromFlags("worker", flags, config);
   const { given, rest } = argumentsOf(flags);

@@ -52,7 +52,7 @@ export interface SSHClusterOptions extends WaitOptions {
    * memory.
    */
   security?: Security;
-  /** The `deno` command on the machines. Default: `"deno"`. */
+  /** The `deno` command on the machines, such as `"~/.deno/bin/deno"`. Default: `"deno"`. */
   remoteDeno?: string;
   /**
    * Permission flags of the scheduler and workers. Default: `["--allow-net", "--allow-read", "--allow-sys"]`;

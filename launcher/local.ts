@@ -7,6 +7,7 @@
 
 import type { Config } from "../runtime/config/config.ts";
 import { type LogLevel, silenceLogs } from "../runtime/config/logging.ts";
+import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 import { launchOf, mayStartAhead, WaitingProcess } from "../worker/nanny/launch.ts";
 import { startNanny } from "../worker/nanny/nanny.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
@@ -33,7 +34,7 @@ const MEASURES = [
 
 /** Starts a scheduler in this program, and workers in threads or processes. */
 export async function startLocal(options: LocalClusterOptions): Promise<ClusterRoles> {
-  const cores = navigator.hardwareConcurrency;
+  const cores = coreCount();
   const { nWorkers = cores } = options;
   const wished = planOf(options);
   const { protocol, config, nthreads, processes } = wished;

@@ -20,6 +20,8 @@ import { checkMayRun } from "./ssh.ts";
 const GRACE_MS = 10_000;
 /** Number of trailing output lines shown in the error when the remote process fails to start. */
 const LINES_SHOWN = 5;
+/** Exit code of a shell that did not find its command. */
+const NOT_FOUND = 127;
 /** Entry module of the remote scheduler or worker process. */
 const ENTRY = "launcher/remote_entry.ts";
 
@@ -86,6 +88,9 @@ export class RemoteRole implements ClusterRole {
       },
     });
     void child.ended.then(({ code }) => {
+      if (code === NOT_FOUND) {
+        lines.push('If Deno is not in the PATH there, set remoteDeno: "~/.deno/bin/deno"');
+      }
       started.reject(
         new DistributedError("PROCESS", `${what} did not start (exit code ${code}):\n${lines.join("\n")}`),
       );

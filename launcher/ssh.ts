@@ -8,6 +8,7 @@ import { DistributedError } from "../internal/errors.ts";
 import { PATH, stringsByName, text, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
 import { shellWord } from "../internal/shell_word.ts";
+import { spawnCommand } from "../runtime/processes/deno_command.ts";
 
 /**
  * Options for `ssh`. Unset options have the usual defaults of `ssh`, which uses `~/.ssh/config`, the agent
@@ -37,14 +38,16 @@ export const SSH_CONNECT_OPTIONS: Validators<SSHConnectOptions> = {
 
 /**
  * Returns the command that runs `command` on `host`. It never prompts for a password, and exits when the
- * connection is lost.
+ * connection is lost. A program that starts with `~/` is in the remote home folder.
  */
 export function sshCommand(
   host: string,
   command: readonly string[],
   options: SSHConnectOptions,
 ): [string, ...string[]] {
-  return ["ssh", "-T", ...settingsOf(options), "--", host, command.map(shellWord).join(" ")];
+  const [program = "", ...args] = command;
+  const path = program.startsWith("~/") ? `~/${shellWord(program.slice(2))}` : shellWord(program);
+  return ["ssh", "-T", ...settingsOf(options), "--", host, [path, ...args.map(shellWord)].join(" ")];
 }
 
 /**
@@ -64,11 +67,13 @@ export function checkMayRun(command: string): void {
  */
 export async function hostnameOf(host: string, options: SSHConnectOptions): Promise<string> {
   checkMayRun("ssh");
-  const command = new Deno.Command("ssh", {
+  const process = spawnCommand("ssh", {
     args: ["-G", ...settingsOf(options), "--", host],
     stdin: "null",
+    stdout: "piped",
+    stderr: "piped",
   });
-  const { stdout, stderr } = await command.output();
+  const { stdout, stderr } = await process.output();
   const [, name] = /^hostname (\S+)$/m.exec(new TextDecoder().decode(stdout)) ?? [];
   if (name !== undefined) return name;
   throw new DistributedError(
@@ -89,7 +94,11 @@ function settingsOf(options: SSHConnectOptions): string[] {
     ...username !== undefined && { User: username },
     ...settings,
   };
-  return Object.entries(all).flatMap(([name, value]) => ["-o", `${name}=${value}`]);
+  // `ssh` ignores the case of names, and takes the first value. So pass each name once, with its last value.
+  const byName = new Map(
+    Object.entries(all).map(([name, value]) => [name.toLowerCase(), `${name}=${value}`]),
+  );
+  return [...byName.values()].flatMap((setting) => ["-o", setting]);
 }
 
 /** Quotes a path if needed, because `ssh` splits option values into words, as in `ssh_config`. */

@@ -43,3 +43,19 @@ Deno.test("sshCommand quotes paths that ssh would take for several words", () =>
     String.raw`UserKnownHostsFile="/it's/\"a\\b\""`,
   ]);
 });
+
+Deno.test("sshCommand lets a setting in any case replace a default", () => {
+  const command = sshCommand("host", ["true"], {
+    port: 22,
+    settings: { serveraliveinterval: "120", PORT: "23" },
+  });
+  assertEquals(command.filter((word) => word.includes("=")), [
+    "BatchMode=yes",
+    "serveraliveinterval=120",
+    "PORT=23",
+  ]);
+});
+
+Deno.test("sshCommand leaves the tilde of the program to the remote shell", () => {
+  assertEquals(sshCommand("host", ["~/my bin/deno", "~/x"], {}).at(-1), "~/'my bin/deno' '~/x'");
+});

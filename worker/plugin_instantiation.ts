@@ -39,7 +39,8 @@ export async function addClientPlugin<Host, Plugin extends AnyPlugin<Host>>(
     if (refusal !== undefined) {
       throw Object.assign(new Error(`Plugin ${name} is refused: ${refusal}`), { name: "PermissionError" });
     }
-    return replyOf(await plugins.add(makePlugin(bytes) as Promise<Plugin>, name));
+    const making = plugins.contextOf(name)(() => makePlugin(bytes));
+    return replyOf(await plugins.add(making as Promise<Plugin>, name));
   } catch (error) {
     // Log it too, because no client waits for the reply when a worker or nanny joins later.
     logger.error(`Plugin ${name} was not added: ${messageOf(error)}`);

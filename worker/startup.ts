@@ -20,6 +20,7 @@ import { getLogger } from "../runtime/config/logging.ts";
 import type { PluginWorker } from "../runtime/plugins/plugins.ts";
 import { taskClientSettings } from "../runtime/config/task_client_settings.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
+import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 import { TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
 import { chooseExecutor } from "./driver/executor_selection.ts";
@@ -56,7 +57,7 @@ export async function startWorkerShell(
   const { signal, deathTimeout: timeout } = options;
 
   await using stack = new AsyncDisposableStack();
-  const nthreads = options.nthreads ?? navigator.hardwareConcurrency;
+  const nthreads = options.nthreads ?? coreCount();
   const self: { shell?: WorkerShell } = {}; // set below; requests can arrive earlier
   const onLost = (key: Key) => self.shell?.driver.lose(key);
   const memory = parts.makeStore === undefined

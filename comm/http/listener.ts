@@ -74,7 +74,7 @@ export interface HttpListenerOptions {
   readonly port: number;
   /** What the port serves, for error messages. */
   readonly what: "the dashboard" | "health";
-  /** Prefix of all paths, such as `"dask"`. */
+  /** Prefix of all paths, such as `"dask"`; plain or percent-encoded. */
   readonly prefix?: string | undefined;
   /** Certificates and limits of the role. */
   readonly links: CommOptions;
@@ -87,7 +87,8 @@ export interface HttpListenerOptions {
 /** An HTTP or HTTPS listener on one port. */
 export class HttpListener implements AsyncDisposable {
   readonly #routes: Routes;
-  readonly #prefix: string;
+  /** The decoded segments of the path prefix. */
+  readonly #prefix: readonly string[];
   readonly #names: readonly string[];
   readonly #isUnauthenticated: boolean;
   readonly #pace = new RequestPacer(systemClock);
@@ -101,7 +102,7 @@ export class HttpListener implements AsyncDisposable {
   ) {
     this.#routes = routes;
     this.#isUnauthenticated = isUnauthenticated;
-    this.#prefix = prefix === "" ? "" : `/${prefix.replace(/^\/+|\/+$/g, "")}`;
+    this.#prefix = prefix.split("/").filter((segment) => segment !== "").map(decoded);
     this.#names = [...names, readHttpAddress(address).host].map((name) => name.toLowerCase());
   }
 
@@ -135,7 +136,8 @@ export class HttpListener implements AsyncDisposable {
     const { contactAddress = "tcp://", listenAddress = "tcp://" } = this.#listener ?? {};
     const { scheme, host, port } = parseAddress(contactAddress);
     const place = formatHostPort(isWildcard(parseAddress(listenAddress).host) ? roleHost : host, port);
-    return `${scheme === "tls" ? "https" : "http"}://${place}${this.#prefix}/${page}`;
+    const path = [...this.#prefix.map(encodeURIComponent), page].join("/");
+    return `${scheme === "tls" ? "https" : "http"}://${place}/${path}`;
   }
 
   get #isPlain(): boolean {
@@ -190,9 +192,8 @@ export class HttpListener implements AsyncDisposable {
     if (this.#isPlain && headers.has("host") && !this.#isOwnName(host)) return text(421, wrongName(host));
     if (isForeign(headers.get("origin"), host)) return text(403, "Cross-origin requests are not allowed");
     const [path = "", query = ""] = target.split("?", 2);
-    const [route, part] = path.startsWith(`${this.#prefix}/`)
-      ? this.#routeOf(path.slice(this.#prefix.length))
-      : [undefined, ""];
+    const inner = this.#withoutPrefix(path);
+    const [route, part] = inner === undefined ? [undefined, ""] : this.#routeOf(inner);
     if (route === undefined) return text(404, `There is nothing at ${path}`);
     const { method: needed = "GET", cost = 1 } = route;
     const asked = method === "HEAD" ? "GET" : method;
@@ -217,6 +218,15 @@ export class HttpListener implements AsyncDisposable {
       logger.warning(`Cannot answer ${method} ${path}: ${messageOf(error)}`);
       return text(400, messageOf(error));
     }
+  }
+
+  /** Returns the rest of a path below the prefix. Clients differ in which characters they percent-encode. */
+  #withoutPrefix(path: string): string | undefined {
+    const [root, ...segments] = path.split("/");
+    const rest = segments.splice(this.#prefix.length);
+    const isBelow = root === "" && rest.length > 0 &&
+      segments.every((one, at) => decoded(one) === this.#prefix[at]);
+    return isBelow ? `/${rest.join("/")}` : undefined;
   }
 
   #routeOf(path: string): readonly [Route | undefined, part: string] {

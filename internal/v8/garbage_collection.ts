@@ -107,7 +107,8 @@ export function collectGarbageSync(): void {
   const startedAt = systemClock.now();
   if (collect === undefined) {
     setFlagsFromString("--expose-gc"); // applies only to contexts created afterwards
-    collect = runInNewContext("gc") as () => void;
+    // If a later Deno does not expose `gc`, memory is still freed, but only by V8's own collections.
+    collect = runInNewContext("globalThis.gc ?? (() => {})") as () => void;
   }
   collect();
   startCoolDown(startedAt, SYNC_COOL_DOWN);

@@ -8,9 +8,9 @@
 import type { Logger } from "../config/logging.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
-import { messageOf } from "../../internal/errors.ts";
 import type { Validator } from "../../internal/options/validators.ts";
 import { classNameOf } from "../../internal/short_names.ts";
+import { pluginContext, type RunAsPlugin, stackOf } from "./background_errors.ts";
 
 /** What all plugins have in common. */
 export interface AnyPlugin<Host> {
@@ -43,6 +43,8 @@ const TEARDOWN_SECONDS = 30;
 /** A plugin whose setup has begun. */
 interface Member<Plugin> {
   readonly plugin: Plugin;
+  /** Calls the plugin's methods. */
+  readonly run: RunAsPlugin;
   /** Hooks that have thrown. Only the first failure of each is logged, to avoid flooding the log. */
   readonly failed: Set<string>;
   /** Stops waiting for the plugin's setup, if it is still running. */
@@ -118,6 +120,11 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   /** Returns a plugin by its name. */
   get(name: string): Plugin | undefined {
     return this.#plugins.get(name)?.plugin;
+  }
+
+  /** Returns a context for code of the plugin `name`, in which uncaught errors are only logged. */
+  contextOf(name: string): RunAsPlugin {
+    return pluginContext(`${this.#role} plugin ${name}`, this.#logger);
   }
 
   /** Whether any plugin implements `hook`. */
@@ -198,10 +205,11 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     const removal = Promise.withResolvers<never>();
     removal.promise.catch(() => {}); // avoid an unhandled rejection if setup throws synchronously
     const giveUp = () => removal.reject(new RemovedEarly());
-    this.#plugins.set(name, { plugin, failed: new Set(), giveUp });
+    const run = this.contextOf(name);
+    this.#plugins.set(name, { plugin, run, failed: new Set(), giveUp });
     // Stop waiting if the plugin is removed, so that a setup that never finishes can't keep its host from
     // closing.
-    const setUp = () => Promise.race([plugin.setup?.(this.#host), removal.promise]);
+    const setUp = () => Promise.race([run(() => plugin.setup?.(this.#host)), removal.promise]);
     return await this.#try(name, "set up", setUp);
   }
 
@@ -220,7 +228,8 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     this.#logger.info(`Removing ${this.#role} plugin ${name}`);
     const limit = Promise.withResolvers<never>();
     limit.promise.catch(() => {}); // avoid an unhandled rejection if teardown throws synchronously
-    const tearDown = () => Promise.race([member.plugin.teardown?.(this.#host), limit.promise]);
+    const { plugin, run } = member;
+    const tearDown = () => Promise.race([run(() => plugin.teardown?.(this.#host)), limit.promise]);
     const done = this.#try(name, "tear down", tearDown);
     const text =
       `The plugin's teardown did not end within ${TEARDOWN_SECONDS} s, so the ${this.#role} stopped waiting for it`;
@@ -232,11 +241,11 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
 
   /** Calls a method of all plugins that have it, in the order in which they were added. */
   call(hook: Hook<Plugin>, ...args: unknown[]): void {
-    for (const [name, { plugin, failed }] of this.#plugins) {
+    for (const [name, { plugin, run, failed }] of this.#plugins) {
       const method = plugin[hook] as ((...args: unknown[]) => unknown) | undefined;
       if (method === undefined) continue;
       try {
-        const result = method.apply(plugin, args);
+        const result = run(() => method.apply(plugin, args));
         if (result instanceof Promise) result.catch((error) => this.#onThrown(name, failed, hook, error));
       } catch (error) {
         this.#onThrown(name, failed, hook, error);
@@ -274,7 +283,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     failed.add(hook);
     this.#logger.error(
       `${this.#role} plugin ${name} failed at "${hook}": ${
-        textOf(error)
+        stackOf(error)
       } (further failures of this hook are not logged)`,
     );
   }
@@ -290,7 +299,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
       return undefined;
     } catch (error) {
       if (error instanceof RemovedEarly) return error;
-      this.#logger.error(`${this.#role} plugin ${name} failed to ${what}: ${textOf(error)}`);
+      this.#logger.error(`${this.#role} plugin ${name} failed to ${what}: ${stackOf(error)}`);
       return error ?? new Error("The plugin threw null or undefined");
     } finally {
       cancel();
@@ -303,8 +312,4 @@ class RemovedEarly extends Error {
   constructor() {
     super("The plugin was removed before it was set up");
   }
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.stack ?? error.message : messageOf(error);
 }

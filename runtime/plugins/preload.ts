@@ -14,6 +14,7 @@ import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
 import { importModule } from "../../internal/modules/import_module.ts";
 import { listOf, text, type Validator } from "../../internal/options/validators.ts";
+import { pluginContext } from "./background_errors.ts";
 import type { AnyPlugin } from "./plugin_set.ts";
 
 /** Preload modules and their arguments. */
@@ -33,6 +34,11 @@ export const ARGV: Validator = listOf("texts", text(0, 10_000), 0, 1000);
 const NAME_MAX = 200;
 /** URL schemes of modules. Listed explicitly, because `C:` is a Windows drive, not a scheme. */
 const URL_SCHEME = /^(?:file|https?|npm|jsr|node|data|blob):/;
+/** Dask's preloads that are certainly Python: a script's path or URL, or its source text. */
+const PYTHON = /\.py[cz]?$|^(?:async )?def dask_(?:setup|teardown)\(/m;
+/** What could be the name of a Python module, such as `dask_cuda.initialize`. */
+const PYTHON_MODULE = /^\w+(?:\.\w+)*$(?<!\.[cm]?[jt]sx?)/;
+const NO_PYTHON = "Python preloads are not supported: give a JavaScript or TypeScript module";
 
 /**
  * Imports the preload modules, and returns them as plugins.
@@ -55,7 +61,8 @@ export async function preloadPlugins<Host>(
   const plugins: AnyPlugin<Host>[] = [];
   for (const module of modules) { // in order: a module may depend on an earlier one
     options.signal?.throwIfAborted();
-    const plugin = pluginOf<Host>(module, await orAborted(load(module), options.signal), argv, logger);
+    const loading = pluginContext(`The ${nameOf(module)}`, logger)(() => load(module));
+    const plugin = pluginOf<Host>(module, await orAborted(loading, options.signal), argv, logger);
     logger.info(`Loaded ${plugin.name}`);
     plugins.push(plugin);
   }
@@ -67,12 +74,20 @@ export function preloadsOf({ preload }: PreloadOptions, config: Config, section:
   return preload ?? stringsOf(config, `${section}.preload`);
 }
 
+function nameOf(module: string): string {
+  return `preload ${module.length > NAME_MAX ? `${module.slice(0, NAME_MAX)}…` : module}`;
+}
+
 async function load(module: string): Promise<Readonly<Record<string, unknown>>> {
+  if (PYTHON.test(module)) throw new DistributedError("PRELOAD", `Cannot preload "${module}": ${NO_PYTHON}`);
   const url = URL_SCHEME.test(module) ? module : pathToFileURL(resolve(module)).href;
   try {
     return await importModule(url);
   } catch (cause) {
-    throw new DistributedError("PRELOAD", `Cannot preload "${module}": ${messageOf(cause)}`, { cause });
+    const hint = PYTHON_MODULE.test(module) ? `. ${NO_PYTHON}` : "";
+    throw new DistributedError("PRELOAD", `Cannot preload "${module}": ${messageOf(cause)}${hint}`, {
+      cause,
+    });
   }
 }
 
@@ -90,7 +105,7 @@ function pluginOf<Host>(
   }
   type Hook = (host: Host, argv: readonly string[]) => void | Promise<void>;
   return {
-    name: `preload ${module.length > NAME_MAX ? `${module.slice(0, NAME_MAX)}…` : module}`,
+    name: nameOf(module),
     ...typeof daskSetup === "function" && { setup: (host: Host) => (daskSetup as Hook)(host, argv) },
     ...typeof daskTeardown === "function" && { teardown: (host: Host) => (daskTeardown as Hook)(host, argv) },
   };

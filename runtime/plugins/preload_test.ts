@@ -86,3 +86,12 @@ Deno.test("preloadPlugins warns about dask_setup and dask_teardown, and gives th
 Deno.test("preloadPlugins refuses arguments that no module gets", async () => {
   await assertRejects(() => load({ preloadArgv: ["verbose"] }), TypeError, "add preload");
 });
+
+Deno.test("preloadPlugins says that Python preloads are not supported, in each of Dask's forms", async () => {
+  const messageFor = async (module: string) =>
+    (await assertRejects(() => load({ preload: [module] }), DistributedError)).message;
+  for (const module of ["setup.py", "dask_cuda.initialize", "import os\ndef dask_setup(worker): pass"]) {
+    assertStringIncludes(await messageFor(module), "Python preloads are not supported");
+  }
+  assertEquals((await messageFor("missing.ts")).includes("Python"), false);
+});

@@ -7,6 +7,7 @@
 import { constants } from "node:os";
 import process from "node:process";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { spawnCommand } from "./deno_command.ts";
 
 /** How a process ended. */
 export interface ChildEnd {
@@ -38,8 +39,7 @@ export function spawn(program: string, args: string[], env: Readonly<Record<stri
 }
 
 const spawnOnDeno: typeof spawn = (program, args, env) => {
-  const child = new Deno.Command(program, { args, env, stdin: "piped", stdout: "piped", stderr: "piped" })
-    .spawn();
+  const child = spawnCommand(program, { args, env, stdin: "piped", stdout: "piped", stderr: "piped" });
   const { pid, stdin, stdout, stderr, status } = child;
   const kill = (signal: Deno.Signal): void => {
     try {

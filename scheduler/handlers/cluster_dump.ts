@@ -4,6 +4,7 @@
  * @module
  */
 
+import { fileURLToPath } from "node:url";
 import { encodeMsgpack } from "../../protocol/msgpack/encode.ts";
 
 /** Format of a dump: gzipped MessagePack, or YAML. */
@@ -43,7 +44,7 @@ export async function writeDump(url: string, format: string, state: () => Promis
 function pathOf(url: string): string {
   if (!url.includes("://")) return url;
   const parsed = new URL(url);
-  if (parsed.protocol === "file:") return decodeURIComponent(parsed.pathname);
+  if (parsed.protocol === "file:") return fileURLToPath(parsed);
   throw Object.assign(
     new Error(`Cluster dumps support only local paths, not ${parsed.protocol}// URLs`),
     { name: "NotImplementedError" },

@@ -7,6 +7,7 @@
 
 import process from "node:process";
 import { parseBytes } from "../../internal/units.ts";
+import { cgroupLimits, coreCount } from "../../runtime/processes/cgroup_limits.ts";
 
 /** The host's memory and cores. */
 export interface MachineMemory {
@@ -44,8 +45,8 @@ export function parseMemoryLimit(
 /** Reads the host's memory size and core count, as far as permissions allow. Never prompts for one. */
 export async function machineMemory(): Promise<MachineMemory> {
   const { state } = await Deno.permissions.query({ name: "sys", kind: "systemMemoryInfo" });
-  const cores = navigator.hardwareConcurrency;
+  const cores = coreCount();
   if (state !== "granted") return { total: undefined, cores };
-  const allowed = process.constrainedMemory() || Infinity; // the Linux cgroup limit; 0 if there is none
-  return { total: Math.min(Deno.systemMemoryInfo().total, allowed), cores };
+  const allowed = process.constrainedMemory() || Infinity; // that of the process's own cgroup; 0 for none
+  return { total: Math.min(Deno.systemMemoryInfo().total, allowed, cgroupLimits().memoryBytes), cores };
 }

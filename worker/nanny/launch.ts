@@ -14,6 +14,7 @@ import { checkVariable } from "../../internal/environment_variables.ts";
 import { preloadsOf } from "../../runtime/plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../../runtime/processes/child.ts";
 import { childFlags } from "../../runtime/processes/permission_flags.ts";
+import { coreCount } from "../../runtime/processes/cgroup_limits.ts";
 import { hasAuthority } from "../../security/live/tls_warm_up.ts";
 import { executorFlags } from "../driver/executor_selection.ts";
 import { threadHeapOf } from "../driver/options.ts";
@@ -55,7 +56,7 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     withheld: ["run"],
     known: optionalPermissions(options, config),
     // The executor's flags are omitted if the process gets `--allow-all`. They would narrow `--allow-run` to
-    // one program, and Deno then refuses to spawn processes if LD_LIBRARY_PATH is set.
+    // one program, and task processes would then lose variables such as LD_LIBRARY_PATH.
     unlessAll: await executorFlags(options, config),
     given: options.denoFlags ?? [],
   });
@@ -88,7 +89,7 @@ export function mayStartAhead(options: NannyOptions, config: Config): boolean {
 
 function preparationOf(options: NannyOptions, config: Config): Preparation {
   const speaksTls = hasAuthority(options.security, config);
-  const { nthreads = navigator.hardwareConcurrency } = options;
+  const { nthreads = coreCount() } = options;
   if (!mayStartThreads(options, config)) return { speaksTls, nthreads: 0, threadHeap: 0 };
   return { speaksTls, nthreads, threadHeap: threadHeapOf(options, config) };
 }

@@ -12,6 +12,7 @@ import { systemClock } from "../../internal/async/clock.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { mayPass } from "../../internal/js_runtime_compat.ts";
 import { adoptPipes } from "../../internal/user_files.ts";
+import { containPluginError } from "../../runtime/plugins/background_errors.ts";
 import { Parent } from "../../runtime/processes/parent.ts";
 import { seedTls } from "../../security/live/tls_warm_up.ts";
 import { SecurityError } from "../../security/material/errors.ts";
@@ -129,8 +130,9 @@ async function handleCommands(
   }
 }
 
-/** Exits on an uncaught error, with the code that makes the nanny restart the worker. */
+/** Exits on an uncaught error that is not a plugin's, with the code that makes the nanny restart the worker. */
 function onCrash(event: Event, error: unknown): void {
+  if (containPluginError(event, error)) return;
   event.preventDefault();
   logger.error(`Worker failed: ${error instanceof Error ? error.stack ?? error.message : String(error)}`);
   Deno.exit(ExitCode.crashed);

@@ -12,7 +12,7 @@ import { cleanMessagesBy, tracebackText } from "../../../protocol/values/errors/
 import { cleanStacksBy } from "../../../protocol/values/clone/encode.ts";
 import { THREAD } from "./actors/actor_host.ts";
 import { Builtins } from "./guards/restore_builtins.ts";
-import { trackTimerErrors } from "./guards/timer_errors.ts";
+import { keepContextOfTimeouts, trackTimerErrors } from "../../../internal/async/timer_errors.ts";
 import { captureConsole } from "./console_capture.ts";
 import { announceTasks } from "../current_task.ts";
 import { hostFusedRuns } from "./functions/fused_function.ts";
@@ -125,6 +125,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   captureConsole((level, text) => post({ op: "log", level, text, slot: loop.slot }));
 
   const throwerOf = trackTimerErrors(loop.origin);
+  keepContextOfTimeouts();
   // An uncaught error from a timer or promise of a finished task is only logged, and affects neither the
   // thread nor other tasks. If the task is still running, it fails: its promise might never settle, and a
   // standalone program would exit here. User listeners for these events are ignored, as an earlier task may

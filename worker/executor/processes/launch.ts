@@ -15,6 +15,7 @@ import {
   type Permissions,
   permissionsText,
 } from "../../../protocol/messages/types/permissions.ts";
+import { spawnCommand } from "../../../runtime/processes/deno_command.ts";
 import { NPM_HOST } from "../guest/guards/missing_permission.ts";
 import type { TaskSettings } from "../task_settings.ts";
 import type { CallActor } from "../executor.ts";
@@ -86,7 +87,7 @@ export function launch(
   const { read = [] } = permissions;
   const ownFolder = read === true ? undefined : unreadableFolder(read);
   const entryArguments: EntryArguments = { settings, memoryBytes, ownHost, ownFolder };
-  const process = new Deno.Command(command, {
+  const options: Deno.CommandOptions = {
     args: [
       ...["run", "--quiet", "--no-prompt", "--no-lock"],
       ...mayUseNpm(permissions) ? configFlags() : flagsWithoutNpm(permissions),
@@ -102,9 +103,9 @@ export function launch(
     stdin: "piped",
     stdout: "piped",
     stderr: "piped",
-  });
+  };
   try {
-    return process.spawn();
+    return spawnCommand(command, options);
   } catch (error) {
     return refused(messageOf(error));
   }
@@ -200,7 +201,7 @@ async function importHosts(own: string): Promise<readonly string[]> {
 export async function cacheEntry(command: string, entry: string): Promise<void> {
   const { protocol, host } = new URL(entry);
   if (!/^https?:$/.test(protocol)) return;
-  const { success, stderr } = await new Deno.Command(command, {
+  const { success, stderr } = await spawnCommand(command, {
     args: [
       "cache",
       "--quiet",
@@ -210,7 +211,9 @@ export async function cacheEntry(command: string, entry: string): Promise<void> 
       entry,
       sandboxEntry(entry),
     ],
+    stdin: "null",
     stdout: "null",
+    stderr: "piped",
   }).output();
   if (!success) throw refusal(`"${entry}" can't be loaded: ${new TextDecoder().decode(stderr).trim()}`);
 }

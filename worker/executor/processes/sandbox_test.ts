@@ -219,7 +219,7 @@ Deno.test("ProcessExecutor lets no task without npm read files through Deno's np
     await using harness = await Harness.startProcesses({ permissions });
     assertMatch((await harness.fail(read, [url])).exceptionText, /Requires read access/);
     const { exceptionText } = await harness.fail(load, ["npm:fast-check@4"]);
-    assertMatch(exceptionText, /--task-permissions .*import=registry.npmjs.org/);
+    assertMatch(exceptionText, /may not import from npm.*: bundle the package/);
   }
 });
 

@@ -16,6 +16,9 @@ const MISSING = /Requires (\w+) access(?: to "([^"\n]*)")?, run again with the -
 const NO_NPM = "npm specifiers were requested; but --no-npm is specified";
 /** The host that stands for all npm packages, from any registry, in the `import` permission. */
 export const NPM_HOST = "registry.npmjs.org";
+/** The error for a task that may not read every file. It suggests no grant, as that would open the sandbox. */
+const NPM_REFUSAL = "This task may not import from npm, because Deno would then let it read every file: " +
+  "bundle the package into the task's module";
 /** Maximum depth to which an error's `cause` chain is rewritten. */
 const CAUSES_MAX = 10;
 
@@ -50,6 +53,7 @@ export function explainPermissionError(
       return `${access}, which this worker lacks: add --allow-${wanted} to its flags, or to --deno-flags ` +
         "if it has a nanny";
     }
+    if (name === "import" && isNpm(value) && !given.text.split(",").includes("read")) return NPM_REFUSAL;
     if (given.byClient) {
       return `${access}, which the task's client did not ask for: add ${wanted} to its permissions`;
     }
@@ -58,11 +62,13 @@ export function explainPermissionError(
   };
   rewrite(error, explain);
   if (given !== undefined) {
-    rewriteError(
-      error,
-      (text) => text.replace(NO_NPM, () => `${explain("import", NPM_HOST)} (then tasks can read any file)`),
-    );
+    rewriteError(error, (text) => text.replace(NO_NPM, () => explain("import", NPM_HOST)));
   }
+}
+
+/** Whether the `import` permission for `host`, or for all hosts, includes npm. */
+function isNpm(host: string | undefined): boolean {
+  return host === undefined || host.split(":")[0] === NPM_HOST;
 }
 
 /**

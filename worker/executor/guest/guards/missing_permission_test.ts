@@ -21,6 +21,11 @@ Deno.test("explainPermissionError says which flag of the worker gives a task its
   assertEquals(said('net access to "example.com:80"', "net", "none"), `${start} net=example.com:80`);
   assertEquals(said('read access to "/x"', "read", "net,read=/data"), `${start} net,read=/data,read=/x`);
   assertEquals(said('read access to "/x"', "read", "none", true), "add read=/x to its permissions");
+  // With npm, a task can read any file. So that grant is suggested only if the task already may.
+  const npm = 'import access to "registry.npmjs.org:443"';
+  assertEquals(said(npm, "import", "read=/data"), "bundle the package into the task's module");
+  assertEquals(said(npm, "import", "none", true), "bundle the package into the task's module");
+  assertEquals(said(npm, "import", "read"), `${start} read,import=registry.npmjs.org:443`);
 });
 
 Deno.test("explainPermissionError asks for the whole package directory if one of its modules can't be read", () => {

@@ -1,6 +1,6 @@
 /**
- * Attributes uncaught errors in timer callbacks to the task that set the timer. By the time Deno reports such
- * an error, the task's async context is gone, and listeners of `AbortSignal.timeout` run without any context.
+ * Attributes uncaught errors in timer callbacks to the task or plugin that set the timer. By the time Deno
+ * reports such an error, its async context is gone, and listeners of `AbortSignal.timeout` run without any.
  *
  * @module
  */
@@ -16,8 +16,8 @@ const { apply, defineProperty } = Reflect;
 /**
  * Wraps the callbacks of all timers in this thread.
  *
- * @param origin Returns the task that the calling code belongs to.
- * @returns A function that returns the task whose callback threw `error`; undefined if it is unknown.
+ * @param origin Returns the task or plugin that the calling code belongs to.
+ * @returns A function that returns the one whose callback threw `error`; undefined if it is unknown.
  */
 export function trackTimerErrors<Who extends object>(
   origin: () => Who | undefined,
@@ -37,7 +37,6 @@ export function trackTimerErrors<Who extends object>(
     return call;
   };
   wrapNodeTimers(noting);
-  keepContextOfTimeouts();
   return (error) => {
     const found = last !== undefined && last.error === error ? last.who : origin();
     last = undefined;
@@ -74,7 +73,7 @@ function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
 }
 
 /** Patches `AbortSignal.timeout` so that its listeners run in the async context of its caller. */
-function keepContextOfTimeouts(): void {
+export function keepContextOfTimeouts(): void {
   const original = AbortSignal.timeout.bind(AbortSignal);
   const snapshot = AsyncLocalStorage.snapshot.bind(AsyncLocalStorage);
   AbortSignal.timeout = function timeout(...args) {
