@@ -3,6 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { parse } from "@std/yaml/parse";
 import { Certificates } from "../support/clusters/process_cluster.ts";
+import { type Image, runHelmChart, runOperator } from "../support/dask_launchers.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 import { checkoutPackages, startRegistry } from "../support/registry/registry.ts";
 import { readManifest } from "../../tools/package.ts";
@@ -15,6 +16,8 @@ const FILES = [
   "container/Containerfile",
   "container/dask",
   "kubernetes/dask.yaml",
+  "kubernetes/helm-values.yaml",
+  "kubernetes/operator-cluster.yaml",
 ];
 /** Listens where a test may. */
 const HERE = ["--host", "127.0.0.1", "--port", "0"];
@@ -22,7 +25,9 @@ const HERE = ["--host", "127.0.0.1", "--port", "0"];
 Deno.test("docs/deploy/ refers to the version of this checkout", async () => {
   const { version } = await readManifest();
   for (const path of FILES) {
-    const named = [...(await read(path)).matchAll(/@dask\/distributed@([\d.]+\d)|dask:([\d.]+\d)/g)];
+    const named = [
+      ...(await read(path)).matchAll(/@dask\/distributed@([\d.]+\d)|dask(?::|, tag: )([\d.]+\d)/g),
+    ];
     assert(named.length > 0, path);
     for (const [, one, other] of named) assertEquals(one ?? other, version, path);
   }
@@ -40,11 +45,14 @@ class Machine implements AsyncDisposable {
     this.#stack = stack;
   }
 
-  static async start(): Promise<Machine> {
+  /** @param createdAt When the packages were published. Default: long ago. */
+  static async start(createdAt = new Date(0)): Promise<Machine> {
     const stack = new AsyncDisposableStack();
     const cwd = await Deno.makeTempDir({ prefix: "dask-deploy-" });
     stack.defer(() => Deno.remove(cwd, { recursive: true }));
-    const registry = stack.use(await startRegistry(await checkoutPackages()));
+    const registry = stack.use(
+      await startRegistry((await checkoutPackages()).map((one) => ({ ...one, createdAt }))),
+    );
     return new Machine(cwd, registry.url, stack);
   }
 
@@ -140,11 +148,10 @@ interface Manifest {
 }
 
 Deno.test({
-  name: "the containers of docs/deploy/kubernetes/ start as written, and pass their probes",
+  name: "the image of docs/deploy/container/, built on the day of its release",
   ignore: Deno.build.os === "windows",
-  fn: async () => {
-    await using certificates = await Certificates.make();
-    await using machine = await Machine.start();
+  fn: async (t) => {
+    await using machine = await Machine.start(new Date());
     // The image: its command, and the cache that it is built with.
     const bin = `${machine.cwd}/bin`;
     await Deno.mkdir(bin);
@@ -161,55 +168,67 @@ Deno.test({
     });
     assertEquals(cached.code, 0, cached.stderr);
 
-    const manifests = (await read("kubernetes/dask.yaml")).split(/^---$/m).map(parse) as Manifest[];
-    assertEquals(manifests.map(({ kind }) => kind), ["Service", "Deployment", "Deployment"]);
-    const [scheduler, worker] = manifests.flatMap(({ spec }) => spec.template?.spec.containers ?? []);
-    assert(scheduler !== undefined && worker !== undefined);
-    const places: [string, string][] = [
-      ["/tls/", `${certificates.folder}/`],
-      ["/spill", machine.cwd],
-      ["$(POD_NAME)", "worker-1"],
-      ["$(CPUS)", "1"],
-      ["$(MEMORY)", "4294967296"],
-      ["--probe-address=:8080", "--probe-address=127.0.0.1:0"],
-    ];
-    const here = (word: string) => places.reduce((text, [from, to]) => text.replaceAll(from, to), word);
-    const run = ({ name, args, env: own = [] }: Container, ...more: string[]) => {
-      const variables = Object.fromEntries(own.map(({ name, value = "" }) => [name, here(value)]));
-      return new TestProcess({
-        command: [`${bin}/dask`, ...args.map(here), ...more],
-        cwd: machine.cwd,
-        env: { ...env, ...variables },
-        name,
-      });
-    };
-    /** Returns the answers to the probes as the kubelet asks, which does not look at certificates. */
-    const probe = async (container: Container, role: TestProcess) => {
-      const [, real = ""] = await role.line(/health at:\s+https:\/\/127\.0\.0\.1:(\d+)\//, { deadline: 120 });
-      const { startupProbe, readinessProbe, livenessProbe } = container;
-      const answers: string[] = [];
-      for (const { httpGet: { path, port, scheme } } of [startupProbe, readinessProbe, livenessProbe]) {
-        const number = container.ports.find(({ name }) => name === port)?.containerPort;
-        assert(container.args.includes(`--probe-address=:${number}`), `Nobody listens at port ${port}`);
-        const url = `${scheme.toLowerCase()}://127.0.0.1:${real}${path}`;
-        answers.push((await runToEnd({ command: ["curl", "-skf", url] })).stdout.trim());
-      }
-      return answers;
-    };
-
-    await using first = run(scheduler, ...HERE);
-    const [, address = ""] = await first.line(/Scheduler at:\s+(tls:\S+)/, { deadline: 120 });
-    places.push(["tls://127.0.0.1:8786", address], ["tls://dask-scheduler:8786", address], [
-      "port=8788",
-      "port=0",
-    ]);
-    assertEquals(await probe(scheduler, first), ["ok", "ready", "ok"]);
-
-    await using second = run(worker);
-    await second.line(/Registered to:\s+tls:/, { deadline: 120 });
-    assertEquals(await probe(worker, second), ["ok", "ready", "ok"]);
-    second.kill("SIGTERM");
-    assertEquals((await second.ended).code, 0, second.stderr);
-    assertEquals(await probe(worker, second), ["", "", ""], "The probes find a worker that has ended");
+    const helmValues = await read("kubernetes/helm-values.yaml");
+    const daskCluster = await read("kubernetes/operator-cluster.yaml");
+    const image = { command: `${bin}/dask`, cwd: machine.cwd, env };
+    await t.step("runs the containers of dask.yaml, which pass their probes", () => runManifests(image));
+    await t.step("runs under Dask's Helm chart", () => runHelmChart(image, helmValues));
+    await t.step("runs under Dask's Kubernetes operator", () => runOperator(image, daskCluster));
   },
 });
+
+async function runManifests({ command, cwd, env }: Image): Promise<void> {
+  await using certificates = await Certificates.make();
+  const manifests = (await read("kubernetes/dask.yaml")).split(/^---$/m).map((one) =>
+    parse(one)
+  ) as Manifest[];
+  assertEquals(manifests.map(({ kind }) => kind), ["Service", "Deployment", "Deployment"]);
+  const [scheduler, worker] = manifests.flatMap(({ spec }) => spec.template?.spec.containers ?? []);
+  assert(scheduler !== undefined && worker !== undefined);
+  const places: [string, string][] = [
+    ["/tls/", `${certificates.folder}/`],
+    ["/spill", cwd],
+    ["$(POD_NAME)", "worker-1"],
+    ["$(CPUS)", "1"],
+    ["$(MEMORY)", "4294967296"],
+    ["--probe-address=:8080", "--probe-address=127.0.0.1:0"],
+  ];
+  const here = (word: string) => places.reduce((text, [from, to]) => text.replaceAll(from, to), word);
+  const run = ({ name, args, env: own = [] }: Container, ...more: string[]) => {
+    const variables = Object.fromEntries(own.map(({ name, value = "" }) => [name, here(value)]));
+    return new TestProcess({
+      command: [command, ...args.map(here), ...more],
+      cwd,
+      env: { ...env, ...variables },
+      name,
+    });
+  };
+  /** Returns the answers to the probes as the kubelet asks, which does not look at certificates. */
+  const probe = async (container: Container, role: TestProcess) => {
+    const [, real = ""] = await role.line(/health at:\s+https:\/\/127\.0\.0\.1:(\d+)\//, { deadline: 120 });
+    const { startupProbe, readinessProbe, livenessProbe } = container;
+    const answers: string[] = [];
+    for (const { httpGet: { path, port, scheme } } of [startupProbe, readinessProbe, livenessProbe]) {
+      const number = container.ports.find(({ name }) => name === port)?.containerPort;
+      assert(container.args.includes(`--probe-address=:${number}`), `Nobody listens at port ${port}`);
+      const url = `${scheme.toLowerCase()}://127.0.0.1:${real}${path}`;
+      answers.push((await runToEnd({ command: ["curl", "-skf", url] })).stdout.trim());
+    }
+    return answers;
+  };
+
+  await using first = run(scheduler, ...HERE);
+  const [, address = ""] = await first.line(/Scheduler at:\s+(tls:\S+)/, { deadline: 120 });
+  places.push(["tls://127.0.0.1:8786", address], ["tls://dask-scheduler:8786", address], [
+    "port=8788",
+    "port=0",
+  ]);
+  assertEquals(await probe(scheduler, first), ["ok", "ready", "ok"]);
+
+  await using second = run(worker);
+  await second.line(/Registered to:\s+tls:/, { deadline: 120 });
+  assertEquals(await probe(worker, second), ["ok", "ready", "ok"]);
+  second.kill("SIGTERM");
+  assertEquals((await second.ended).code, 0, second.stderr);
+  assertEquals(await probe(worker, second), ["", "", ""], "The probes find a worker that has ended");
+}

@@ -73,3 +73,15 @@ Deno.test("An invalid URL template causes a warning, and the dashboard still wor
   await using scheduler = await Scheduler.start({ ...options, config });
   assertMatch(scheduler.dashboardLink ?? "", /^http:\/\/127\.0\.0\.1:\d+\/status$/);
 });
+
+Deno.test("A dashboard prefix may hold any text, plain or percent-encoded", async () => {
+  for (const dashboardPrefix of ["/user/zoë m@x/50% #1?/", "user/zo%C3%AB%20m@x/50%25%20%231%3F"]) {
+    const options = { host: "127.0.0.1", port: 0, dashboardAddress: ":0", dashboardPrefix };
+    await using scheduler = await Scheduler.start(options);
+    const link = new URL(scheduler.dashboardLink ?? "");
+    assertEquals(link.pathname, "/user/zo%C3%AB%20m%40x/50%25%20%231%3F/status");
+    const paths = [link.pathname, "/user/zo%c3%ab m@x/50%25 %231%3f/health", "/user/zoe/health"];
+    const responses = await Promise.all(paths.map((path) => fetch(new URL(path, link), { method: "HEAD" })));
+    assertEquals(responses.map(({ status }) => status), [200, 200, 404]);
+  }
+});

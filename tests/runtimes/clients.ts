@@ -3,7 +3,8 @@
  * the same. Run by `deno task test runtimes`.
  */
 
-import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { readdir } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 import { Scheduler, type Security, Worker } from "../../mod.ts";
@@ -262,4 +263,16 @@ Deno.test("On Deno, the package in node_modules runs tasks in threads, in proces
     cwd: node.folder,
   });
   assertEquals(stdout, "true\ntrue\ntrue\n", stderr);
+});
+
+Deno.test("Every published module is reachable from the exports, so that it is compiled and cached", async () => {
+  const folder = `${runtimes[0]?.folder}/node_modules/@dask/distributed`;
+  const files = new Set(await readdir(folder, { recursive: true }));
+  const sources = [...files].filter((path) => /(?<!\.d)\.ts$/.test(path));
+  assert(sources.length > 100);
+  assertEquals(sources.filter((path) => !files.has(path.replace(/ts$/, "js"))), []);
+  // JSR's server refuses a static text import, although a dry run of publishing accepts it.
+  const importsText = (path: string) =>
+    /^import [^;]*type: "text"/m.test(Deno.readTextFileSync(`${folder}/${path}`));
+  assertEquals(sources.filter(importsText), []);
 });

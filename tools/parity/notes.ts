@@ -286,7 +286,7 @@ const NANNY = "a nanny is the default only with `--allow-run`";
 export const DIFFERENT: Readonly<Record<string, string>> = {
   "--dashboard": DASHBOARD,
   "--dashboard-address": DASHBOARD,
-  "--no-dashboard": DASHBOARD,
+  "--no-dashboard": "also turns off `/health` and `/metrics`; see `--probe-address`",
   "--host": PLAINTEXT,
   "--protocol": PLAINTEXT,
   "--nanny": NANNY,

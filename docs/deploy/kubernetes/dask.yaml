@@ -109,7 +109,9 @@ spec:
             - --tls-key=/tls/worker.key
             - --probe-address=:8080
           env:
-            - { name: DENO_FLAGS, value: --allow-write=/spill }
+            - { name: DENO_FLAGS, value: --allow-write=/spill --allow-env=DASK_* }
+            # Below the volume's sizeLimit: the worker then pauses, where Kubernetes would evict its pod.
+            - { name: DASK_DISTRIBUTED__WORKER__MEMORY__MAX_SPILL, value: 18GiB }
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: CPUS

@@ -11,6 +11,16 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: "The role has ended or hangs, or its certificate or token is not accepted any more."
 
+      # Metrics that are pushed by OTLP have no "up", so DaskDown can't fire for them.
+      - alert: DaskSchedulerSilent
+        expr: absent(dask_scheduler_workers) unless on () up{job=~"dask-.+"}
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No scheduler sends metrics"
+          description: "The scheduler has ended or hangs, or it can't reach the collector."
+
       - alert: DaskCertificateEnds
         expr: >-
           (dask_scheduler_certificate_expiry_timestamp_seconds or dask_worker_certificate_expiry_timestamp_seconds)

@@ -61,3 +61,19 @@ tests:
             exp_annotations:
               summary: "Workers died while they ran tasks"
               description: "Mostly for want of memory. The tasks run again elsewhere; one that kills several fails."
+
+  # Pushed by OTLP: the series ends, and there is no "up".
+  - interval: 1m
+    input_series:
+      - series: 'dask_scheduler_workers{state="idle"}'
+        values: "1x10"
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: DaskSchedulerSilent
+      - eval_time: 20m
+        alertname: DaskSchedulerSilent
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: "No scheduler sends metrics"
+              description: "The scheduler has ended or hangs, or it can't reach the collector."

@@ -14,6 +14,8 @@ export interface RegistryPackage {
   readonly name: string;
   /** Its version. Of several packages with one name, the last is the latest. */
   readonly version: string;
+  /** When it was published. Default: unknown, which Deno treats as long ago. */
+  readonly createdAt?: Date;
   /** Modules by name. */
   readonly exports: Readonly<Record<string, string>>;
   /** Files by path, without a leading slash, as publishing would leave them. */
@@ -32,7 +34,7 @@ export interface Registry extends AsyncDisposable {
 export async function startRegistry(packages: readonly RegistryPackage[]): Promise<Registry> {
   const answers = new Map<string, Uint8Array<ArrayBuffer>>();
   for (const one of packages) {
-    const versions = packages.filter(({ name }) => name === one.name).map(({ version }) => version);
+    const versions = packages.filter(({ name }) => name === one.name);
     await addPackage(answers, one, versions);
   }
   const requests: string[] = [];
@@ -53,7 +55,7 @@ export async function startRegistry(packages: readonly RegistryPackage[]): Promi
 async function addPackage(
   answers: Map<string, Uint8Array<ArrayBuffer>>,
   one: RegistryPackage,
-  all: readonly string[],
+  all: readonly RegistryPackage[],
 ): Promise<void> {
   const [scope = "", name = ""] = one.name.slice(1).split("/");
   const manifest: Record<string, unknown> = {};
@@ -61,7 +63,7 @@ async function addPackage(
     manifest[`/${path}`] = { size: bytes.length, checksum: `sha256-${await sha256(bytes)}` };
     answers.set(`/${one.name}/${one.version}/${path}`, bytes);
   }
-  const versions = Object.fromEntries(all.map((version) => [version, {}]));
+  const versions = Object.fromEntries(all.map(({ version, createdAt }) => [version, { createdAt }]));
   const meta = { scope, name, latest: one.version, versions };
   const answer = (path: string, value: unknown): void => {
     answers.set(`/${one.name}/${path}`, new TextEncoder().encode(JSON.stringify(value)));
