@@ -25,6 +25,8 @@ export interface Flag {
   readonly help: string;
   /** Whether the flag can be given more than once. */
   readonly isList?: boolean;
+  /** Whether a later use replaces an earlier one. For flags that a launcher sets before the user's own. */
+  readonly isOverridable?: boolean;
   /** Whether an empty value means the same as no flag, as in Dask. */
   readonly mayBeEmpty?: boolean;
   /** Why this Dask flag is unsupported. `--no-flag` is still accepted, because the feature is off anyway. */
@@ -86,7 +88,8 @@ export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
     const [given, attached] = splitOnce(arg, "=");
     const found = findFlag(given, flags);
     const { name, flag } = found;
-    if (seen.has(name) && flag.isList !== true) throw new UsageError(`${given} is given twice`);
+    const mayRepeat = flag.isList === true || flag.isOverridable === true;
+    if (seen.has(name) && !mayRepeat) throw new UsageError(`${given} is given twice`);
     seen.add(name);
     if (found.isNegated || flag.type === "boolean") {
       checkSwitch(given, attached, found);

@@ -10,10 +10,16 @@ import type { Flags, ParsedFlags } from "./flags.ts";
 /** Returns the HTTP flags. `port` describes the dashboard's default port in `--help`. */
 export function httpFlags(port: string): Flags {
   return {
-    dashboard: { type: "boolean", help: "Serve the dashboard and metrics over HTTP [off]" },
+    // Dask's Helm chart always passes these two flags, and lets its user only append others.
+    dashboard: {
+      type: "boolean",
+      isOverridable: true,
+      help: "Serve the dashboard and metrics over HTTP [off]",
+    },
     "dashboard-address": {
       type: "string",
       value: "HOST:PORT",
+      isOverridable: true,
       help: `Address of the dashboard [${port}]; with TLS, browsers need a client certificate`,
     },
     "dashboard-prefix": { type: "string", value: "PATH", help: "URL path prefix of the dashboard" },

@@ -524,7 +524,7 @@ Deno.test("loadConfig takes the last value of a repeated key, and warns once", (
   );
 });
 
-Deno.test("loadConfig reads UTF-16, and refuses a value that another encoding has garbled", () => {
+Deno.test("loadConfig reads UTF-16, and names garbled values and no-break spaces", () => {
   using files = new Files({});
   const read = (bytes: Uint8Array) => {
     Deno.writeFileSync(files.path("a.yaml"), bytes);
@@ -536,6 +536,7 @@ Deno.test("loadConfig reads UTF-16, and refuses a value that another encoding ha
     assertEquals(read(Buffer.from(marked, "utf16le")), "/home/zoë");
     assertEquals(read(Buffer.from(marked, "utf16le").swap16()), "/home/zoë");
   }
+  assertThrows(() => read(Buffer.from("a: 1\nb:\u00a02\nc: 3")), ConfigError, "Line 2 has a no-break space");
   assertEquals(read(Buffer.from("# zoë\ntemporary-directory: /x", "latin1")), "/x");
   assertThrows(
     () => read(Buffer.from(text, "latin1")),

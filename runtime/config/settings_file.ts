@@ -53,7 +53,10 @@ function parse(path: string, text: string): unknown {
     );
     return value;
   } catch (cause) {
-    throw malformed(path, messageOf(cause).split("\n", 1)[0] ?? "", { cause });
+    const [why = ""] = messageOf(cause).split("\n", 1);
+    const at = text.split("\n").findIndex((line) => line.includes("\u00a0"));
+    const hint = at < 0 ? "" : `. Line ${at + 1} has a no-break space, which YAML does not treat as a space`;
+    throw malformed(path, `${why}${hint}`, { cause });
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * Keeps a role running when a plugin fails in the background: in a timer, an event listener, or a promise that
- * nobody awaits. Plugin code runs in an async context that names the plugin. An uncaught error from any other
- * code still ends the process.
+ * Keeps a role running when a plugin fails in the background: in a timer, an event listener, or a promise
+ * that nobody awaits. Plugin code runs in an async context that names the plugin. An uncaught error from any
+ * other code still ends the process.
  *
  * @module
  */

@@ -1,4 +1,4 @@
-/** One cluster of processes, started with the inputs that operators really give: pipes, odd names, plugins. */
+/** One cluster of processes, started with what operators really give: pipes, odd names, plugins. */
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Client, workerClient, workerPlugin } from "../../mod.ts";

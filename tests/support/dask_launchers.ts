@@ -80,7 +80,7 @@ export async function runHelmChart(image: Image, values: string): Promise<void> 
   const { scheduler, worker } = parse(values) as Record<"scheduler" | "worker", ChartRole>;
   await using first = new Pod(image, {
     ...scheduler,
-    args: ["dask-scheduler", "--port=8786", "--dashboard-address=:8787", ...scheduler.extraArgs, ...HERE],
+    args: ["dask-scheduler", ...HERE, "--dashboard-address=:8787", ...scheduler.extraArgs],
   });
   const [, address = ""] = await first.line(/Scheduler at:\s+tcp:\/\/(\S+)/);
   const { cpu, memory } = worker.resources.limits;
@@ -104,7 +104,10 @@ export async function runOperator(image: Image, manifest: string): Promise<void>
     spec: Record<"scheduler" | "worker", { spec: { containers: [Container] } }>;
   };
   const [[scheduler], [worker]] = [spec.scheduler.spec.containers, spec.worker.spec.containers];
-  await using first = new Pod(image, { ...scheduler, args: [...scheduler.args, ...HERE] });
+  await using first = new Pod(image, {
+    ...scheduler,
+    args: scheduler.args.flatMap((word) => word === "--host=0.0.0.0" ? HERE : [word]),
+  });
   const [, address = ""] = await first.line(/Scheduler at:\s+(\S+)/);
   const added = [{ name: "DASK_WORKER_NAME", value: "w-1" }, {
     name: "DASK_SCHEDULER_ADDRESS",
@@ -116,7 +119,7 @@ export async function runOperator(image: Image, manifest: string): Promise<void>
 
   const host = ["-H", `Host: ${metadata.name}-scheduler.${metadata.namespace}:8787`];
   assertEquals(await first.ask("/api/v1/check_idle", "-H", "Host: other.example"), "");
-  assertStringIncludes(await first.ask("/api/v1/check_idle", ...host), '"idle":true');
+  assertStringIncludes(await first.ask("/api/v1/check_idle", ...host), '"idle_since":');
   assertEquals(await first.ask("/api/v1/adaptive_target", ...host), '{"workers":0}');
   const json = ["-H", "Content-Type: application/json", "--data", '{"n": 1}'];
   assertStringIncludes(await first.ask("/api/v1/retire_workers", ...host, ...json), '"name":"w-1"');

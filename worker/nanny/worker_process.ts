@@ -130,7 +130,7 @@ async function handleCommands(
   }
 }
 
-/** Exits on an uncaught error that is not a plugin's, with the code that makes the nanny restart the worker. */
+/** Exits on an uncaught error, unless it is a plugin's, so that the nanny restarts the worker. */
 function onCrash(event: Event, error: unknown): void {
   if (containPluginError(event, error)) return;
   event.preventDefault();

@@ -16,7 +16,7 @@ const MISSING = /Requires (\w+) access(?: to "([^"\n]*)")?, run again with the -
 const NO_NPM = "npm specifiers were requested; but --no-npm is specified";
 /** The host that stands for all npm packages, from any registry, in the `import` permission. */
 export const NPM_HOST = "registry.npmjs.org";
-/** The error for a task that may not read every file. It suggests no grant, as that would open the sandbox. */
+/** The error for a task that may not read every file. It suggests no grant: that would void the limit. */
 const NPM_REFUSAL = "This task may not import from npm, because Deno would then let it read every file: " +
   "bundle the package into the task's module";
 /** Maximum depth to which an error's `cause` chain is rewritten. */
