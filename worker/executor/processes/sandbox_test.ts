@@ -50,7 +50,10 @@ Deno.test("ProcessExecutor gives tasks their permissions and no others", async (
   for (const [name, [attempt, ...args]] of Object.entries(attempts)) {
     await t.step(`no task can ${name}`, async () => {
       const { exceptionText } = await harness.fail(attempt, args);
-      assertMatch(exceptionText, /NotCapable|--task-permissions|--allow-|--no-npm|--no-remote/);
+      assertMatch(
+        exceptionText,
+        /NotCapable|--task-permissions|--allow-|may not import from npm|--no-npm|--no-remote/,
+      );
     });
   }
   assert(!harness.has("neighbour"));
