@@ -14,7 +14,6 @@
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Check } from "../model/extension.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
-import { poolOf } from "../model/task_classification.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
@@ -23,10 +22,9 @@ export function holdBack(m: SchedulerMachine, ts: TaskState): boolean { // hot: 
   if (!m.mayBeHeldBack(ts)) return false;
   const isStopped = m.pauses.has(ts) || m.suspended.has(ts) || ts.waitingOn.size > 0;
   if (!isStopped && m.limiters.of(ts)?.holders.has(ts) === true) return false;
-  if (ts.state === State.QUEUED) poolOf(ts).queued.remove(ts);
-  else if (ts.state === State.NO_WORKER) poolOf(ts).unrunnable.delete(ts);
-  ts.setState(State.WAITING);
-  if (isStopped) m.limiters.remove(ts);
+  // A task that waits for a worker returns to the state `waiting`, and so comes here again.
+  if (ts.state !== State.WAITING) m.recommendations.add(ts, State.WAITING);
+  else if (isStopped) m.limiters.remove(ts);
   else if (ts.limit !== null) m.limiters.add(ts, ts.limit);
   return true;
 }
