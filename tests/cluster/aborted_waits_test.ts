@@ -1,4 +1,4 @@
-/** Callers that poll with a signal that is shorter than a connection's handshake, in virtual time. */
+/** Waits that are aborted at any moment of their round trip lose nothing; in virtual time. */
 
 import { assert, assertEquals } from "@std/assert";
 import { TestCluster } from "../../testing.ts";
