@@ -23,6 +23,8 @@ export const LONG_WAIT_SECONDS = 0.5;
  * time and memory on two workers, and delays other transfers.
  */
 const GAIN_PER_COST = 20;
+/** Tasks that take fewer seconds than this run about as fast as the scheduler can distribute them. */
+const TINY_SECONDS = 0.0002;
 
 /** Returns `workers`, or if there are many, a window of them that moves on with each call. */
 export function sample(pool: Pool, workers: readonly WorkerState[]): readonly WorkerState[] {
@@ -36,7 +38,7 @@ export function sample(pool: Pool, workers: readonly WorkerState[]): readonly Wo
 export function holdersOfInputs(ts: TaskState): readonly WorkerState[] { // hot: per task
   const pool = poolOf(ts);
   const inputs = ts.dependencies.list;
-  if (inputs.length === 1) return sample(pool, (inputs[0] as TaskState).whoHas.list);
+  if (inputs.length <= 1) return sample(pool, inputs[0]?.whoHas.list ?? []);
   const holders = new Set<WorkerState>();
   for (const dts of inputs) for (const ws of sample(pool, dts.whoHas.list)) holders.add(ws);
   return [...holders];
@@ -117,4 +119,9 @@ function minimumGain(m: SchedulerMachine, ts: TaskState, ws: WorkerState, plan: 
  */
 export function isPredictable({ group, pool }: TaskState): boolean { // hot: per task
   return group.prefix.hasLearned && pool?.runtime === "deno";
+}
+
+/** Whether a task is so short that only a periodic work-stealing scan should consider moving it. */
+export function isTiny({ group }: TaskState): boolean { // hot: per task
+  return group.prefix.duration < TINY_SECONDS;
 }

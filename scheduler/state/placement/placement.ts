@@ -20,6 +20,7 @@ import {
   earliest,
   holdersOfInputs,
   isPredictable,
+  isTiny,
   MANY_WORKERS,
   someWorkers,
 } from "./candidates.ts";
@@ -79,7 +80,7 @@ function earlierThanHolder(
   valid: ReadonlySet<WorkerState> | null,
 ): WorkerState | null {
   const { pool } = holder;
-  if (m.stealingInterval === Infinity || ts.isActor || ts.dependencies.size === 0) return null;
+  if (m.stealingInterval === Infinity || ts.isActor || ts.dependencies.size === 0 || isTiny(ts)) return null;
   // While tasks are queued, all workers have enough to do, and only an urgent task can gain.
   if (pool.queued.size > 0 && !overtakes(ts, holder)) return null;
   const start = startTime(m, ts, holder);

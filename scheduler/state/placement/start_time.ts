@@ -43,7 +43,7 @@ export class Plan {
 
   /** Returns how the load of a worker changes. */
   of(ws: WorkerState): Readonly<LoadChange> { // hot: per task
-    return this.#changes.get(ws) ?? NO_CHANGE;
+    return this.#changes.size === 0 ? NO_CHANGE : this.#changes.get(ws) ?? NO_CHANGE;
   }
 
   /** Counts a task as assigned to a worker. */

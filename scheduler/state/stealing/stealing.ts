@@ -22,6 +22,7 @@ import {
   clearlyEarlier,
   holdersOfInputs,
   isPredictable,
+  isTiny,
   LONG_WAIT_SECONDS,
   sample,
   someWorkers,
@@ -154,7 +155,7 @@ class Scan {
     this.steps += tasks.length;
     for (const ts of tasks) {
       if (recalled.has(ts) || longRunning.has(ts)) continue;
-      if (!this.#isPeriodic && (!isPredictable(ts) || ts.restrictions !== null)) continue;
+      if (!this.#isPeriodic && (!isPredictable(ts) || isTiny(ts) || ts.restrictions !== null)) continue;
       // While no worker is idle, an ordinary task would only wait on another worker instead.
       if (pool.idle.size === 0 && ts.resources === null && !overtakes(ts, victim)) continue;
       levels[levelOf(this.#m, ts)]?.push(ts);
