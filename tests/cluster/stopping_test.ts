@@ -28,7 +28,7 @@ Deno.test("Client.with({ timeout }) fails a slow task with a timeout error, and 
   ]);
   assertEquals(error.message, `Task "slow" took longer than its time-out of 100 ms`);
   assertMatch(error.stack ?? "", /stopping_test\.ts:\d+/);
-  assertEquals(log.lines.filter((line) => /Attempt: /.test(line)).length, 2);
+  assertEquals(log.lines.filter((line) => /Attempt 1 of at most 2|Attempt: +2/.test(line)).length, 2);
 });
 
 Deno.test("Client.with({ timeout }) does not count the time that a task spends queued", async () => {
