@@ -21,8 +21,6 @@ import { startSimulated } from "./simulated_cluster.ts";
 const READERS = [0, 1, 10] as const;
 /** Milliseconds between two submits. */
 const PAUSE_MS = 50;
-/** Seconds to wait until the scheduler has noticed that no page is open, with a margin. */
-const FORGOTTEN_SECONDS = 12;
 
 const { text } = toolFlags(Deno.args, {
   workers: { type: "string", value: "N", help: "Simulated workers [100]" },
@@ -99,7 +97,7 @@ interface Seen {
 async function measure(readers: number): Promise<Seen> {
   const end = new AbortController();
   const all = Array.from({ length: readers }, () => read(end.signal));
-  await work(readers === 0 ? FORGOTTEN_SECONDS : 2); // reach a steady state
+  await work(2); // reach a steady state
   const [cpu, begin] = [cpuSeconds(scheduler.pid), performance.now()];
   const done = await work(seconds);
   const [used, elapsed] = [cpuSeconds(scheduler.pid) - cpu, (performance.now() - begin) / 1000];

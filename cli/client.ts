@@ -9,6 +9,7 @@ import { UsageError } from "./flags.ts";
 import { printText, type RunningRole, VERSION } from "./run_as_process.ts";
 import type { Subcommand } from "./subcommand.ts";
 import { CHECK } from "./check_connection.ts";
+import { DASHBOARD } from "./dashboard.ts";
 import { DUMP } from "./dump.ts";
 import { EXPLAIN } from "./explain.ts";
 import { LOGS } from "./logs.ts";
@@ -24,6 +25,7 @@ export const SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
   story: STORY,
   logs: LOGS,
   top: TOP,
+  dashboard: DASHBOARD,
   dump: DUMP,
 };
 

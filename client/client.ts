@@ -9,6 +9,7 @@
  * @module
  */
 
+import process from "node:process";
 import { CommClosed } from "../comm/core/errors.ts";
 import { configOf } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
@@ -114,6 +115,9 @@ export let sessionOf: (client: Client) => Session;
 /** Registers a callback for when `client` has closed. The cluster that created the client uses it. */
 export let onceClosed: (client: Client, callback: () => void) => void;
 
+/** Gives `client` the link at which its cluster serves the dashboard, unless the client serves one itself. */
+export let offerDashboardLink: (client: Client, link: string | undefined) => void;
+
 /** Wraps an open session in a `Client`. */
 export let clientOf: (session: Session) => Client;
 
@@ -144,6 +148,9 @@ export class Client implements Submitter, AsyncDisposable {
   #cluster: ClusterRoles | undefined;
   /** Called after this client has closed. */
   #onClosed: (() => void) | undefined;
+  /** The link of a dashboard that this program serves, for this client or for its cluster. */
+  #dashboardLink: string | undefined;
+  #dashboard: AsyncDisposable | undefined;
   readonly #preloads = new PluginSet<Client, AnyPlugin<Client>>("Client", this, logger);
   readonly #noteClosed: DisposableStack = new DisposableStack();
 
@@ -152,6 +159,9 @@ export class Client implements Submitter, AsyncDisposable {
     clientOf = (session) => new Client(session);
     onceClosed = (client, callback) => {
       client.#onClosed = callback;
+    };
+    offerDashboardLink = (client, link) => {
+      client.#dashboardLink ??= link;
     };
     adviseAgainstSending(
       this.prototype,
@@ -189,6 +199,12 @@ export class Client implements Submitter, AsyncDisposable {
     refuseOtherRealm();
     if (address !== undefined) checkArgument("Client.connect", "address", address, SCHEDULER);
     checkOptions("Client.connect", options, CLIENT_OPTIONS);
+    if (options.dashboard === true && runtime.name !== "Deno") {
+      throw new DistributedError(
+        "NEEDS_DENO",
+        `The option "dashboard" needs Deno, and this is ${runtime.name}: run "dask dashboard ADDRESS" instead`,
+      );
+    }
     const { schedulerFile } = options;
     const config = configOf(options.config);
     const isKnown = (address ?? schedulerFile ?? config.text("scheduler-address")) !== undefined;
@@ -200,6 +216,7 @@ export class Client implements Submitter, AsyncDisposable {
     const preloads = await preloadPlugins<Client>({ signal }, config, "distributed.client", logger);
     const client = new Client(await Session.open(address, { ...options, config }));
     try {
+      if (options.dashboard === true) await client.#serveDashboard(signal);
       await client.#preloads.start(preloads, signal);
     } catch (error) {
       await client.close();
@@ -208,12 +225,21 @@ export class Client implements Submitter, AsyncDisposable {
     return client;
   }
 
+  async #serveDashboard(signal: AbortSignal | undefined): Promise<void> {
+    const { DashboardProxy } = await import("../comm/http/dashboard_proxy.ts");
+    const { schedulerAddress, commOptions: links } = this.#session;
+    const { link } = this.#dashboard = await DashboardProxy.start(schedulerAddress, { links, signal });
+    this.#dashboardLink = link;
+    // Not through the logger or the console, whose lines can be collected, because the link is a secret.
+    process.stderr.write(`Dashboard: ${link}\n`);
+  }
+
   static async #connectToOwn(options: ClientOptions): Promise<Client> {
     // Loaded on demand, because most clients have an address and never start a cluster.
     const startLocal = runtime.name === "Deno"
       ? (await import("../launcher/local.ts")).startLocal
       : (await import("../launcher/local_from_node.ts")).startLocalFromNode;
-    const cluster = await startLocal({ ...options, security: options.security ?? true });
+    const cluster = await startLocal({ ...options, dashboard: false, security: options.security ?? true });
     try {
       const { schedulerAddress, security, config } = cluster;
       const certificates = security !== undefined && { security };
@@ -630,13 +656,15 @@ export class Client implements Submitter, AsyncDisposable {
   }
 
   /**
-   * Returns the URL of the scheduler's dashboard; undefined if it has none (`--dashboard`). The setting
-   * `distributed.dashboard.link` can hold a template for the URL.
+   * Returns the URL of the dashboard: the private link if this client or its `LocalCluster` has the option
+   * `dashboard`; otherwise the scheduler's own (`--dashboard`), for which the setting
+   * `distributed.dashboard.link` can hold a template; otherwise undefined.
    *
    * @throws {ConfigError} If the template uses an environment variable that is not set.
    */
-  dashboardLink(options?: WaitOptions): Promise<string | undefined> {
-    return this.#queries.dashboardLink(options);
+  async dashboardLink(options?: WaitOptions): Promise<string | undefined> {
+    const ofScheduler = await this.#queries.dashboardLink(options);
+    return this.#dashboardLink ?? ofScheduler;
   }
 
   /**
@@ -1026,6 +1054,7 @@ export class Client implements Submitter, AsyncDisposable {
 
   async #close(): Promise<void> {
     await this.#preloads.close();
+    await this.#dashboard?.[Symbol.asyncDispose]();
     this.#noteClosed.dispose();
     await this.#session.close();
     this.#onClosed?.();

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Client, onceClosed } from "../client/client.ts";
+import { Client, offerDashboardLink, onceClosed } from "../client/client.ts";
 import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { showAs } from "../internal/inspect.ts";
@@ -115,6 +115,7 @@ export abstract class Cluster implements AsyncDisposable {
       await client.close();
       this.#roles.checkOpen("connect a client");
     }
+    offerDashboardLink(client, this.#roles.privateDashboardLink);
     this.#clients.add(client);
     onceClosed(client, () => this.#clients.delete(client));
     return client;

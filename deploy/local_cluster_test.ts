@@ -74,7 +74,6 @@ Deno.test("LocalCluster has a dashboard and workers with resources, if that is w
   assertMatch(dashboardLink, /^http:\/\/127\.0\.0\.1:\d+\/status$/);
   assertEquals(await client.dashboardLink(), dashboardLink);
   assertMatch(await (await fetch(dashboardLink)).text(), /<title>/);
-  await assertRejects(() => LocalCluster.start({ dashboard: true }), TypeError, "add security: false");
 });
 
 Deno.test("LocalCluster demands a certificate of its own CA by default", async () => {

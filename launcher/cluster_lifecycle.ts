@@ -6,11 +6,14 @@
  */
 
 import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
+import { commOptions } from "../comm/core/options_from_config.ts";
+import type { DashboardProxy } from "../comm/http/dashboard_proxy.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
+import { Credentials } from "../security/live/certificate_watcher.ts";
 import type { Security } from "../security/security.ts";
 import { type Adaptive, AdaptiveLoop, adaptiveSettings, type AdaptOptions } from "./adaptive.ts";
 import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
@@ -41,6 +44,8 @@ export class ClusterRoles {
   /** The latest scaling operation; the next one waits for it. */
   #scaling: Promise<void> = Promise.resolve();
   #adaptive: AdaptiveLoop | undefined;
+  #dashboard: DashboardProxy | undefined;
+  #credentials: Credentials | undefined;
   readonly #closed = new AbortController();
   #closing: Promise<void> | undefined;
 
@@ -77,6 +82,7 @@ export class ClusterRoles {
     starting.move();
     try {
       signal.throwIfAborted();
+      if (plan.servesDashboard === true) await roles.#serveDashboard(signal);
       const more = plan.nWorkers > 0 ? roles.#newWorkers(plan.nWorkers) : [];
       await roles.#add([...Object.entries(plan.workers), ...more], signal);
     } catch (error) {
@@ -96,7 +102,19 @@ export class ClusterRoles {
 
   /** URL of the dashboard; undefined if there is none. */
   get dashboardLink(): string | undefined {
-    return this.#scheduler.dashboardLink;
+    return this.privateDashboardLink ?? this.#scheduler.dashboardLink;
+  }
+
+  /** URL at which this program serves the dashboard, with its secret token; undefined if it does not. */
+  get privateDashboardLink(): string | undefined {
+    return this.#dashboard?.link;
+  }
+
+  async #serveDashboard(signal: AbortSignal): Promise<void> {
+    const { DashboardProxy } = await import("../comm/http/dashboard_proxy.ts");
+    const links = await commOptions(this.security, "client", this.config);
+    this.#credentials = new Credentials(links.context); // reloads renewed certificates
+    this.#dashboard = await DashboardProxy.start(this.schedulerAddress, { links, signal });
   }
 
   /** Addresses of the workers by name, excluding workers that are starting or leaving. */
@@ -345,6 +363,8 @@ export class ClusterRoles {
     await this.stopScaling();
     // A worker that fails to close must not keep the other workers and the scheduler running.
     const ends = await Promise.allSettled(Array.from(this.#members.values(), (member) => member.close()));
+    await this.#dashboard?.close();
+    await this.#credentials?.close();
     await this.#control[Symbol.asyncDispose]();
     await this.#scheduler.close();
     await Promise.allSettled(this.#departures); // whoever started a retirement gets its error

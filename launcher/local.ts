@@ -49,13 +49,16 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
     import("../scheduler/scheduler_server.ts"), // load while another thread generates the first key (40 ms)
   ]);
   const plan = { ...wished, security };
+  // The scheduler's HTTP port, which also has the metrics, is of no use with temporary certificates.
+  const hasHttpPort = plan.dashboard && security === wished.security;
   return await ClusterRoles.start({
     name: "LocalCluster",
+    servesDashboard: plan.dashboard && protocol === "tls",
     scheduler: ({ signal }) =>
       Scheduler.start({
         ...protocol !== "inproc" && { host: LOOPBACK, port: 0 },
         protocol,
-        ...plan.dashboard && { dashboardAddress: `${LOOPBACK}:0` },
+        ...hasHttpPort && { dashboardAddress: `${LOOPBACK}:0` },
         config: schedulerConfig(config, processes),
         ...security !== undefined && { security },
         signal,

@@ -48,8 +48,8 @@ export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
    */
   resources?: Readonly<Record<string, number>>;
   /**
-   * Whether to serve a dashboard, at `cluster.dashboardLink`. A browser can't present the temporary
-   * certificates, so this needs your own certificates, or `security: false`.
+   * Whether to serve a dashboard, at `cluster.dashboardLink`. With TLS, the link contains a secret token,
+   * so that the browser needs no certificate.
    *
    * @default {false}
    */
@@ -161,12 +161,6 @@ export function planOf(options: LocalClusterOptions): LocalPlan {
   if (protocol === "inproc" && processes) {
     throw wrongArgument(
       'The worker processes of a LocalCluster can\'t be reached over "inproc": omit "protocol"',
-    );
-  }
-  if (dashboard && protocol === "tls" && record === undefined) {
-    throw wrongArgument(
-      "The dashboard would require a temporary certificate, and a browser has none: add security: false, " +
-        "or use your own certificates",
     );
   }
   return {

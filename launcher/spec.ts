@@ -73,6 +73,8 @@ export interface ClusterPlan {
    * function may return too early, or use another name. Default: false.
    */
   readonly isNameAsked?: boolean;
+  /** Whether this program serves the dashboard to browsers that have no certificate. Default: false. */
+  readonly servesDashboard?: boolean;
   /** Clock, ids and network. Default: the real ones. */
   readonly platform?: Platform;
 }

@@ -10,7 +10,7 @@ import { advertisedAddress, parseAddress } from "../comm/core/address.ts";
 import type { Listener } from "../comm/core/comm.ts";
 import { dashboardLinks } from "../comm/core/dashboard_link.ts";
 import type { HttpServices } from "../comm/http/services.ts";
-import { asksForHttp } from "../comm/http/options.ts";
+import { asksForDashboard, asksForHttp } from "../comm/http/options.ts";
 import { metricsNamespace } from "../comm/http/prometheus_prefix.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
 import type { CommOptions } from "../comm/core/connection_options.ts";
@@ -48,6 +48,7 @@ import { announceAddress, logEvent } from "./streams/event_log.ts";
 import { Gatherer } from "./handlers/gather.ts";
 import { GraphSpans } from "./driver/tracing_spans.ts";
 import { schedulerIdentity } from "./handlers/identity.ts";
+import type { SchedulerDashboard } from "./http/dashboard.ts";
 import { ConnectionCounters, type MetricsHost, metricsOf } from "./http/prometheus.ts";
 import { Observers } from "./handlers/monitoring_requests.ts";
 import { schedulerOperations } from "./handlers/operations.ts";
@@ -114,6 +115,8 @@ export class SchedulerShell {
   /** The advertised address, if it differs from the listener's. */
   #contact: Address | undefined;
   #http: HttpServices | undefined;
+  /** Started with the dashboard's port, or by the first client that asks for the dashboard. */
+  #dashboard: Promise<SchedulerDashboard> | undefined;
   #ticks: Ticks | undefined;
   readonly #exporting = new DisposableStack();
   #isStarted = false;
@@ -220,6 +223,7 @@ export class SchedulerShell {
       retire: (options, signal) => this.retireWorkers(options, signal),
       identity: (nWorkers) => this.identity(nWorkers),
       links: () => this.links(),
+      dashboard: async (target, tls, signal) => (await this.#startDashboard()).operation(target, tls, signal),
       onRestart: () => this.#plugins.onRestart(),
       closeSoon: () => this.#closeSoon(),
     });
@@ -329,7 +333,7 @@ export class SchedulerShell {
     const { clock } = this.#platform;
     const driver = this.#driver;
     const ticks = this.#ticks = new Ticks(clock);
-    const routes = schedulerRoutes({
+    const monitoring = schedulerRoutes({
       clock,
       ticks,
       state: this.#state,
@@ -338,18 +342,33 @@ export class SchedulerShell {
       request: (request, signal) => driver.request(request, signal),
       callStacks: (keys, signal) => this.#fanOutRequests.callStacks(keys, signal),
       workerLog: (worker, signal) => this.#fanOutRequests.workerLog(worker, signal),
-      id: this.id,
       metricsNamespace: metricsNamespace(config),
-      links: () => this.links(),
-      whyNotReady: () => {
-        if (this.#closing !== undefined) return "closing";
-        return this.#isStarted ? undefined : "starting";
-      },
+      whyNotReady: () => this.#whyNotReady(),
       retireWorkers: (chosen) => this.retireWorkers(chosen),
     });
+    const routes = { ...asksForDashboard(options) && (await this.#startDashboard()).routes, ...monitoring };
     const { host } = parseAddress(this.address);
     const linkOf = linksFrom(config);
     this.#http = await HttpServices.start(options, { links, config, routes, place: [host, 8787], linkOf });
+  }
+
+  #startDashboard(): Promise<SchedulerDashboard> {
+    return this.#dashboard ??= import("./http/dashboard.ts").then(({ startDashboard }) =>
+      startDashboard({
+        clock: this.#platform.clock,
+        closing: this.#stopping.signal,
+        identity: (nWorkers) => this.identity(nWorkers),
+        request: (request, signal) => this.#driver.request(request, signal),
+        workerLog: (worker, signal) => this.#fanOutRequests.workerLog(worker, signal),
+        links: () => this.links(),
+        whyNotReady: () => this.#whyNotReady(),
+      })
+    );
+  }
+
+  #whyNotReady(): string | undefined {
+    if (this.#closing !== undefined) return "closing";
+    return this.#isStarted ? undefined : "starting";
   }
 
   /** Lists the open connections. */

@@ -39,6 +39,12 @@ export interface ClientOptions extends WaitOptions {
    * `distributed.client.direct-to-workers`, true.
    */
   directToWorkers?: boolean;
+  /**
+   * Whether to serve the scheduler's dashboard on this machine while the client is open, and print its link
+   * to stderr. The link needs no certificate in the browser, and contains a secret token. It shows what this
+   * client's certificate may see. Needs Deno. Default: false.
+   */
+  dashboard?: boolean;
   /** Configuration. Default: Dask's files and environment variables, as far as permissions allow. */
   config?: ConfigOption;
 }
@@ -51,6 +57,7 @@ export const CLIENT_OPTIONS: Validators<ClientOptions> = {
   schedulerFile: PATH,
   reconnect: TIMEOUT,
   directToWorkers: BOOLEAN,
+  dashboard: BOOLEAN,
   config: CONFIG,
 };
 

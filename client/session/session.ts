@@ -11,6 +11,7 @@ import { type Platform, systemPlatform } from "../../comm/core/injected_dependen
 import { CommClosed } from "../../comm/core/errors.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { inParts } from "../../comm/rpc/split_requests.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { clientPool } from "./multiplexed_connection_pool.ts";
 import type { Config } from "../../runtime/config/config.ts";
@@ -184,6 +185,11 @@ export class Session implements FutureOwner {
   /** Size limits for messages to the scheduler. */
   get limits(): MessageLimits {
     return this.#connection.limits;
+  }
+
+  /** Certificates and limits of this client's connections. */
+  get commOptions(): CommOptions {
+    return this.#parts.links;
   }
 
   /** All open comms of this client. */

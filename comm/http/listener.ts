@@ -5,6 +5,8 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
+import { timingSafeEqual } from "node:crypto";
 import { isIP } from "node:net";
 import { formatAddress, formatHostPort, isWildcard, parseAddress } from "../core/address.ts";
 import type { Listener } from "../core/comm.ts";
@@ -74,7 +76,7 @@ export interface HttpListenerOptions {
   readonly port: number;
   /** What the port serves, for error messages. */
   readonly what: "the dashboard" | "health";
-  /** Prefix of all paths, such as `"dask"`; plain or percent-encoded. */
+  /** Prefix of all paths, such as `"dask"`; plain or percent-encoded. Never logged: it may be secret. */
   readonly prefix?: string | undefined;
   /** Certificates and limits of the role. */
   readonly links: CommOptions;
@@ -203,19 +205,14 @@ export class HttpListener implements AsyncDisposable {
     if (needed === "POST" && mediaType(headers) !== "application/json") {
       return text(403, "The Content-Type of a POST request must be application/json");
     }
-    const grant = tls?.peer.grant;
-    if (grant !== undefined && (grant.role !== "client" || !includes(grant.access, route.access))) {
-      return text(
-        403,
-        `The certificate "${tls?.peer.name}" lacks the access level "${route.access}", which this path requires`,
-      );
-    }
+    const refusal = accessRefusal(route, tls);
+    if (refusal !== undefined) return refusal;
     if (cost > 1) await this.#pace.turn(signal, cost - 1);
     try {
-      const [access, parameters] = [grant?.access ?? "administer", new URLSearchParams(query)];
+      const [access, parameters] = [tls?.peer.grant?.access ?? "administer", new URLSearchParams(query)];
       return await route.answer({ ...request, part, query: parameters, access }, signal);
     } catch (error) {
-      logger.warning(`Cannot answer ${method} ${path}: ${messageOf(error)}`);
+      logger.warning(`Cannot answer ${method} ${inner}: ${messageOf(error)}`);
       return text(400, messageOf(error));
     }
   }
@@ -225,7 +222,7 @@ export class HttpListener implements AsyncDisposable {
     const [root, ...segments] = path.split("/");
     const rest = segments.splice(this.#prefix.length);
     const isBelow = root === "" && rest.length > 0 &&
-      segments.every((one, at) => decoded(one) === this.#prefix[at]);
+      segments.every((one, at) => isSameSecret(decoded(one), this.#prefix[at] ?? ""));
     return isBelow ? `/${rest.join("/")}` : undefined;
   }
 
@@ -261,6 +258,16 @@ export class HttpListener implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+/** Returns the response for a peer whose certificate may not use a route; undefined if it may. */
+export function accessRefusal({ access }: Route, tls: TlsInfo | undefined): Response | undefined {
+  const grant = tls?.peer.grant;
+  if (grant === undefined || (grant.role === "client" && includes(grant.access, access))) return undefined;
+  return text(
+    403,
+    `The certificate "${tls?.peer.name}" lacks the access level "${access}", which this path requires`,
+  );
 }
 
 /** Returns a plain-text response. */
@@ -301,6 +308,12 @@ function wrongName(host: string): string {
 /** Whether the `Origin` header shows a cross-origin request. */
 function isForeign(origin: string | null, host: string): boolean {
   return origin !== null && !(URL.canParse(origin) && new URL(origin).host === host);
+}
+
+/** Compares two strings in a time that reveals only whether their lengths are equal. */
+function isSameSecret(given: string, secret: string): boolean {
+  const [left, right] = [Buffer.from(given), Buffer.from(secret)];
+  return left.length === right.length && timingSafeEqual(left, right);
 }
 
 function mediaType(headers: Headers): string | undefined {

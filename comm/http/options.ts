@@ -45,9 +45,14 @@ export const HTTP_OPTIONS: Validators<HttpOptions> = {
   probeTokenFile: PATH,
 };
 
+/** Whether the options enable the dashboard's port. */
+export function asksForDashboard({ dashboardAddress, dashboard }: HttpOptions): boolean {
+  return dashboard ?? dashboardAddress !== undefined;
+}
+
 /** Whether the options enable any HTTP service. */
-export function asksForHttp({ dashboardAddress, dashboard, probeAddress }: HttpOptions): boolean {
-  return (dashboard ?? dashboardAddress !== undefined) || probeAddress !== undefined;
+export function asksForHttp(options: HttpOptions): boolean {
+  return asksForDashboard(options) || options.probeAddress !== undefined;
 }
 
 /** A parsed HTTP listen address. */

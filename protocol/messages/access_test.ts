@@ -100,6 +100,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "close": "OSAws",
     "actor_execute": "SA",
     "gather": "SA",
+    "dashboard": "OSA",
     "get_task_prefix_states": "OSA",
     "has_what": "OSA",
     "heartbeat_worker": "w",

@@ -37,6 +37,7 @@ import { relayCalls } from "./actor_relay.ts";
 import { serveConnectionStream } from "./connection_stream.ts";
 import type { FanOutRequests } from "./fan_out_requests.ts";
 import { barrierOf } from "../extensions/shuffles/shuffles.ts";
+import type { DashboardOperation } from "../http/dashboard_operation.ts";
 import { identities } from "./identity.ts";
 import type { Gatherer } from "./gather.ts";
 import { eventsFor, runsFor } from "../driver/read_only_redaction.ts";
@@ -97,6 +98,8 @@ export interface OperationHost {
   identity(nWorkers: number): SchedulerIdentity;
   /** Lists the open connections. */
   links(): LinkFacts[];
+  /** Answers a request for a path of the dashboard. */
+  readonly dashboard: DashboardOperation;
   /** Counts a request that was denied for lack of permission. */
   countRefusal(): void;
   /** Called before all tasks are cancelled and all workers restart. */
@@ -113,6 +116,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     identity: ({ n_workers: nWorkers }, comm) => identityFor(comm, host.identity(nWorkers ?? -1), state),
     echo: ({ data }) => data,
     links: () => host.links(),
+    dashboard: ({ target }, comm, signal) => host.dashboard(target, comm.tls, signal),
     ncores: ({ workers }) => Object.fromEntries(state.ncores(workers)),
     who_has: ({ keys }, comm) => {
       if (keys === null) {

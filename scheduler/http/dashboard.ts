@@ -7,11 +7,14 @@
 
 import { recentLines } from "../../runtime/config/logging.ts";
 import { PAGE_FILES, type PageFile } from "../../comm/http/dashboard/file_names.ts";
+import { eventStream } from "../../comm/http/event_stream.ts";
+import { healthRoutes } from "../../comm/http/services.ts";
 import { json, type Route, type Routes } from "../../comm/http/listener.ts";
 import { ttlCached } from "../../internal/async/ttl_cache.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { LinkFacts, SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
 import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { type DashboardOperation, dashboardOperation } from "./dashboard_operation.ts";
 import { DashboardSnapshots, type SnapshotSource } from "./dashboard_snapshots.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 
@@ -26,6 +29,8 @@ const LINES = 500;
 export interface DashboardHost extends SnapshotSource {
   /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
   identity(nWorkers: number): SchedulerIdentity;
+  /** Returns why the scheduler is not ready for work; undefined if it is ready. */
+  whyNotReady(): string | undefined;
   /** Lists the open connections. */
   links(): LinkFacts[];
   /** Returns the latest lines of a worker's log. */
@@ -38,9 +43,27 @@ export interface DashboardHost extends SnapshotSource {
  */
 const SEARCH_COST = 40;
 
-/** Returns the HTTP routes by path. */
-export function dashboardRoutes(scheduler: DashboardHost): Routes {
-  const pictures = new DashboardSnapshots(scheduler);
+/** The dashboard of a scheduler. */
+export interface SchedulerDashboard {
+  /** The routes of the HTTP port, by path. */
+  readonly routes: Routes;
+  /** Serves the same routes to clients, except the endless stream of events. */
+  readonly operation: DashboardOperation;
+}
+
+/** Starts recording the history that the dashboard shows, until the scheduler closes. */
+export function startDashboard(scheduler: DashboardHost): SchedulerDashboard {
+  const snapshots = new DashboardSnapshots(scheduler);
+  const routes = { ...finiteRoutes(scheduler, snapshots), ...healthRoutes(() => scheduler.whyNotReady()) };
+  const events: Route = {
+    access: "observe",
+    answer: ({ headers }, signal) =>
+      eventStream(headers.get("last-event-id") ?? "", (position) => snapshots.after(position, signal)),
+  };
+  return { routes: { ...routes, "/events": events }, operation: dashboardOperation(routes, scheduler.clock) };
+}
+
+function finiteRoutes(scheduler: DashboardHost, snapshots: DashboardSnapshots): Routes {
   const graph = ttlCached(scheduler.clock, GRAPH_MS, async (signal) => {
     return JSON.stringify(await scheduler.request({ op: "task_graph" }, signal));
   });
@@ -51,10 +74,9 @@ export function dashboardRoutes(scheduler: DashboardHost): Routes {
   return {
     "/": file("status"),
     ...Object.fromEntries(PAGE_FILES.map((name) => [`/${name}`, file(name)])),
-    "/events": {
+    "/dashboard/updates.json": {
       access: "observe",
-      answer: ({ headers }, signal) =>
-        stream(scheduler, pictures, headers.get("last-event-id") ?? "", signal),
+      answer: async ({ query }, signal) => json(await snapshots.after(query.get("position") ?? "", signal)),
     },
     "/dashboard/graph.json": {
       access: "observe",
@@ -122,29 +144,4 @@ function queryOf(target: string): URLSearchParams {
 
 function keyIn(query: URLSearchParams): Key {
   return (query.get("key") ?? "") as Key;
-}
-
-/**
- * Streams dashboard updates as server-sent events until the page closes. A page that reconnects receives the
- * updates that it missed.
- */
-function stream(
-  scheduler: DashboardHost,
-  pictures: DashboardSnapshots,
-  lastEventId: string,
-  signal: AbortSignal,
-): Response {
-  const { id, address, started } = scheduler.identity(0);
-  const events = async function* () {
-    const [of, number] = lastEventId.split("/");
-    let last = of === id ? Number(number) : 0;
-    yield pictures.event("scheduler", { id, address, started });
-    while (!signal.aborted) {
-      const news = await pictures.since(last);
-      last = news.last;
-      yield* news.events;
-      await pictures.pause(signal).catch(() => {}); // the page was closed
-    }
-  };
-  return new Response(ReadableStream.from(events()), { headers: { "content-type": "text/event-stream" } });
 }

@@ -1,19 +1,22 @@
 /**
- * Takes snapshots of the cluster for the dashboard, one per second while a page is open. A snapshot has a
- * sample for the charts (`moment`) and, if due, the tables of workers and tasks (`present`).
+ * Takes snapshots of the cluster for the dashboard. A sample for the charts (`moment`) is taken every second,
+ * and kept for pages that open later. The tables of workers and tasks (`present`) are collected only while a
+ * page is open.
  *
  * @module
  */
 
+import type { Updates } from "../../comm/http/event_stream.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Picture } from "../extensions/dashboard/dashboard.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 
-/** Minimum milliseconds between two snapshots. */
+/** Minimum milliseconds between two samples. */
 const PAUSE_MS = 1000;
 /**
- * Maximum fraction of the scheduler's time that is spent on snapshots. In a very large cluster, snapshots are
- * taken less often to stay within it.
+ * Maximum fraction of the scheduler's time that is spent on samples, and again on tables. In a very large
+ * cluster, they are collected less often to stay within it.
  */
 const SHARE_MAX = 0.02;
 /**
@@ -21,88 +24,111 @@ const SHARE_MAX = 0.02;
  * about 90 kB, so they are sent every four seconds. The charts still update every second.
  */
 const PRESENT_BYTES_PER_SECOND = 25_000;
-/** Maximum age and total size of the samples that are kept for pages that open later. */
-const KEPT_SECONDS = 120;
-const KEPT_BYTES = 2_000_000;
+/** Maximum age and total length of the samples that are kept for pages that open later. */
+const KEPT_MS = 300_000;
+const KEPT_CHARACTERS = 4_000_000;
 
 /** What snapshots need from the scheduler. */
 export interface SnapshotSource {
   /** Source of time and timers. */
   readonly clock: Clock;
-  /** Id of the scheduler. */
-  readonly id: string;
+  /** Aborted when the scheduler starts to close. */
+  readonly closing: AbortSignal;
+  /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
+  identity(nWorkers: number): Pick<SchedulerIdentity, "id" | "address" | "started">;
   /** Sends a request to an extension of the state machine. */
   request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
 }
 
-/** A chart sample, encoded as a server-sent event. */
-interface KeptMoment {
+/** A server-sent event, and the number of the sample that it belongs to. */
+interface NumberedEvent {
   readonly number: number;
-  readonly time: number;
-  readonly event: Uint8Array;
+  readonly event: string;
 }
 
 /** The latest snapshots, encoded as server-sent events. */
 export class DashboardSnapshots {
   readonly #source: SnapshotSource;
-  readonly #encoder = new TextEncoder();
-  #moments: KeptMoment[] = [];
-  /** The latest tables of workers and tasks, and the sequence number of the snapshot that included them. */
-  #present: Omit<KeptMoment, "time"> = { number: 0, event: new Uint8Array() };
-  /** Earliest time at which a snapshot includes the tables of workers and tasks again. */
-  #nextPresent = -Infinity;
+  readonly #id: string;
+  /** The kept samples, oldest first, each with its time on the monotonic clock. */
+  readonly #moments: (NumberedEvent & { readonly takenAt: number })[] = [];
+  /** Total length of the events in `#moments`. */
+  #characters = 0;
+  /** Number of the latest sample. */
   #count = 0;
-  /** Earliest time of the next snapshot. */
-  #next = -Infinity;
-  #taking: Promise<void> | undefined;
+  /** Resolves when the next sample has been taken. */
+  #sampled = Promise.withResolvers<void>();
+  /** The latest tables of workers and tasks. */
+  #present: { readonly number: number; readonly event: Promise<string> } | undefined;
+  /** Earliest time at which the tables are collected again. */
+  #nextPresent = -Infinity;
 
-  /** No snapshot is taken until a page asks for one. */
+  /** Starts taking samples, until the scheduler closes. */
   constructor(source: SnapshotSource) {
     this.#source = source;
+    this.#id = source.identity(0).id;
+    this.#sampleUntilClosed().catch((error) => {
+      if (!source.closing.aborted) throw error;
+    });
   }
 
-  /** Returns the events after sample number `last`, and the number of the latest sample. */
-  async since(last: number): Promise<{ readonly last: number; readonly events: readonly Uint8Array[] }> {
-    if (this.#source.clock.now() >= this.#next) {
-      this.#taking ??= this.#take().finally(() => this.#taking = undefined);
+  /**
+   * Waits until there are events after `position`, and returns them. A position that this scheduler did not
+   * give out, such as the empty string, stands for the beginning.
+   */
+  async after(position: string, signal: AbortSignal): Promise<Updates> {
+    const [id, number] = position.split("/");
+    const last = id === this.#id && Number(number) <= this.#count ? Number(number) : 0;
+    if (last === this.#count) await orAborted(this.#sampled.promise, signal);
+    const count = this.#count;
+    const events = this.#moments.filter(({ number }) => number > last).map(({ event }) => event);
+    if (last === 0) {
+      const { id, address, started } = this.#source.identity(0);
+      events.unshift(encodeEvent("scheduler", { id, address, started }));
     }
-    await this.#taking;
-    const events = [...this.#moments, this.#present].filter(({ number }) => number > last);
-    return { last: this.#count, events: events.map(({ event }) => event) };
+    const isDue = this.#present?.number !== count && this.#source.clock.now() >= this.#nextPresent;
+    if (isDue) this.#present = { number: count, event: this.#collectTables() };
+    if (this.#present !== undefined && this.#present.number > last) events.push(await this.#present.event);
+    return { events: events.join(""), position: `${this.#id}/${count}` };
   }
 
-  /** Waits until the next snapshot is due. */
-  pause(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#source;
-    return clock.sleep(Math.max(this.#next - clock.now(), 1), signal);
-  }
-
-  /** Encodes a server-sent event. A page that reconnects sends the last `id` that it received. */
-  event(name: string, data: unknown, id?: string): Uint8Array {
-    const lines = [
-      `event: ${name}`,
-      `data: ${JSON.stringify(data)}`,
-      ...id === undefined ? [] : [`id: ${id}`],
-    ];
-    return this.#encoder.encode(`${lines.join("\n")}\n\n`);
-  }
-
-  async #take(): Promise<void> {
-    const { clock, id } = this.#source;
+  async #collectTables(): Promise<string> {
+    const { clock, closing } = this.#source;
     const begin = clock.now();
-    const { signal } = new AbortController();
-    const isWhole = begin >= this.#nextPresent;
-    const { moment, present } = await this.#source.request({ op: "picture", isWhole }, signal) as Picture;
-    const number = ++this.#count;
-    this.#moments.push({ number, time: moment.time, event: this.event("moment", moment, `${id}/${number}`) });
-    if (isWhole) {
-      this.#present = { number, event: this.event("present", present) };
-      this.#nextPresent = begin + 1000 * this.#present.event.length / PRESENT_BYTES_PER_SECOND;
-    }
-    let room = KEPT_BYTES;
-    const isKept = ({ time, event }: KeptMoment) =>
-      (room -= event.length) > 0 && time > moment.time - KEPT_SECONDS;
-    this.#moments = this.#moments.slice(this.#moments.findLastIndex((kept) => !isKept(kept)) + 1);
-    this.#next = begin + Math.max(PAUSE_MS, (clock.now() - begin) / SHARE_MAX);
+    const event = encodeEvent("present", await this.#source.request({ op: "cluster_summary" }, closing));
+    const sendingMs = 1000 * event.length / PRESENT_BYTES_PER_SECOND;
+    this.#nextPresent = begin + Math.max(sendingMs, (clock.now() - begin) / SHARE_MAX);
+    return event;
   }
+
+  async #sampleUntilClosed(): Promise<void> {
+    const { clock, closing } = this.#source;
+    while (!closing.aborted) {
+      const takenAt = clock.now();
+      // The state machine answers during the call. Time after it may be spent on other work.
+      const answer = this.#source.request({ op: "picture" }, closing);
+      const costMs = clock.now() - takenAt;
+      this.#keep(await answer, takenAt);
+      this.#sampled.resolve();
+      this.#sampled = Promise.withResolvers();
+      await clock.sleep(Math.max(PAUSE_MS, costMs / SHARE_MAX), closing);
+    }
+  }
+
+  #keep(moment: unknown, takenAt: number): void {
+    const number = ++this.#count;
+    const event = encodeEvent("moment", moment, `${this.#id}/${number}`);
+    this.#moments.push({ number, event, takenAt });
+    this.#characters += event.length;
+    for (let [oldest] = this.#moments; oldest !== undefined; [oldest] = this.#moments) {
+      if (this.#characters <= KEPT_CHARACTERS && oldest.takenAt >= takenAt - KEPT_MS) break;
+      this.#characters -= oldest.event.length;
+      this.#moments.shift();
+    }
+  }
+}
+
+/** Encodes a server-sent event. A page that reconnects sends the last `id` that it received. */
+function encodeEvent(name: string, data: unknown, id?: string): string {
+  return `event: ${name}\ndata: ${JSON.stringify(data)}\n${id === undefined ? "" : `id: ${id}\n`}\n`;
 }

@@ -1,63 +1,70 @@
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { DashboardSnapshots } from "./dashboard_snapshots.ts";
 
-/** Returns the dashboard snapshots of a fake scheduler, and their clock. */
-function start(present: unknown = {}) {
-  const time = { now: 0, taken: 0, whole: 0 };
-  const pictures = new DashboardSnapshots({
-    clock: { ...systemClock, now: () => time.now },
-    id: "S",
-    request: (request) => {
-      const isWhole = request.op === "picture" && request.isWhole;
-      time.taken++;
-      if (isWhole) time.whole++;
-      const moment = { time: time.now / 1000, text: "x".repeat(300_000) };
-      return Promise.resolve({ moment, present: isWhole ? present : null });
+/** Starts the dashboard snapshots of a fake scheduler, whose time passes only in `pass`. */
+function start({ moment = "", present = "" } = {}) {
+  const asked = { picture: 0, cluster_summary: 0 };
+  let now = 0;
+  let asleep = Promise.withResolvers<() => void>();
+  const { signal } = new AbortController();
+  const snapshots = new DashboardSnapshots({
+    clock: { ...systemClock, now: () => now, sleep: () => new Promise((wake) => asleep.resolve(wake)) },
+    closing: signal,
+    identity: () => ({ id: "S", address: "tls://s:1" as Address, started: 0 }),
+    request: ({ op }) => {
+      asked[op as keyof typeof asked]++;
+      return Promise.resolve(op === "picture" ? moment : present);
     },
   });
-  const read = async (last: number) => {
-    const news = await pictures.since(last);
-    const names = news.events.map((event) => new TextDecoder().decode(event).split("\n")[0]?.slice(7) ?? "");
-    return [news.last, names.join(" ")];
+  const pass = async (seconds: number) => {
+    for (let i = 0; i < seconds; i++) {
+      const wake = await asleep.promise;
+      asleep = Promise.withResolvers();
+      now += 1000;
+      wake();
+    }
+    await asleep.promise;
   };
-  return { time, read };
+  const read = async (position: string) => {
+    const updates = await snapshots.after(position, signal);
+    const names = Array.from(updates.events.matchAll(/^event: (\w+)$/gm), ([, name]) => name);
+    return [updates.position, names.join(" ")] as const;
+  };
+  return { asked, pass, read };
 }
 
 Deno.test("The dashboard takes one snapshot per second for all viewers", async () => {
-  const { time, read } = start();
-  const all = await Promise.all(Array.from({ length: 10 }, () => read(0)));
-  assertEquals(all, all.map(() => [1, "moment present"]));
-  assertEquals(await read(1), [1, ""]);
-  time.now = 1000;
-  assertEquals([await read(1), time.taken], [[2, "moment present"], 2]);
+  const { asked, pass, read } = start();
+  const all = await Promise.all(Array.from({ length: 10 }, () => read("")));
+  assertEquals(all, all.map(() => ["S/1", "scheduler moment present"]));
+  const next = read("S/1");
+  await pass(1);
+  assertEquals([await next, asked], [["S/2", "moment present"], { picture: 2, cluster_summary: 2 }]);
+  for (const foreign of ["T/1", "S/3", "S/x"]) {
+    assertEquals(await read(foreign), ["S/2", "scheduler moment moment present"]);
+  }
 });
 
-Deno.test("The dashboard keeps the latest samples for later viewers, up to a size limit", async () => {
-  const { time, read } = start();
-  for (const second of [0, 1, 2]) {
-    time.now = 1000 * second;
-    await read(second);
+Deno.test("The dashboard keeps five minutes of samples without a viewer, up to a size limit", async () => {
+  for (const [moment, kept] of [["", 301], ["x".repeat(39_900), 100]] as const) {
+    const { asked, pass, read } = start({ moment });
+    await pass(400);
+    assertEquals(asked.cluster_summary, 0);
+    assertEquals(await read(""), ["S/401", `scheduler ${"moment ".repeat(kept)}present`]);
   }
-  assertEquals(await read(0), [3, "moment moment moment present"]);
-  assertEquals(await read(2), [3, "moment present"]);
-  for (let second = 3; second < 12; second++) {
-    time.now = 1000 * second;
-    await read(second);
-  }
-  assertEquals(await read(0), [12, "moment moment moment moment moment moment present"]);
-  time.now = 500_000;
-  assertEquals(await read(0), [13, "moment present"]);
 });
 
 Deno.test("The dashboard sends large tables less often, but at once to a new viewer", async () => {
-  const { time, read } = start("x".repeat(60_000)); // 2.4 s of a viewer's bandwidth
+  const { asked, pass, read } = start({ present: "x".repeat(60_000) }); // 2.4 s of a viewer's bandwidth
+  await read("");
   const seen = [];
-  for (let second = 0; second < 6; second++) {
-    time.now = 1000 * second;
-    seen.push((await read(second))[1]);
+  for (let second = 1; second < 6; second++) {
+    await pass(1);
+    seen.push((await read(`S/${second}`))[1]);
   }
-  assertEquals(seen, ["moment present", "moment", "moment", "moment present", "moment", "moment"]);
-  assertEquals([time.taken, time.whole], [6, 2], "what nobody is told is not collected");
-  assertEquals(await read(0), [6, "moment moment moment moment moment moment present"]);
+  assertEquals(seen, ["moment", "moment", "moment present", "moment", "moment"]);
+  assertEquals(await read(""), ["S/6", `scheduler ${"moment ".repeat(6)}present`]);
+  assertEquals(asked.cluster_summary, 2);
 });

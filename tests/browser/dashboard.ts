@@ -6,7 +6,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import axe from "axe-core/script" with { type: "text" };
 import type { Page } from "playwright-core";
 import { bytesText } from "../../internal/units.ts";
-import { Client, type Future, Security, Worker } from "../../mod.ts";
+import { Client, type Future, LocalCluster, Security, Worker } from "../../mod.ts";
 import { SchedulerShell } from "../../scheduler/scheduler_server.ts";
 import { standardState } from "../../scheduler/driver/create_state_machine.ts";
 import { machineOf, type SchedulerState } from "../../scheduler/state/scheduler_state.ts";
@@ -113,7 +113,7 @@ test("The dashboard shows the scheduler's state", async (t) => {
   const client = stack.use(await Client.connect(address, { security }));
   const browser = stack.use(await TestBrowser.start());
   const { page, problems } = await browser.open(url, pairOf(security));
-  await shows(page, "#link", ["Live"]); // tasks that end before somebody looks are not in the stream
+  await shows(page, "#link", ["Live"]);
 
   const double = (x: number) => 2 * x;
   const total = (all: number[]) => all.length;
@@ -139,35 +139,49 @@ test("The dashboard shows the scheduler's state", async (t) => {
   await t.step("summary figures", async () => {
     const workers = [...machineOf(state).workers.values()];
     const sum = (valueOf: (ws: WorkerState) => number) => workers.reduce((all, ws) => all + valueOf(ws), 0);
-    const moved = sum((ws) => ws.returnedTasks);
     await shows(page, "#figures span", [
-      `${sum((ws) => ws.processing.size)} on ${workers.length} workers`,
+      "nothing to do",
+      `on ${workers.length} workers`,
       `of ${sum((ws) => ws.nthreads)} threads`,
       `of ${bytesText(sum((ws) => ws.memoryLimit))}`,
       `${bytesText(sum((ws) => ws.fetchedBytes))} in total`,
-      moved > 0 ? `per thread; ${moved} stolen` : "per thread",
     ]);
-    await shows(page, "#figures section:nth-child(5) strong", ["0 s"]);
+    await shows(page, "#figures section:nth-child(1) strong", ["–"]);
   });
   await t.step("task stream, with one colour per function", async () => {
-    await shows(page, "#stream .note", ["The last minute of 2 threads"]);
+    await shows(page, "#stream .note", ["2 threads, 1 failed attempt. Drag to zoom"]);
     const colours = await page.evaluate(`(() => {
       const canvas = document.querySelector("#stream canvas");
       const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
       const seen = new Set();
       for (let i = 0; i < data.length; i += 4) if (data[i + 3] > 250) seen.add(data.slice(i, i + 3).join());
-      return seen.size;
-    })()`) as number;
-    assert(colours > 2, "the blocks of three functions are drawn");
+      return [...seen];
+    })()`) as string[];
+    assert(colours.includes("217,45,58"), "the failure is red");
+    assert(colours.includes("74,143,221"), "the first function is blue");
+    const { x = 0, y = 0 } = await page.locator("#stream .u-over").boundingBox() ?? {};
+    await page.mouse.move(x + 20, y + 20);
+    await page.mouse.down();
+    await page.mouse.move(x + 200, y + 20, { steps: 3 });
+    await page.mouse.up();
+    await page.mouse.move(0, 0);
+    await shows(page, "#stream .note", ["Zoomed in and paused. Double-click to go back"]);
+    await page.mouse.dblclick(x + 20, y + 20);
+    await page.mouse.move(0, 0);
+    await shows(page, "#stream .note", ["2 threads, 1 failed attempt. Drag to zoom"]);
+  });
+  await t.step("slowest tasks", async () => {
+    const listed = await page.locator("#slowest a").allTextContents();
+    assertEquals(listed.sort(), [...doubled, sum].map(({ key }) => key).sort());
   });
   await t.step("memory and per-worker tasks, shown on hover", async () => {
     const { workers } = state.snapshot();
     const [first] = workers;
-    await shows(page, "#figures section:nth-child(3) span", ["of 2.0 GiB"]);
+    await shows(page, "#figures section:nth-child(4) span", ["of 2.0 GiB"]);
     await page.locator("#memory .u-over").hover({ position: { x: 20, y: 20 } });
-    await page.getByText(`${first?.name}: ${first?.nbytes} B managed`).waitFor({ timeout: PATIENCE });
+    await page.getByText(`${first?.name}: ${first?.nbytes} B results`).waitFor({ timeout: PATIENCE });
     await page.locator("#processing .u-over").hover({ position: { x: 20, y: 20 } });
-    await page.getByText(`${first?.name}: 0 tasks for 1 thread`).waitFor({ timeout: PATIENCE });
+    await page.getByText(`${first?.name}: 0 running`).waitFor({ timeout: PATIENCE });
   });
   await t.step("worker table", async () => {
     await page.getByRole("link", { name: "Workers" }).click();
@@ -252,6 +266,21 @@ test("The dashboard shows the scheduler's state", async (t) => {
   assertEquals(problems, []);
 });
 
+test("The dashboard of a local cluster opens without a certificate, and shows earlier tasks", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 1, dashboard: true });
+  await using client = await cluster.connectClient();
+  const failed = client.with({ retries: 2 }).submit(() => Promise.reject(new RangeError("No room")));
+  await assertRejects(() => failed.result());
+  await using browser = await TestBrowser.start();
+  const { page, problems } = await browser.open(cluster.dashboardLink ?? "", undefined);
+  await shows(page, "#stream .note", ["1 thread, 3 failed attempts. Drag to zoom"]);
+  await page.goto(`${cluster.dashboardLink}#task/${failed.key}`);
+  await page.getByText("RangeError: No room").waitFor({ timeout: PATIENCE });
+  assertEquals([problems, await page.context().cookies()], [[], []]);
+  await cluster.close();
+  await page.getByText("No answer since").waitFor({ timeout: PATIENCE });
+});
+
 test("The dashboard fits a phone: nothing is cut off, and no list scrolls inside the page", async () => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
@@ -288,7 +317,7 @@ test("The dashboard reconnects after a scheduler restart", async () => {
   const browser = stack.use(await TestBrowser.start());
   const { page } = await browser.open(first.url, pairOf(security));
   await shows(page, "#link", ["Live"]);
-  await page.getByText(/^No task has finished since \d\d:\d\d:\d\d$/).waitFor({ timeout: PATIENCE });
+  await page.getByText(/^No task has run since \d\d:\d\d:\d\d$/).waitFor({ timeout: PATIENCE });
   const [port, webPort] = [first.scheduler.address, first.url].map((url) => Number(new URL(url).port));
   await first.scheduler.close();
   await page.getByText("No answer since").waitFor({ timeout: PATIENCE });
@@ -335,7 +364,7 @@ test("The dashboard reports a rejected certificate", async () => {
   await page.getByRole("link", { name: "Log" }).click();
   await page.getByText('lacks the access level "administer"').waitFor({ timeout: PATIENCE });
   await scheduler.reloadSecurity({ ...security, authorization: { rules: rules.slice(0, 2) } });
-  await page.getByText(/Refused|no longer accepts this browser's certificate/).waitFor({ timeout: PATIENCE });
+  await page.getByText(/Refused|no longer accepts the certificate/).waitFor({ timeout: PATIENCE });
 });
 
 test("The dashboard draws task groups with cyclic dependencies", async () => {
@@ -345,7 +374,7 @@ test("The dashboard draws task groups with cyclic dependencies", async () => {
   const fields = [1, 2, 3, 4].map((i) => new Function(`return ${i}`) as (...all: unknown[]) => number);
   const steps: Future<number>[][] = [];
   for (let i = 0; i < 1300; i++) steps.push(fields.map((f) => client.submit(f, i, ...steps.at(-1) ?? [])));
-  await shows(page, "#progress .note", ["5,200 tasks of 1 function"]);
+  await shows(page, "#progress .note", ["5,200 tasks of 1 function, 0 running"]);
   await page.getByRole("link", { name: "Graph" }).click();
   await page.getByText("Showing their 4 groups").waitFor({ timeout: PATIENCE });
   assertEquals([problems, steps.length], [[], 1300]);
@@ -408,7 +437,7 @@ test("The dashboard's charts keep updating between updates of the worker table",
     (route) => route.fulfill({ headers, body: `event: moment\ndata: ${moment}\n\n` }),
   );
   await page.goto(url);
-  await shows(page, "#figures section:nth-child(1) span", ["0 on 0 workers"]);
+  await shows(page, "#figures section:nth-child(2) span", ["on 0 workers"]);
 });
 
 test("The dashboard works in more tabs than the browser's connection limit per host", async () => {

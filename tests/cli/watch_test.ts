@@ -25,3 +25,28 @@ Deno.test("client dump names the missing permission flag, and writes to stdout w
   assertEquals((await dumped.ended).code, 0);
   assertEquals(JSON.parse(dumped.stdout).status.identity.address, address);
 });
+
+Deno.test("client dashboard serves the page until it is interrupted, and the scheduler logs no failure", async () => {
+  await using scheduler = startRole("scheduler.ts", [
+    "--host",
+    "127.0.0.1",
+    "--port",
+    "0",
+    "--protocol",
+    "tcp",
+  ]);
+  const [, address = ""] = await scheduler.line(/Scheduler at: +(\S+)/);
+  await using process = startRole("client.ts", ["dashboard", address]);
+  const [, link = ""] = await process.line(/^Dashboard: (http:\S+)$/m, { stream: "stdout" });
+  const { body } = await fetch(new URL("events", link));
+  let heard = "";
+  for await (const part of body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    if ((heard += part).split("event: present").length > 2) break;
+  }
+  assertMatch(heard, new RegExp(`"address":"${address}"`));
+  process.kill("SIGINT");
+  assertEquals((await process.ended).code, 0);
+  scheduler.kill("SIGINT");
+  await scheduler.ended;
+  assertEquals(scheduler.stderr.match(/.*failed.*/), null);
+});

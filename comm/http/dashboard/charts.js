@@ -1,4 +1,4 @@
-/** The dashboard's uPlot charts: time series, stacked bars per worker, and the task stream. */
+/** The dashboard's uPlot charts: time series, and stacked bars per worker. */
 
 import { themed } from "./tools.js";
 
@@ -7,8 +7,8 @@ import { themed } from "./tools.js";
 
 const uPlot = /** @type {{ uPlot: typeof import("uplot") }} */ (/** @type {unknown} */ (window)).uPlot;
 
-/** Width of the time-series charts, in seconds. */
-export const SHOWN_SECONDS = 120;
+/** Seconds of history that the charts show at most. */
+export const SHOWN_SECONDS = 300;
 
 /** @type {Set<() => void>} */
 const redraws = new Set();
@@ -24,7 +24,7 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener(
  * @param {Partial<Options> & { series: Options["series"] }} options
  * @returns {Plot}
  */
-function plot(element, options) {
+export function plot(element, options) {
   const size = () => ({ width: element.clientWidth || 300, height: element.clientHeight || 100 });
   const chart = new uPlot({ ...size(), legend: { show: false }, ...options }, [[]], element);
   new ResizeObserver(() => element.clientWidth > 0 && chart.setSize(size())).observe(element);
@@ -33,7 +33,7 @@ function plot(element, options) {
 }
 
 /** @param {Partial<import("uplot").Axis>} axis */
-function axis(axis) {
+export function axis(axis) {
   return {
     stroke: () => themed("soft"),
     grid: { stroke: () => themed("line"), width: 1 },
@@ -42,23 +42,6 @@ function axis(axis) {
     ...axis,
   };
 }
-
-/** Width of a time label on an axis, in pixels. */
-const TIME_WIDTH = 50;
-
-/** An axis with wall-clock time labels. */
-const TIME_AXIS = axis({
-  space: 70,
-  size: 24,
-  grid: { show: false },
-  // Hide labels that would be clipped at either end.
-  values: ({ over: { clientWidth }, valToPos }, ticks) =>
-    ticks.map((time) => {
-      const left = valToPos(time, "x");
-      const isWhole = left > TIME_WIDTH / 2 && left < clientWidth - TIME_WIDTH / 2;
-      return isWhole ? new Date(time * 1000).toLocaleTimeString("en-GB") : null;
-    }),
-});
 
 /** A time-series chart of one value. */
 export class Line {
@@ -134,12 +117,12 @@ export class Columns {
    * @param {(index: number | null) => void} onPoint Called with the column under the pointer.
    */
   constructor(element, shades, text, onPoint) {
-    const bars = uPlot.paths.bars?.({ size: [0.85, 48], radius: 0.08 });
+    const bars = uPlot.paths.bars?.({ size: [0.85, 96], radius: 0.04 });
     this.#chart = plot(element, {
       padding: [8, 8, 0, 0],
       cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
       scales: {
-        x: { time: false, range: () => [-0.5, Math.max(this.#names.length, 4) - 0.5] },
+        x: { time: false, range: () => [-0.5, Math.max(this.#names.length, 1) - 0.5] },
         y: { range: (_, __, most) => [0, Math.max(most, 1) * 1.05] },
       },
       axes: [
@@ -147,7 +130,7 @@ export class Columns {
           size: 24,
           grid: { show: false },
           incrs: [1, 2, 5, 10, 20, 50, 100, 200, 500],
-          space: 90,
+          space: 70,
           values: (_, ticks) => ticks.map((i) => (this.#names[i] ?? "").slice(0, 14)),
         }),
         axis({ size: 60, incrs: STEPS, values: (_, ticks) => ticks.map(text) }),
@@ -178,89 +161,5 @@ export class Columns {
       names.map((_, i) => part[i] ? heights[i] = (heights[i] ?? 0) + part[i] : null)
     );
     this.#chart.setData([names.map((_, i) => i), ...sums.toReversed()]);
-  }
-}
-
-/**
- * @typedef {{ row: string, start: number, stop: number, colour: string, share: number, text: string }} Block
- */
-
-/** The task stream chart: one row per thread, and one block per task run. */
-export class Blocks {
-  /** @type {Block[]} */
-  #blocks = [];
-  /** @type {Map<string, number>} */
-  #rows = new Map();
-  #now = 0;
-  #chart;
-
-  /**
-   * @param {HTMLElement} element
-   * @param {(block: Block | undefined) => void} onPoint Called with the block under the pointer.
-   */
-  constructor(element, onPoint) {
-    this.#chart = plot(element, {
-      padding: [4, 8, 0, 8],
-      cursor: { drag: { x: false, y: false }, points: { show: false } },
-      scales: {
-        x: { range: () => [this.#now - SHOWN_SECONDS / 2, this.#now] },
-        y: { range: () => [Math.max(this.#rows.size, 4), 0] },
-      },
-      axes: [TIME_AXIS, { show: false }],
-      series: [{}, { points: { show: false } }],
-      hooks: {
-        drawSeries: [(chart) => this.#paint(chart)],
-        setCursor: [({ cursor: { left = -1, top = -1 }, posToVal }) => {
-          if (left < 0) return onPoint(undefined);
-          const [time, row] = [posToVal(left, "x"), Math.floor(posToVal(top, "y"))];
-          onPoint(this.#blocks.findLast((block) => {
-            return block.start <= time && time <= block.stop && this.#rows.get(block.row) === row;
-          }));
-        }],
-      },
-    });
-  }
-
-  /** @param {Plot} chart */
-  #paint({ ctx, bbox, valToPos }) {
-    const height = bbox.height / Math.max(this.#rows.size, 4);
-    const gap = height > 6 ? 1 : 0;
-    ctx.save();
-    ctx.beginPath();
-    ctx.rect(bbox.left, bbox.top, bbox.width, bbox.height);
-    ctx.clip();
-    for (const { row, start, stop, colour, share } of this.#blocks) {
-      const left = valToPos(start, "x", true);
-      const width = Math.max(valToPos(stop, "x", true) - left, 1);
-      ctx.globalAlpha = 0.3 + 0.7 * share;
-      ctx.fillStyle = colour;
-      ctx.fillRect(left, bbox.top + (this.#rows.get(row) ?? 0) * height, width, height - gap);
-    }
-    ctx.restore();
-  }
-
-  /**
-   * @param {number} now
-   * @param {readonly Block[]} blocks
-   */
-  add(now, blocks) {
-    this.#now = now;
-    this.#blocks = this.#blocks.filter(({ stop }) => stop > now - SHOWN_SECONDS / 2).concat(blocks);
-  }
-
-  draw() {
-    const rows = new Set(this.#blocks.map(({ row }) => row));
-    const sorted = [...rows].sort(new Intl.Collator("en", { numeric: true }).compare);
-    this.#rows = new Map(sorted.map((row, i) => [row, i]));
-    this.#chart.setData([[this.#now - SHOWN_SECONDS / 2, this.#now], [null, null]]);
-  }
-
-  clear() {
-    this.#blocks = [];
-  }
-
-  /** Number of threads that are shown. */
-  get rows() {
-    return this.#rows.size;
   }
 }

@@ -13,6 +13,7 @@ export const PAGE_FILES = [
   "graph.js",
   "overview.js",
   "tables.js",
+  "task_stream.js",
   "tools.js",
   "uplot.css",
   "uplot.js",

@@ -17,6 +17,7 @@ const files: Readonly<Record<PageFile, string>> = {
   "graph.js": embedded.GRAPH_JS,
   "overview.js": embedded.OVERVIEW_JS,
   "tables.js": embedded.TABLES_JS,
+  "task_stream.js": embedded.TASK_STREAM_JS,
   "tools.js": embedded.TOOLS_JS,
   "uplot.css": embedded.UPLOT_CSS,
   "uplot.js": embedded.UPLOT_JS,

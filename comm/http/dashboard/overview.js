@@ -1,16 +1,20 @@
-/** The overview page: headline figures, task stream, progress, and memory and tasks per worker. */
+/** The overview page: headline figures, progress, slowest tasks, and memory and tasks per worker. */
 
-import { Blocks, Columns, Line } from "./charts.js";
+import { Columns, Line } from "./charts.js";
+import { taskCounts } from "./tables.js";
+import { addRuns, clearStream, drawStream } from "./task_stream.js";
 import {
   bytes,
   clockTime,
   colourOf,
+  compareNames,
   counted,
   createElement,
   number,
   seconds,
   select,
   setText,
+  workerLabel,
 } from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Moment} Moment */
@@ -18,6 +22,17 @@ import {
 
 /** Total bytes fetched at the previous sample, for computing the rate; NaN before the first sample. */
 let fetched = NaN;
+
+/** The samples of the last few seconds. A rate over one second would jump when tasks take about as long. */
+let recent = /** @type {Moment[]} */ ([]);
+const RATE_SECONDS = 5;
+
+/** @param {Moment} moment */
+function finishRate(moment) {
+  recent = [...recent.filter(({ time }) => time > moment.time - RATE_SECONDS), moment];
+  const span = recent.reduce((sum, { seconds }) => sum + seconds, 0);
+  return span > 0 ? recent.reduce((sum, { finished }) => sum + finished, 0) / span : 0;
+}
 
 /**
  * The headline figures: title, value, formatter, and the note beside the value.
@@ -28,10 +43,19 @@ let fetched = NaN;
  */
 const FIGURES = [
   [
-    "Tasks",
-    ({ finished, failed, seconds }) => seconds > 0 ? (finished + failed) / seconds : 0,
+    "Time left",
+    ({ left }) => left.seconds ?? 0,
+    (value) => value === 0 ? "–" : value < 100 ? `${value} s` : seconds(value),
+    ({ time, left: { tasks, seconds, isLowerBound } }) => {
+      if (seconds === null) return tasks === 0 ? "nothing to do" : "not known yet";
+      return `ends ${isLowerBound ? "after" : "about"} ${clockTime(time + seconds)}`;
+    },
+  ],
+  [
+    "Tasks finished",
+    finishRate,
     (value) => `${number(value)} /s`,
-    ({ totals: { processing, workers } }) => `${number(processing)} on ${counted(workers, "worker")}`,
+    ({ totals: { workers } }) => `on ${counted(workers, "worker")}`,
   ],
   [
     "CPU",
@@ -44,12 +68,12 @@ const FIGURES = [
     ({ totals: { managed, unmanaged, recent } }) => managed + unmanaged + recent,
     bytes,
     ({ totals: { limit, spilled } }) =>
-      [limit > 0 && `of ${bytes(limit)}`, spilled > 0 && `${bytes(spilled)} spilled`].filter(Boolean).join(
+      [limit > 0 && `of ${bytes(limit)}`, spilled > 0 && `${bytes(spilled)} on disk`].filter(Boolean).join(
         ", ",
       ),
   ],
   [
-    "Transfers",
+    "Transfers between workers",
     ({ totals, seconds }) => {
       const more = totals.fetched - fetched;
       fetched = totals.fetched;
@@ -57,12 +81,6 @@ const FIGURES = [
     },
     (value) => `${bytes(value)}/s`,
     ({ totals }) => `${bytes(totals.fetched)} in total`,
-  ],
-  [
-    "Occupancy",
-    ({ totals: { occupancy, threads } }) => threads > 0 ? occupancy / threads : 0,
-    seconds,
-    ({ totals: { returned } }) => returned > 0 ? `per thread; ${number(returned)} stolen` : "per thread",
   ],
 ];
 
@@ -101,49 +119,40 @@ const figures = FIGURES.map(([name, valueOf, text, aside]) => {
   };
 });
 
-const streamNote = select("#stream .note");
-let streamText = "";
-/** Times of the first and the latest sample, in seconds since the epoch. */
-let [since, until] = [Infinity, 0];
-const stream = new Blocks(
-  select("#stream .chart"),
-  (block) => setText(streamNote, block?.text ?? streamText),
-);
-
 /** Memory categories: field, label and shade. Only task prefixes get distinct colours. */
 const MEMORY = /** @type {const} */ ([
-  ["managed", "managed", "strong"],
-  ["unmanaged", "unmanaged (old)", "medium"],
-  ["recent", "unmanaged (recent)", "weak"],
-  ["spilled", "spilled", "disk"],
+  ["managed", "results", "strong"],
+  ["unmanaged", "other", "medium"],
+  ["recent", "other, recent", "weak"],
+  ["spilled", "on disk", "disk"],
 ]);
 
 /** @type {Present["workers"] | undefined} */
 let workers;
+/** For each bar of the charts, the index of its worker in `workers`. */
+let order = /** @type {number[]} */ ([]);
 
 const memoryNote = select("#memory .note");
-const memory = new Columns(select("#memory .chart"), MEMORY.map(([, , shade]) => shade), bytes, (i) => {
-  if (i === null || workers?.name[i] === undefined) return memoryNote.replaceChildren(...legend(MEMORY));
+const memory = new Columns(select("#memory .chart"), MEMORY.map(([, , shade]) => shade), bytes, (bar) => {
+  const i = order[bar ?? -1];
+  if (i === undefined || workers === undefined) return memoryNote.replaceChildren(...legend(MEMORY));
   const parts = MEMORY.map(([name, text]) => `${bytes(workers?.[name][i] ?? 0)} ${text}`);
-  setText(memoryNote, `${workers.name[i]}: ${parts.join(", ")}`);
+  setText(memoryNote, `${workers.name[i]}: ${parts.join("; ")}`);
 });
 
-const PROCESSING = /** @type {const} */ ([["running", "running", "strong"], ["next", "waiting", "weak"]]);
+const PROCESSING =
+  /** @type {const} */ ([["running", "running", "strong"], ["next", "next in line", "weak"]]);
 const processingNote = select("#processing .note");
 const processing = new Columns(
   select("#processing .chart"),
   PROCESSING.map(([, , shade]) => shade),
   number,
-  (i) => {
-    if (i === null || workers?.name[i] === undefined) {
-      return processingNote.replaceChildren(
-        ...legend(PROCESSING),
-      );
+  (bar) => {
+    const i = order[bar ?? -1];
+    if (i === undefined || workers === undefined) {
+      return processingNote.replaceChildren(...legend(PROCESSING));
     }
-    const work = `${counted(workers.processing[i] ?? 0, "task")} for ${
-      counted(workers.threads[i] ?? 0, "thread")
-    }`;
-    setText(processingNote, `${workers.name[i]}: ${work}, ${seconds(workers.occupancy[i] ?? 0)} of work`);
+    setText(processingNote, `${workers.name[i]}: ${taskCounts(workers, i)}`);
   },
 );
 memoryNote.append(...legend(MEMORY));
@@ -159,42 +168,8 @@ function legend(parts) {
 /** @param {Moment} moment */
 export function addMoment(moment) {
   for (const figure of figures) figure.add(moment);
-  const { time, runs } = moment;
-  since = Math.min(since, time);
-  until = time;
-  stream.add(
-    time,
-    runs.lane.map((lane, i) => {
-      const mark = runs.names[runs.name[i] ?? 0] ?? "";
-      const name = mark.replace(/^[!>]/, "");
-      const [start = 0, length = 0, busy = 0, count = 1] = [
-        runs.start[i],
-        runs.length[i],
-        runs.busy[i],
-        runs.count[i],
-      ];
-      const row = runs.lanes[lane] ?? "";
-      const what = mark.startsWith("!") ? " failed" : mark.startsWith(">") ? " (input transfer)" : "";
-      return {
-        row,
-        start: time + start / 1000,
-        stop: time + (start + length) / 1000,
-        colour: mark.startsWith("!") ? FAILED : mark.startsWith(">") ? FETCHING : colourOf(name),
-        share: length > 0 ? Math.min(busy / length, 1) : 1,
-        text: count === 1
-          ? `${name}${what}: ${seconds(length / 1000)} on ${row}`
-          : `${name} and others, ${counted(count, "run")}: ${seconds(busy / 1000)} on ${row}`,
-      };
-    }),
-  );
-  const { threads } = moment.totals;
-  streamText = moment.runs.hidden > 0
-    ? `${runs.lanes.length} of ${number(threads)} threads; short tasks share a block`
-    : `The last minute of ${counted(threads, "thread")}`;
+  addRuns(moment);
 }
-
-const FAILED = "#d92d3a";
-const FETCHING = "#8c8fa366";
 
 /** Draws the samples that were added. Called only while the overview is visible. */
 export function drawMoments() {
@@ -202,32 +177,26 @@ export function drawMoments() {
     line.draw();
     show();
   }
-  stream.draw();
-  setText(streamNote, stream.rows === 0 ? idleText() : streamText);
-}
-
-function idleText() {
-  if (since === Infinity) return ""; // no sample has arrived yet
-  return until - since < 60
-    ? `No task has finished since ${clockTime(since)}`
-    : "No task has finished in the last minute";
+  drawStream();
 }
 
 /** Clears the history, after the page has connected to a different scheduler. */
 export function clearMoments() {
   for (const { line } of figures) line.clear();
-  stream.clear();
-  since = Infinity;
+  clearStream();
+  recent = [];
   fetched = NaN;
 }
 
 /** @param {Present} present */
 export function drawPresent(present) {
   ({ workers } = present);
-  const { threads, processing: given, name } = workers;
-  memory.draw(name, ...MEMORY.map(([part]) => present.workers[part]));
-  const running = given.map((count, i) => Math.min(count, threads[i] ?? 0));
-  processing.draw(name, running, given.map((count, i) => count - (running[i] ?? 0)));
+  const { name, running, processing: assigned } = workers;
+  order = [...name.keys()].sort((a, b) => compareNames(name[a] ?? "", name[b] ?? ""));
+  const names = order.map((i) => workerLabel(name[i] ?? ""));
+  memory.draw(names, ...MEMORY.map(([part]) => order.map((i) => present.workers[part][i] ?? 0)));
+  const waiting = order.map((i) => (assigned[i] ?? 0) - (running[i] ?? 0));
+  processing.draw(names, order.map((i) => running[i] ?? 0), waiting);
   select("#hint").hidden = name.length > 0;
   const scheduler = select("#address").textContent ?? "";
   const flags = scheduler.startsWith("tls")
@@ -238,6 +207,31 @@ export function drawPresent(present) {
     `deno run --allow-net --allow-read jsr:@dask/distributed/worker ${scheduler}${flags}`,
   );
   drawProgress(present);
+  drawSlowest(present);
+}
+
+/** Rows of the list of the slowest tasks. Reused, so that a link does not vanish under the pointer. */
+const slowRows =
+  /** @type {{ row: HTMLElement, link: HTMLElement, where: HTMLElement, time: HTMLElement }[]} */ ([]);
+
+/** @param {Present} present */
+function drawSlowest({ slowest }) {
+  for (const { row } of slowRows.splice(slowest.length)) row.remove();
+  while (slowRows.length < slowest.length) {
+    const [link, where, time] = [createElement("a"), createElement("small"), createElement("b")];
+    const row = select("#slowest ol").appendChild(createElement("li", {}, link, where, time));
+    slowRows.push({ row, link, where, time });
+  }
+  for (const [i, { link, where, time }] of slowRows.entries()) {
+    const run = slowest[i];
+    if (run === undefined) continue;
+    setText(link, run.text);
+    link.title = run.text;
+    link.setAttribute("href", `#task/${encodeURIComponent(run.key)}`);
+    setText(where, `${run.isRunning ? "running " : ""}on ${workerLabel(run.worker)}`);
+    setText(time, seconds(run.seconds));
+  }
+  setText(select("#slowest .note"), slowest.length === 0 ? "None of the current tasks has run yet" : "");
 }
 
 /**
@@ -253,7 +247,7 @@ export function drawWaiting(present) {
 }
 
 /** The segments of a progress bar from left to right: state and opacity. */
-const PARTS = /** @type {const} */ ([["released", 1], ["memory", 1], ["erred", 1], ["processing", 0.55]]);
+const PARTS = /** @type {const} */ ([["released", 1], ["memory", 1], ["erred", 1], ["running", 0.45]]);
 
 /** Progress rows by prefix. Reused, because rebuilding them every second would lose the keyboard focus. */
 const rows = /** @type {Map<string, ReturnType<typeof newRow>>} */ (new Map());
@@ -262,7 +256,7 @@ const rows = /** @type {Map<string, ReturnType<typeof newRow>>} */ (new Map());
 function newRow(name) {
   const parts = PARTS.map(([state, strength]) => {
     const part = createElement("i");
-    part.style.background = state === "erred" ? FAILED : colourOf(name);
+    part.style.background = state === "erred" ? "var(--failed)" : colourOf(name);
     part.style.opacity = String(strength);
     return part;
   });
@@ -277,7 +271,7 @@ function newRow(name) {
 }
 
 /** @param {Present} present */
-function drawProgress({ prefixes, prefixCount, tasks }) {
+function drawProgress({ prefixes, prefixCount, tasks, running }) {
   const list = select("#progress ul");
   prefixes.name.forEach((name, i) => {
     /** @param {Exclude<keyof typeof prefixes, "name">} state */
@@ -292,9 +286,10 @@ function drawProgress({ prefixes, prefixCount, tasks }) {
     });
     setText(shown.done, `${number(done)} of ${number(all)}`);
     const more = [
+      count("running") > 0 && `${number(count("running"))} running`,
       count("erred") > 0 && `${number(count("erred"))} failed`,
-      count("processing") > 0 && `${number(count("processing"))} running`,
-      count("seconds") >= 0 && `${seconds(count("seconds"))} each`,
+      count("retried") > 0 && `${counted(count("retried"), "attempt")} failed and retried`,
+      count("seconds") >= 0 && `${seconds(count("seconds"))} on average`,
     ];
     setText(shown.more, more.filter(Boolean).join(", "));
     if (list.children[i] !== shown.row) list.insertBefore(shown.row, list.children[i] ?? null);
@@ -309,7 +304,7 @@ function drawProgress({ prefixes, prefixCount, tasks }) {
     select("#progress .note"),
     prefixCount === 0
       ? "No tasks. They appear as soon as a client submits some"
-      : `${counted(tasks, "task")} of ${counted(prefixCount, "function")}${
+      : `${counted(tasks, "task")} of ${counted(prefixCount, "function")}, ${number(running)} running${
         isPart ? "; the largest are shown" : ""
       }`,
   );

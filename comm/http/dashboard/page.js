@@ -3,6 +3,7 @@
 import { showGraph } from "./graph.js";
 import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "./overview.js";
 import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
+import { setOpenRuns } from "./task_stream.js";
 import { clockTime, select, setText } from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
@@ -95,10 +96,10 @@ let stream;
 
 /**
  * Opens or closes the event stream. A browser allows six connections per host, and the stream occupies one.
- * So a hidden tab closes it, unless it shows the overview, whose charts would get a gap.
+ * So a hidden tab closes it. The scheduler sends the missed samples when the tab is shown again.
  */
 function listenIfNeeded() {
-  const isNeeded = !document.hidden || shown === "overview";
+  const isNeeded = !document.hidden;
   if (isNeeded && (stream === undefined || stream.readyState === EventSource.CLOSED)) stream = listen();
   if (isNeeded || stream === undefined) return;
   stream.close();
@@ -127,7 +128,8 @@ function listen() {
     drawSoon(); // with hundreds of workers, most samples come without a "present" event
   });
   events.addEventListener("present", ({ data }) => {
-    present = JSON.parse(data);
+    present = /** @type {Present} */ (JSON.parse(data));
+    setOpenRuns(present);
     link.className = "live";
     setText(link, "Live");
     drawSoon();
@@ -138,7 +140,7 @@ function listen() {
     link.className = "lost";
     const reason = await refusal();
     const since = lastSampleTime > 0 ? ` since ${clockTime(lastSampleTime)}` : "";
-    const lost = `No answer${since}. The scheduler is gone, or no longer accepts this browser's certificate`;
+    const lost = `No answer${since}. The scheduler is gone, or no longer accepts the certificate`;
     setText(link, reason ?? lost);
   });
   return events;
@@ -148,6 +150,7 @@ function listen() {
 async function refusal() {
   try {
     const response = await fetch("health");
+    if (response.status === 502) return undefined; // from a proxy that can't reach the scheduler
     return response.ok ? "Connecting …" : `Refused: ${(await response.text()).trim()}`;
   } catch {
     return undefined;

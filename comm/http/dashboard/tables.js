@@ -3,6 +3,7 @@
 import {
   bytes,
   clockTime,
+  compareNames,
   counted,
   createElement,
   fetchJson,
@@ -54,17 +55,17 @@ const COLUMNS = [
   ["Name", "name", (/** @type {string} */ name) => name],
   ["Status", "status", (/** @type {string} */ status) => status],
   ["Threads", "threads", number],
-  ["Tasks", "processing", number],
-  ["Occupancy", "occupancy", seconds],
+  ["Tasks", "processing", (_, workers, i) => taskCounts(workers, i)],
+  ["Work assigned", "occupancy", seconds],
   ["CPU", "cpu", (/** @type {number} */ cpu) => `${number(cpu)} %`],
   ["Memory", "managed", (_, workers, i) => {
     const limit = workers.limit[i];
     return `${bytes(memoryOf(workers, i))}${limit ? ` of ${bytes(limit)}` : ""}`;
   }],
   ["Results", "results", number],
-  ["Spilled", "spilled", bytes],
-  ["Fetched", "fetched", bytes],
-  ["Stolen", "returned", number],
+  ["On disk", "spilled", bytes],
+  ["Data fetched", "fetched", bytes],
+  ["Tasks handed over", "returned", number],
   ["Last seen", "silence", (/** @type {number} */ silence) => `${seconds(silence)} ago`],
   ["Address", "address", (/** @type {string} */ address) => address],
 ];
@@ -77,7 +78,16 @@ function memoryOf({ managed, unmanaged, recent }, i) {
   return (managed[i] ?? 0) + (unmanaged[i] ?? 0) + (recent[i] ?? 0);
 }
 
-const { compare } = new Intl.Collator("en", { numeric: true });
+/**
+ * Describes the tasks that are assigned to a worker.
+ *
+ * @param {Present["workers"]} workers
+ * @param {number} i
+ */
+export function taskCounts({ processing, running }, i) {
+  const next = (processing[i] ?? 0) - (running[i] ?? 0);
+  return `${number(running[i] ?? 0)} running${next > 0 ? `, ${number(next)} next in line` : ""}`;
+}
 
 /**
  * Compares two workers by what the sorted column shows.
@@ -90,7 +100,7 @@ function order(workers, a, b) {
   if (sortedBy === "managed") return memoryOf(workers, a) - memoryOf(workers, b);
   const [left, right] = [workers[sortedBy][a], workers[sortedBy][b]];
   if (typeof left === "number" && typeof right === "number") return left - right;
-  return compare(String(left), String(right));
+  return compareNames(String(left), String(right));
 }
 
 /** @type {keyof Present["workers"]} */
@@ -222,9 +232,9 @@ function stateMark(state) {
 
 /** Labels of the task fields that are shown. */
 const TASK_FIELDS = /** @type {Record<string, string>} */ ({
-  prefix: "Prefix",
+  prefix: "Function",
   nbytes: "Result size",
-  processing_on: "Processing on",
+  processing_on: "Assigned to",
   priority: "Priority",
   retries: "Retries left",
   failures: "Failed runs",
@@ -282,9 +292,9 @@ export async function showTask(key) {
     related("Dependencies", dependencies),
     related("Dependents", dependents),
     story.length === 0 ? "" : panel(
-      "Transitions",
+      "History",
       table(
-        ["Time", "From", "To", "Stimulus"],
+        ["Time", "From", "To", "Cause"],
         story.map(([time, from, to, why]) => [clockTime(time), from, to, why]),
       ),
     ),

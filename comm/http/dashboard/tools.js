@@ -82,13 +82,13 @@ export function clockTime(time) {
 /** Palette for task prefixes. Legible in light and dark mode, and without red, which marks failures. */
 const COLOURS = [
   "#4a8fdd",
-  "#e58e26",
   "#2fa57f",
+  "#e0a526",
   "#a76bd1",
-  "#c9a227",
-  "#2aa5b8",
-  "#d1699f",
-  "#7a9a3b",
+  "#3cbcd4",
+  "#8aa83b",
+  "#e58ab8",
+  "#e58e26",
   "#6f7be0",
   "#b0764a",
   "#58b368",
@@ -97,26 +97,30 @@ const COLOURS = [
 
 /** @type {Map<string, string>} */
 const chosen = new Map();
-/** @type {Set<string>} */
-const taken = new Set();
 
 /**
- * Returns the colour of a task prefix. It is derived from the name, unless that colour is already taken.
+ * Returns the colour of a task prefix. Prefixes get the colours in the order in which they appear.
  *
  * @param {string} name
  * @returns {string}
  */
 export function colourOf(name) {
-  const known = chosen.get(name);
-  if (known !== undefined) return known;
-  let hash = 7;
-  for (const letter of name) hash = (hash * 31 + (letter.codePointAt(0) ?? 0)) % 65_521;
-  const order = COLOURS.map((_, i) => COLOURS[(hash + i) % COLOURS.length] ?? "");
-  const colour = order.find((one) => !taken.has(one)) ?? order[0] ?? "";
+  const colour = chosen.get(name) ?? COLOURS[chosen.size % COLOURS.length] ?? "";
   chosen.set(name, colour);
-  taken.add(colour);
   return colour;
 }
+
+/**
+ * Returns the label of a worker, or of one of its lanes. The names of local workers are bare numbers.
+ *
+ * @param {string} name
+ */
+export function workerLabel(name) {
+  return /^\d+( · \d+)?$/.test(name) ? `worker ${name}` : name;
+}
+
+/** Compares names, with numbers in them by value. */
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 
 /** Cache of the theme's colours: resolving one costs as much as drawing a chart. */
 const theme = /** @type {Map<string, string>} */ (new Map());

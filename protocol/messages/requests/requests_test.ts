@@ -290,6 +290,13 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   ncores: [{ workers: NAMES }, NUMBERS],
   ncores_running: [{ workers: NAMES }, UNREAD],
   processing: [{ workers: NAMES }, KEYS_BY_WORKER],
+  dashboard: [
+    { target: TEXT },
+    kind(same({ status: 200, type: "text/plain", body: "ok" }), [null, { status: 200 }, {
+      type: "",
+      body: "",
+    }]),
+  ],
   get_task_prefix_states: [
     {},
     kind(same({ inc: { memory: 1 } }), [null, { inc: 1 }, { inc: { memory: "1" } }]),

@@ -12,6 +12,8 @@ import {
   checkAddress,
   checkCount,
   checkKeys,
+  checkString,
+  isInteger,
   isNumber,
   isRecord,
   isString,
@@ -111,6 +113,26 @@ export interface DumpState extends Plain<"dump_state"> {
   readonly exclude: readonly string[];
 }
 
+/** Not in Dask, client → scheduler: requests a path of the dashboard. Needs the feature `dashboard`. */
+export interface DashboardGet extends Plain<"dashboard"> {
+  /** Path, with an optional query. */
+  readonly target: string;
+}
+
+/** The reply to {@linkcode DashboardGet}: an HTTP response. */
+export interface DashboardReply {
+  /** HTTP status code. */
+  readonly status: number;
+  /** Value of `Content-Type`. */
+  readonly type: string;
+  /** Body. */
+  readonly body: string;
+}
+
+function isDashboardReply(value: unknown): value is DashboardReply {
+  return isRecord(value) && isInteger(value["status"]) && isString(value["type"]) && isString(value["body"]);
+}
+
 /** Requests to a scheduler. */
 export const SCHEDULER_OPERATIONS = named({
   "close": CLOSE,
@@ -122,6 +144,16 @@ export const SCHEDULER_OPERATIONS = named({
   },
   "echo": ECHO,
   "links": LINKS,
+  "dashboard": {
+    access: OBSERVE, // some paths need more
+    answer: "question",
+    request: (message: RawMessage): DashboardGet => ({
+      op: "dashboard",
+      target: checkString(message, "target"),
+    }),
+    reply: expecting("an HTTP response", isDashboardReply),
+    mayWait: true,
+  },
   "ncores": {
     access: OBSERVE,
     answer: "question",

@@ -26,6 +26,8 @@ export interface ShownWorker {
   readonly threads: number;
   /** Number of tasks assigned to the worker. */
   readonly processing: number;
+  /** Number of assigned tasks that are running. */
+  readonly running: number;
   /** Estimated seconds of work assigned to the worker. */
   readonly occupancy: number;
   /** Number of results that the worker holds. */
@@ -56,7 +58,7 @@ export interface ShownWorker {
 export interface ShownPrefix {
   /** The prefix. */
   readonly name: string;
-  /** Seconds that a task takes, -1 if unknown. */
+  /** Mean seconds that a task takes, -1 if unknown. */
   readonly seconds: number;
   /** Number of tasks that wait for dependencies, or have not started for another reason. */
   readonly waiting: number;
@@ -64,12 +66,16 @@ export interface ShownPrefix {
   readonly queued: number;
   /** Number of tasks assigned to workers. */
   readonly processing: number;
+  /** Number of assigned tasks that are running. */
+  readonly running: number;
   /** Number of results that are held. */
   readonly memory: number;
   /** Number of tasks that have finished, and whose results are no longer needed. */
   readonly released: number;
   /** Number of tasks that failed. */
   readonly erred: number;
+  /** Number of failed runs that were retried. */
+  readonly retried: number;
 }
 
 /** A block of the task stream: one task run, or several short consecutive runs. */
@@ -90,7 +96,7 @@ export interface ShownRun {
 
 /** The task-stream blocks since the previous sample. */
 export interface ShownRuns extends Columns<ShownRun> {
-  /** Labels of the task stream's rows, one per worker thread. */
+  /** Labels of the task stream's rows, one for each task that a worker can run at once. */
   readonly lanes: readonly string[];
   /** Task prefixes. A leading `!` marks failed runs, and a leading `>` marks transfers. */
   readonly names: readonly string[];
@@ -98,9 +104,43 @@ export interface ShownRuns extends Columns<ShownRun> {
   readonly hidden: number;
 }
 
+/** A block of the task stream for a run that has not ended. */
+export interface OpenRun {
+  /** Label of its row. */
+  readonly lane: string;
+  /** Prefix of the task. */
+  readonly name: string;
+  /** Milliseconds for which it has run. */
+  readonly length: number;
+}
+
+/** A row of the list of the slowest tasks. */
+export interface SlowRun {
+  /** Key of the task. */
+  readonly key: Key;
+  /** The key in display form. */
+  readonly text: string;
+  /** Name of the worker. */
+  readonly worker: string;
+  /** Duration in seconds; the time so far if the task is running. */
+  readonly seconds: number;
+  /** Whether the task is still running. */
+  readonly isRunning: boolean;
+}
+
+/** An estimate of when all known tasks will have finished. */
+export interface TimeLeft {
+  /** Number of tasks that have not finished. */
+  readonly tasks: number;
+  /** Seconds that they will take; null if unknown, or if there are none. */
+  readonly seconds: number | null;
+  /** Whether `seconds` leaves out tasks whose duration is unknown. */
+  readonly isLowerBound: boolean;
+}
+
 /** The statistics of {@linkcode ShownWorker}, summed over all workers. */
 export type ShownTotals =
-  & Omit<ShownWorker, "name" | "address" | "status" | "silence">
+  & Omit<ShownWorker, "name" | "address" | "status" | "silence" | "running">
   & {
     /** Number of workers. */
     readonly workers: number;
@@ -114,8 +154,10 @@ export interface Moment {
   readonly seconds: number;
   /** Number of runs that succeeded since the previous sample. */
   readonly finished: number;
-  /** Number of runs that failed without a retry since the previous sample. */
+  /** Number of runs that failed since the previous sample, including those that are retried. */
   readonly failed: number;
+  /** The estimate of the end. */
+  readonly left: TimeLeft;
   /** Worker statistics, summed over all workers. */
   readonly totals: ShownTotals;
   /** The runs since the previous sample. */
@@ -124,6 +166,14 @@ export interface Moment {
 
 /** A snapshot of the cluster's current state. */
 export interface Present {
+  /** Time of the snapshot, in seconds since the epoch. */
+  readonly time: number;
+  /** Number of tasks that are running. */
+  readonly running: number;
+  /** The runs that workers have reported as started, and that have not ended. */
+  readonly openRuns: readonly OpenRun[];
+  /** The slowest runs of the functions that have tasks, the slowest first. */
+  readonly slowest: readonly SlowRun[];
   /** Number of clients. */
   readonly clients: number;
   /** Number of known tasks. */

@@ -90,6 +90,7 @@ function treatment(table: OperationTable): Readonly<Record<string, readonly stri
 Deno.test("SCHEDULER_OPERATIONS: responses are small and prompt, except these", () => {
   assertEquals(treatment(SCHEDULER_OPERATIONS), {
     question: [
+      "dashboard",
       "dump_state",
       "events",
       "explain",
@@ -128,6 +129,7 @@ Deno.test("SCHEDULER_OPERATIONS: responses are small and prompt, except these", 
     mayWait: [
       "actor_execute",
       "broadcast",
+      "dashboard",
       "event_wait",
       "feed",
       "multi_lock_acquire",

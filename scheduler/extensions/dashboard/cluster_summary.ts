@@ -11,13 +11,19 @@ import type {
   ShownPrefix,
   ShownTotals,
   ShownWorker,
+  SlowRun,
 } from "../../../protocol/messages/types/dashboard_data.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { memoryOf } from "../../state/model/worker_memory.ts";
 import { occupancy } from "../../state/placement/worker_load.ts";
 import { unrunnableByReason, unrunnableCount } from "../../state/model/unrunnable_tasks.ts";
+import type { TaskGroup } from "../../state/model/task_group.ts";
 import { State } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
+import { type RunStatistics, SLOWEST_MAX } from "./run_statistics.ts";
+import { runningTasks, type StartedTask, startedTasks } from "./running_tasks.ts";
+import type { TaskStreamBlocks } from "./task_stream_blocks.ts";
 
 /** Maximum number of workers that are listed. The totals cover all workers. */
 const WORKERS_MAX = 1000;
@@ -27,10 +33,26 @@ const PREFIXES_MAX = 50;
 const REASONS_MAX = 5;
 
 /** Returns the current state of workers and tasks. */
-export function clusterSummary(m: SchedulerMachine): Present {
-  const prefixes = prefixesOf(m);
-  const workers = Array.from(m.workers.values().take(WORKERS_MAX), (ws) => shown(m, ws));
+export function clusterSummary(
+  m: SchedulerMachine,
+  statistics: RunStatistics,
+  blocks: TaskStreamBlocks,
+): Present {
+  const activity = Array.from(m.workers.values(), (ws) => {
+    const started = startedTasks(m, ws);
+    return { ws, started, running: runningTasks(ws, started) };
+  });
+  const runningByGroup = new Map<TaskGroup, number>();
+  for (const { running } of activity) {
+    for (const { group } of running) runningByGroup.set(group, (runningByGroup.get(group) ?? 0) + 1);
+  }
+  const prefixes = prefixesOf(m, statistics, runningByGroup);
+  const workers = activity.slice(0, WORKERS_MAX).map(({ ws, running }) => shown(m, ws, running.size));
   return {
+    time: m.now,
+    running: activity.reduce((sum, { running }) => sum + running.size, 0),
+    openRuns: activity.flatMap(({ ws, started }) => blocks.openRuns(ws, started, m.now)),
+    slowest: slowestOf(statistics, activity.flatMap(({ started }) => started)),
     clients: m.clients.size,
     tasks: m.tasks.size,
     waiting: waitingOf(m),
@@ -39,6 +61,17 @@ export function clusterSummary(m: SchedulerMachine): Present {
     workerCount: m.workers.size,
     workers: columns(workers, NO_WORKER),
   };
+}
+
+/** Returns the slowest runs, finished or not, the slowest first. */
+function slowestOf(statistics: RunStatistics, started: readonly StartedTask[]): SlowRun[] {
+  const open = started.map(({ ts, seconds }) => {
+    return { key: ts.key, worker: ts.processingOn?.name ?? "", seconds, isRunning: true };
+  });
+  return [...statistics.slowest(), ...open]
+    .sort((a, b) => b.seconds - a.seconds)
+    .slice(0, SLOWEST_MAX)
+    .map((run) => ({ isRunning: false, ...run, text: keyText(run.key) }));
 }
 
 /** Groups unrunnable graphs and tasks by reason. Less common reasons are merged into a last row. */
@@ -89,6 +122,7 @@ const NO_WORKER: ShownWorker = {
   status: "",
   threads: 0,
   processing: 0,
+  running: 0,
   occupancy: 0,
   results: 0,
   managed: 0,
@@ -107,12 +141,14 @@ const NO_PREFIX: ShownPrefix = {
   waiting: 0,
   queued: 0,
   processing: 0,
+  running: 0,
   memory: 0,
   released: 0,
   erred: 0,
+  retried: 0,
 };
 
-function shown(m: SchedulerMachine, ws: WorkerState): ShownWorker {
+function shown(m: SchedulerMachine, ws: WorkerState, running: number): ShownWorker {
   const memory = memoryOf([ws]);
   return {
     name: ws.name,
@@ -120,6 +156,7 @@ function shown(m: SchedulerMachine, ws: WorkerState): ShownWorker {
     status: ws.status,
     threads: ws.nthreads,
     processing: ws.processing.size,
+    running,
     occupancy: rounded(occupancy(m, ws)),
     results: ws.hasWhat.size,
     managed: memory.managed,
@@ -135,15 +172,22 @@ function shown(m: SchedulerMachine, ws: WorkerState): ShownWorker {
 }
 
 /** Returns task counts by prefix, the largest prefix first. */
-function prefixesOf(m: SchedulerMachine): ShownPrefix[] {
+function prefixesOf(
+  m: SchedulerMachine,
+  statistics: RunStatistics,
+  running: ReadonlyMap<TaskGroup, number>,
+): ShownPrefix[] {
   const found = new StringMap<string, { -readonly [Name in keyof ShownPrefix]: ShownPrefix[Name] }>();
-  for (const { name, counts, prefix } of m.groups.values()) {
+  for (const group of m.groups.values()) {
+    const { name, counts } = group;
     const sums = found.get(name) ?? { ...NO_PREFIX, name };
     const count = (state: State) => counts[state] ?? 0;
-    sums.seconds = Math.max(sums.seconds, rounded(prefix.durationAverage));
+    sums.seconds = Math.max(sums.seconds, Number(statistics.meanSeconds(group).toPrecision(3)));
     sums.waiting += count(State.WAITING) + count(State.NO_WORKER);
     sums.queued += count(State.QUEUED);
     sums.processing += count(State.PROCESSING);
+    sums.running += running.get(group) ?? 0;
+    sums.retried += statistics.retried(group);
     sums.memory += count(State.MEMORY);
     sums.released += count(State.RELEASED) + count(State.FORGOTTEN);
     sums.erred += count(State.ERRED);

@@ -1,42 +1,32 @@
 /**
- * Collects the data that the dashboard shows. While no page is open, it costs one comparison per task.
+ * Collects the data that the dashboard shows. Task runs are recorded from the first sample on. A scheduler
+ * without a dashboard never takes one, and pays one comparison per task.
  *
  * @module
  */
 
-import type { Moment, Present } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { Moment } from "../../../protocol/messages/types/dashboard_data.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { TaskGroup } from "../../state/model/task_group.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { clusterSummary, totalsOf } from "./cluster_summary.ts";
-import { TaskStreamBlocks } from "./task_stream_blocks.ts";
+import { RunStatistics } from "./run_statistics.ts";
+import { isPlausible, TaskStreamBlocks } from "./task_stream_blocks.ts";
 import { taskGraph } from "./task_graph.ts";
 import { taskList } from "./task_search.ts";
 import { resolveKey, taskPage } from "./task_page.ts";
 
-/**
- * Seconds for which task runs are recorded after a dashboard page polls. If no other poll arrives within this
- * time, all pages are assumed to be closed.
- */
-const WATCHED_SECONDS = 10;
-
-/** One update of the dashboard. */
-export interface Picture {
-  /** The latest sample for the time-series charts. */
-  readonly moment: Moment;
-  /** The current state of workers and tasks; null if only the sample was requested. */
-  readonly present: Present | null;
-}
-
 /** Answers the dashboard's requests. */
 export class Dashboard implements Extension {
-  readonly #runs = new TaskStreamBlocks();
-  /** Time of the last poll. The next sample covers the interval since then. */
-  #polledAt = -Infinity;
-  #watchedUntil = -Infinity;
+  readonly #blocks = new TaskStreamBlocks();
+  readonly #statistics = new RunStatistics();
+  /** Time of the last sample; undefined before the first. The next one covers the interval since then. */
+  #sampledAt: number | undefined;
   #finished = 0;
   #failed = 0;
   readonly #graphItems: number;
@@ -48,10 +38,8 @@ export class Dashboard implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    picture: (m, { isWhole }): Picture => ({
-      moment: this.#moment(m),
-      present: isWhole ? clusterSummary(m) : null,
-    }),
+    picture: (m) => this.#moment(m),
+    cluster_summary: (m) => clusterSummary(m, this.#statistics, this.#blocks),
     task_graph: (m) => taskGraph(m, this.#graphItems),
     task_list: (m, { filter }) => taskList(m, filter),
     task_page: (m, { key }) => taskPage(m, resolveKey(m, key)),
@@ -61,49 +49,64 @@ export class Dashboard implements Extension {
     },
   };
 
-  /** Records a task run, if a dashboard page is open. */
+  /** Records a task's last run. */
   taskRan( // hot: per task
     m: SchedulerMachine,
     ts: TaskState,
     ws: WorkerState,
     message: TaskFinished | TaskErred,
   ): void {
-    if (m.now > this.#watchedUntil) return;
-    const isFinished = message.op === "task-finished";
-    if (isFinished) this.#finished++;
-    else this.#failed++;
-    const thread = typeof message.thread === "number" ? message.thread : null;
-    this.#runs.add(ws, thread, isFinished ? ts.group.name : `!${ts.group.name}`, message.startstops, m.now);
+    if (this.#sampledAt === undefined) return;
+    const hasFailed = message.op !== "task-finished";
+    const steps = message.startstops;
+    const run = steps.findLast(isComputation);
+    this.#blocks.add(ws, ts.group.name, hasFailed, run, steps, m.now);
+    if (hasFailed) this.#failed++;
+    else {
+      this.#finished++;
+      this.#statistics.addFinished(ts, ws, run === undefined ? 0 : run.stop - run.start);
+    }
   }
 
-  /** Removes the worker's threads from the task stream chart. */
+  /** Records a failed run that will be retried. */
+  taskRetried(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
+    if (this.#sampledAt === undefined) return;
+    this.taskRan(m, ts, ws, message);
+    this.#statistics.addRetried(ts);
+  }
+
+  /** Forgets the statistics of a group. */
+  groupEnded(_m: SchedulerMachine, group: TaskGroup): void {
+    this.#statistics.remove(group);
+  }
+
+  /** Removes the worker's lanes from the task stream chart. */
   workerLeft(_m: SchedulerMachine, ws: WorkerState): void {
-    this.#runs.remove(ws);
+    this.#blocks.remove(ws);
   }
 
   /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
-    this.#polledAt -= seconds;
-    this.#watchedUntil -= seconds;
+    if (this.#sampledAt !== undefined) this.#sampledAt -= seconds;
   }
 
   #moment(m: SchedulerMachine): Moment {
-    if (m.now > this.#watchedUntil) {
-      this.#runs.clear(); // No page was open, so recording had stopped. Discard the outdated runs and counts.
-      this.#finished = this.#failed = 0;
-      this.#polledAt = m.now;
-    }
+    const seconds = m.now - (this.#sampledAt ?? m.now);
     const moment = {
       time: m.now,
-      seconds: m.now - this.#polledAt,
+      seconds,
       finished: this.#finished,
       failed: this.#failed,
+      left: this.#statistics.timeLeft(m, seconds),
       totals: totalsOf(m),
-      runs: this.#runs.take(m.now),
+      runs: this.#blocks.take(m.workers.values(), m.now),
     };
     this.#finished = this.#failed = 0;
-    this.#polledAt = m.now;
-    this.#watchedUntil = m.now + WATCHED_SECONDS;
+    this.#sampledAt = m.now;
     return moment;
   }
+}
+
+function isComputation(step: StartStop): boolean { // hot: per task
+  return step.action === "compute" && isPlausible(step);
 }

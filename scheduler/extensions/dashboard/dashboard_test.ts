@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type {
+  Moment,
   Present,
   TaskFilter,
   TaskGraph,
@@ -12,11 +13,12 @@ import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_err
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
-import type { Picture } from "./dashboard.ts";
+import { TaskStreamBlocks } from "./task_stream_blocks.ts";
 
-const picture = (fixture: ExtensionFixture) => {
-  return fixture.askItself({ op: "picture", isWhole: true }) as Picture & { readonly present: Present };
-};
+const picture = (fixture: ExtensionFixture) => ({
+  moment: fixture.askItself({ op: "picture" }) as Moment,
+  present: fixture.askItself({ op: "cluster_summary" }) as Present,
+});
 
 /** Alice submits tasks for the first worker. Keys with the same prefix share a function. */
 function submit(
@@ -36,7 +38,7 @@ function end(fixture: ExtensionFixture, key: string, seconds = 1, fails = false,
   fixture.handle({ op: "worker-messages", worker: A, messages: [{ ...message, startstops } as never] });
 }
 
-Deno.test("Dashboard records the runs since the last snapshot, and only while a page is open", () => {
+Deno.test("Dashboard records the runs since the last snapshot, from the first snapshot on", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("before");
   const first = picture(fixture).moment;
@@ -48,11 +50,14 @@ Deno.test("Dashboard records the runs since the last snapshot, and only while a 
   const { finished, failed, seconds, runs } = picture(fixture).moment;
   assertEquals([finished, failed, seconds], [1, 1, 1]);
   assertEquals(runs.name.map((i) => runs.names[i]), ["load", "!load"]);
-  assertEquals([runs.start, runs.length, runs.lanes], [[-2000, -3000], [1000, 2000], [`${A} · 1`]]);
+  assertEquals([runs.start, runs.length, runs.lanes], [[-2000, -3000], [1000, 2000], [
+    `${A} · 1`,
+    `${B} · 1`,
+  ]]);
   assertEquals(picture(fixture).moment.runs.count, []);
   fixture.now += 100;
   fixture.compute("later");
-  assertEquals(picture(fixture).moment.finished, 0, "nobody had looked for a while");
+  assertEquals(picture(fixture).moment.finished, 1, "a late snapshot loses nothing");
 });
 
 Deno.test("Dashboard places runs correctly after a worker's clock was set back", () => {
@@ -88,8 +93,79 @@ Deno.test("Dashboard reports the current state of workers and tasks", () => {
   assertEquals([prefixes.memory, prefixes.processing, prefixes.waiting], [[1, 0], [1, 0], [0, 1]]);
   assertEquals([workers.address, workers.processing, workers.results], [[A, B], [1, 0], [1, 0]]);
   assertEquals([totals.workers, totals.threads, totals.processing, totals.limit], [2, 2, 1, 2000]);
-  const moment = fixture.askItself({ op: "picture", isWhole: false }) as Picture;
-  assertEquals([moment.present, moment.moment.totals], [null, totals]);
+});
+
+Deno.test("Dashboard marks and counts a failed attempt that is retried, however short it is", () => {
+  const fixture = new ExtensionFixture();
+  picture(fixture);
+  const graph = updateGraph([["get-1", [], "get"], ["get-2", [], "get"]], { workers: [A], retries: 1 });
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
+  for (const [key, fails] of [["get-1", false], ["get-2", true], ["get-2", false]] as const) {
+    fixture.now += 0.0002;
+    end(fixture, key, 0.0001, fails);
+  }
+  const { moment: { runs, failed }, present: { prefixes } } = picture(fixture);
+  assertEquals([runs.name.map((i) => runs.names[i]), runs.count, failed], [["get", "!get"], [2, 1], 1]);
+  assertEquals([prefixes.retried, prefixes.erred, prefixes.memory], [[1], [0], [2]]);
+});
+
+Deno.test("Dashboard gives runs that overlap a lane each, also in one thread", () => {
+  const fixture = new ExtensionFixture();
+  const ws = fixture.machine.workers.get(A);
+  assert(ws !== undefined);
+  ws.nthreads = 3;
+  const blocks = new TaskStreamBlocks();
+  for (const [start, stop] of [[1, 2], [0, 3], [2, 4], [3, 5], [0.5, 6]] as const) {
+    blocks.add(ws, "get", false, { action: "compute", start, stop }, [], stop);
+  }
+  assertEquals(blocks.take([ws], 6).lane, [0, 1, 0, 1, 2]);
+});
+
+Deno.test("Dashboard counts the same tasks as running in all panels, and lists the slowest", () => {
+  const fixture = new ExtensionFixture();
+  picture(fixture);
+  submit(fixture, ["load-1"], ["load-2"], ["load-3"], ["sum-1"]);
+  end(fixture, "load-1", 1);
+  end(fixture, "load-2", 7);
+  const metrics = { bandwidth: { total: 1, workers: {}, types: {} } } as never;
+  fixture.handle({ op: "heartbeat", ask: -1, worker: A, metrics, executing: { "sum-1": 2, "load-2": 6 } });
+  fixture.now += 1;
+  const { running, prefixes, workers, openRuns, slowest } = picture(fixture).present;
+  assertEquals([running, workers.running, workers.processing], [1, [1, 0], [2, 0]]);
+  assertEquals([prefixes.name, prefixes.running, prefixes.seconds[0]], [["load", "sum"], [0, 1], 4]);
+  assertEquals(openRuns, [{ lane: `${A} · 1`, name: "sum", length: 3000 }]);
+  assertEquals(slowest.map(({ text, seconds, isRunning }) => [text, seconds, isRunning]), [
+    ["load-2", 7, false],
+    ["sum-1", 3, true],
+    ["load-1", 1, false],
+  ]);
+});
+
+Deno.test("Dashboard does not count a task as running while its worker fetches the input", () => {
+  const fixture = new ExtensionFixture();
+  submit(fixture, ["load-1"]);
+  end(fixture, "load-1");
+  const graph = updateGraph([["sum-1", ["load-1"]]], { workers: [B] });
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
+  const { workers } = picture(fixture).present;
+  assertEquals([workers.processing, workers.running], [[0, 1], [0, 0]]);
+});
+
+Deno.test("Dashboard estimates the time left from each function's duration and the pace of work", () => {
+  const fixture = new ExtensionFixture();
+  const left = () => picture(fixture).moment.left;
+  left();
+  fixture.now += 1000; // idle time is not part of the pace
+  assertEquals(left(), { tasks: 0, seconds: null, isLowerBound: false });
+  submit(fixture, ["short-1"], ["short-2"], ["long-1"], ["long-2"], ["long-3"]);
+  assertEquals(left().seconds, null);
+  // The worker works half of the time, as under a rate limit.
+  fixture.now += 4;
+  end(fixture, "short-1", 2);
+  assertEquals(left(), { tasks: 4, seconds: 4, isLowerBound: true });
+  fixture.now += 20;
+  end(fixture, "long-1", 10);
+  assertEquals(left(), { tasks: 3, seconds: 2 * (2 + 10 + 10), isLowerBound: false });
 });
 
 Deno.test("Dashboard finds tasks, and has a page for each", () => {

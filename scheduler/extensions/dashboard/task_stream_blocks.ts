@@ -1,26 +1,28 @@
 /**
- * Turns task runs into the blocks of the dashboard's task stream chart, which has one lane per thread. Short
- * runs are merged to limit the number of blocks, because the chart has no room to draw thousands of tasks per
- * second separately.
+ * Turns task runs into the blocks of the dashboard's task stream chart. A worker has one lane for each task
+ * that it can run at once, and a run goes into a lane that was free when the run started. Lanes are not tied
+ * to threads, because a thread can run several async tasks at once. Short runs are merged to limit the number
+ * of blocks, because the chart has no room to draw thousands of tasks per second separately.
  *
  * @module
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { ShownRun, ShownRuns } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { OpenRun, ShownRuns } from "../../../protocol/messages/types/dashboard_data.ts";
 import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { StartedTask } from "./running_tasks.ts";
 
-/** Maximum number of lanes in the chart, one per thread. With more lanes, each would be too thin to see. */
+/** Maximum number of lanes in the chart. With more lanes, each would be too thin to see. */
 const LANES_MAX = 128;
 /** Target number of blocks per second, across all lanes. */
-const BLOCKS_PER_SECOND = 500;
+const BLOCKS_PER_SECOND = 250;
 /**
- * Maximum number of blocks between two polls. This hard limit is needed because tasks that overlap in one
- * thread can produce more than `BLOCKS_PER_SECOND`.
+ * Maximum number of blocks between two samples. This hard limit is needed because overlapping runs, and rare
+ * samples, can produce more than `BLOCKS_PER_SECOND`.
  */
 const BLOCKS_MAX = 4000;
-/** Maximum number of task names between two polls; further names become `OTHERS`. */
+/** Maximum number of task names between two samples; further names become `OTHERS`. */
 const NAMES_MAX = 200;
 const OTHERS = "(others)";
 /** Maximum number of `startstops` entries that are drawn per run. */
@@ -37,17 +39,28 @@ const SECONDS_MAX = 1e6;
  */
 const LATE_SECONDS = 10;
 
+/** What a block shows, as the mark before its name: a run that succeeded, one that failed, or a transfer. */
+type Mark = "" | "!" | ">";
+
+/** A row of the chart. */
+interface Lane {
+  readonly label: string;
+  /** End of the lane's last run, on the worker's clock. */
+  freeAt: number;
+  /** The last block of each kind. Kinds are never merged, so that a short failure stays visible. */
+  latest: { [Kind in Mark]?: Block };
+}
+
 /** Chart state of one worker. */
 interface WorkerLanes {
-  /** Lane index by thread id. */
-  readonly lanes: Map<number | null, number>;
+  readonly lanes: Lane[];
   /** Minimum seconds from the end of a run to its report: an estimate of the worker's clock offset. */
-  lag: number;
+  lag: number | undefined;
 }
 
 /** One or more consecutive runs in a lane. Times are in seconds. */
 interface Block {
-  readonly lane: number;
+  readonly lane: Lane;
   name: number;
   readonly start: number;
   stop: number;
@@ -57,14 +70,15 @@ interface Block {
   count: number;
 }
 
-/** Accumulates blocks between two polls. */
+/** Whether a step that a worker reported has a plausible duration. */
+export function isPlausible({ start, stop }: StartStop): boolean { // hot: per task
+  return stop - start >= 0 && stop - start < SECONDS_MAX;
+}
+
+/** Accumulates blocks between two samples. */
 export class TaskStreamBlocks {
   readonly #workers = new Map<WorkerState, WorkerLanes>();
-  /** Label of each lane; null for a free lane, whose worker has left. */
-  readonly #labels: (string | null)[] = [];
-  /** Number of nulls in `#labels`. */
-  #freeLanes = 0;
-  readonly #latest: (Block | undefined)[] = [];
+  #laneCount = 0;
   #names = new StringMap<string, number>();
   #blocks: Block[] = [];
   #hidden = 0;
@@ -72,112 +86,148 @@ export class TaskStreamBlocks {
   /**
    * Adds a task run that was reported at `now`.
    *
-   * @param name Name of the task, prefixed with `!` if it failed.
+   * @param computation On the worker's clock. A task that failed before it could start has none, and is drawn
+   * as an instant.
+   * @param steps All steps of the run, of which the transfers are drawn too.
    */
   add( // hot: per task
     ws: WorkerState,
-    thread: number | null,
     name: string,
+    hasFailed: boolean,
+    computation: StartStop | undefined,
     steps: readonly StartStop[],
     now: number,
   ): void {
-    let worker = this.#workers.get(ws);
-    if (worker === undefined) this.#workers.set(ws, worker = { lanes: new Map(), lag: Infinity });
-    const lane = worker.lanes.get(thread) ?? this.#newLane(ws, worker, thread);
-    if (lane < 0 || this.#blocks.length >= BLOCKS_MAX) {
+    const worker = this.#lanesOf(ws);
+    if (computation !== undefined) updateLag(worker, now - computation.stop);
+    const { lanes, lag = 0 } = worker;
+    const run = computation ?? { start: now - lag, stop: now - lag };
+    // Runs overlap in a lane only if the worker runs more tasks than it has threads, as after `secede`.
+    const lane = bestFit(lanes, run.start) ?? (lanes.length < ws.nthreads ? undefined : firstFree(lanes));
+    if (lane === undefined || this.#blocks.length >= BLOCKS_MAX) {
       this.#hidden++;
       return;
     }
-    if (now - (steps.at(-1)?.stop ?? now) > worker.lag + LATE_SECONDS) worker.lag = Infinity;
+    lane.freeAt = Math.max(lane.freeAt, run.stop);
     for (let i = 0; i < steps.length && i < STEPS_MAX; i++) {
-      const { action, start = 0, stop = 0 } = steps[i] as StartStop;
-      if (!(stop - start >= 0 && stop - start < SECONDS_MAX)) continue;
-      if (now - stop < worker.lag) worker.lag = now - stop;
-      this.#addStep(lane, action === "transfer" ? `>${name}` : name, start + worker.lag, stop + worker.lag);
+      const step = steps[i] as StartStop;
+      if (step.action !== "transfer" || !isPlausible(step)) continue;
+      this.#addStep(lane, ">", name, step.start + lag, step.stop + lag);
     }
+    this.#addStep(lane, hasFailed ? "!" : "", name, run.start + lag, run.stop + lag);
   }
 
-  #addStep(lane: number, name: string, start: number, stop: number): void { // hot: per task
-    const width = this.#labels.length / BLOCKS_PER_SECOND;
-    const latest = this.#latest[lane];
+  #addStep(lane: Lane, mark: Mark, name: string, start: number, stop: number): void { // hot: per task
+    const width = this.#laneCount / BLOCKS_PER_SECOND;
+    const latest = lane.latest[mark];
     const seconds = stop - start;
     // Short runs share a block, which has the colour of the longest of them.
-    if (latest !== undefined && seconds < width && start >= latest.start && stop < latest.start + width) {
+    if (latest !== undefined && start >= latest.start && stop < latest.start + width) {
       latest.stop = Math.max(latest.stop, stop);
       latest.busy += seconds;
       latest.count++;
       if (seconds <= latest.longest) return;
       latest.longest = seconds;
-      latest.name = this.#nameOf(name);
+      latest.name = this.#indexOf(mark, name);
       return;
     }
-    const block = { lane, name: this.#nameOf(name), start, stop, busy: seconds, longest: seconds, count: 1 };
-    this.#latest[lane] = block;
+    const index = this.#indexOf(mark, name);
+    const block = { lane, name: index, start, stop, busy: seconds, longest: seconds, count: 1 };
+    lane.latest[mark] = block;
     this.#blocks.push(block);
   }
 
-  /** Allocates a lane for a thread. Returns its index, or -1 if all lanes are taken. */
-  #newLane(ws: WorkerState, { lanes }: WorkerLanes, thread: number | null): number { // hot: per hidden task
-    if (this.#labels.length === LANES_MAX && this.#freeLanes === 0) return -1;
-    const free = this.#labels.indexOf(null);
-    const lane = free >= 0 ? free : this.#labels.length;
-    if (lane >= LANES_MAX) return -1;
-    if (free >= 0) this.#freeLanes--;
-    lanes.set(thread, lane);
-    this.#labels[lane] = `${ws.name} · ${lanes.size}`;
-    return lane;
+  /** Returns a worker's lanes, after adding those that it lacks, as far as the chart has room. */
+  #lanesOf(ws: WorkerState): WorkerLanes { // hot: per task
+    let worker = this.#workers.get(ws);
+    if (worker === undefined) this.#workers.set(ws, worker = { lanes: [], lag: undefined });
+    const { lanes } = worker;
+    for (; lanes.length < ws.nthreads && this.#laneCount < LANES_MAX; this.#laneCount++) {
+      lanes.push({ label: `${ws.name} · ${lanes.length + 1}`, freeAt: -Infinity, latest: {} });
+    }
+    return worker;
   }
 
-  #nameOf(name: string): number { // hot: per task
-    let index = this.#names.get(name);
-    if (index !== undefined) return index;
-    if (this.#names.size >= NAMES_MAX && name !== OTHERS) return this.#nameOf(OTHERS);
-    this.#names.set(name, index = this.#names.size);
+  #indexOf(mark: Mark, name: string): number { // hot: per block
+    const isKnown = this.#names.size < NAMES_MAX || this.#names.has(mark + name);
+    const marked = mark + (isKnown ? name : OTHERS);
+    let index = this.#names.get(marked);
+    if (index === undefined) this.#names.set(marked, index = this.#names.size);
     return index;
   }
 
-  /** Forgets the threads of a worker. */
+  /** Frees the lanes of a worker. */
   remove(ws: WorkerState): void {
-    for (const lane of this.#workers.get(ws)?.lanes.values() ?? []) {
-      this.#labels[lane] = null;
-      this.#freeLanes++;
-      this.#latest[lane] = undefined;
-    }
+    this.#laneCount -= this.#workers.get(ws)?.lanes.length ?? 0;
     this.#workers.delete(ws);
   }
 
-  /** Returns and clears the accumulated blocks. `now` is in seconds since the epoch. */
-  take(now: number): ShownRuns {
+  /** Places a worker's unfinished runs in its lanes. Runs that have no lane are left out. */
+  openRuns(ws: WorkerState, started: readonly StartedTask[], now: number): OpenRun[] {
+    const { lanes, lag = 0 } = this.#lanesOf(ws);
+    const unused = new Set(lanes);
+    return started.toSorted((a, b) => b.seconds - a.seconds).flatMap(({ ts, seconds }) => {
+      const lane = bestFit(unused, now - seconds - lag) ?? firstFree(unused);
+      if (lane === undefined) return [];
+      unused.delete(lane);
+      return [{ lane: lane.label, name: ts.group.name, length: milliseconds(seconds) }];
+    });
+  }
+
+  /** Returns and clears the accumulated blocks. Idle `workers` get lanes too. `now` is in epoch seconds. */
+  take(workers: Iterable<WorkerState>, now: number): ShownRuns {
     const blocks = this.#blocks;
-    const column = (of: (block: Block) => number) => blocks.map(of);
-    const milliseconds = (seconds: number) => Math.round(seconds * 1000);
-    const columns: { readonly [Name in keyof ShownRun]: number[] } = {
-      lane: column(({ lane }) => lane),
-      name: column(({ name }) => name),
-      start: column(({ start }) => milliseconds(start - now)),
-      length: column(({ start, stop }) => milliseconds(stop - start)),
-      busy: column(({ busy }) => milliseconds(busy)),
-      count: column(({ count }) => count),
-    };
+    const current = Array.from(workers).flatMap((ws) => this.#lanesOf(ws).lanes);
+    // A block can be in the lane of a worker that has left since.
+    const lanes = [...new Set([...current, ...blocks.map(({ lane }) => lane)])];
+    const indexes = new Map(lanes.map((lane, i) => [lane, i]));
     const taken = {
-      ...columns,
-      lanes: this.#labels.map((label) => label ?? ""),
+      lane: blocks.map(({ lane }) => indexes.get(lane) ?? 0),
+      name: blocks.map(({ name }) => name),
+      start: blocks.map(({ start }) => milliseconds(start - now)),
+      length: blocks.map(({ start, stop }) => milliseconds(stop - start)),
+      busy: blocks.map(({ busy }) => milliseconds(busy)),
+      count: blocks.map(({ count }) => count),
+      lanes: lanes.map(({ label }) => label),
       names: [...this.#names.keys()],
       hidden: this.#hidden,
     };
+    for (const lane of lanes) lane.latest = {};
     this.#blocks = [];
-    this.#latest.fill(undefined);
     this.#names = new StringMap();
     this.#hidden = 0;
     return taken;
   }
+}
 
-  /** Discards all lanes and blocks. */
-  clear(): void {
-    this.#workers.clear();
-    this.#labels.length = 0;
-    this.#freeLanes = 0;
-    this.#latest.length = 0;
-    this.take(0);
+/** Notes that a worker reported a run `lag` seconds after its end. */
+function updateLag(worker: WorkerLanes, lag: number): void { // hot: per task
+  if (worker.lag !== undefined && lag <= worker.lag + LATE_SECONDS) worker.lag = Math.min(worker.lag, lag);
+  else {
+    worker.lag = lag;
+    for (const lane of worker.lanes) lane.freeAt = -Infinity;
   }
+}
+
+/**
+ * Returns the lane that became free last before `start`. Runs arrive in the order of their ends, and this
+ * choice leaves the other lanes to runs that started earlier.
+ */
+function bestFit(lanes: Iterable<Lane>, start: number): Lane | undefined { // hot: per task
+  let best: Lane | undefined;
+  for (const lane of lanes) {
+    if (lane.freeAt <= start && (best === undefined || lane.freeAt > best.freeAt)) best = lane;
+  }
+  return best;
+}
+
+/** Returns the lane whose last run ended first. */
+function firstFree(lanes: Iterable<Lane>): Lane | undefined {
+  let first: Lane | undefined;
+  for (const lane of lanes) if (first === undefined || lane.freeAt < first.freeAt) first = lane;
+  return first;
+}
+
+function milliseconds(seconds: number): number {
+  return Math.round(seconds * 1000);
 }

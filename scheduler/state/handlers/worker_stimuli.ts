@@ -176,8 +176,10 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
   assert(ts.processingOn === ws, "A task failed on a worker that it is not assigned to");
   ts.failures++;
   if (ts.limit !== null) noteRunStart(m, ts, message);
-  if (mayRetry(m, ts, message)) transition(m, ts, State.WAITING);
-  else {
+  if (mayRetry(m, ts, message)) {
+    transition(m, ts, State.WAITING);
+    m.extensions.taskRetried(m, ts, ws, message);
+  } else {
     // The parser does not validate these fields; missing ones become null.
     const { exception = null, traceback = null } = message;
     const attempt = ts.failures;

@@ -90,6 +90,8 @@ export interface Extension {
   taskPlaced?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;
   /** A task finished on a worker, or failed there with no retries left. */
   taskRan?(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskFinished | TaskErred): void;
+  /** A run of a task failed on a worker, and the task will be retried. */
+  taskRetried?(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void;
   /** A task in {@linkcode SchedulerMachine.watched} changed its state. */
   taskChanged?(m: SchedulerMachine, ts: TaskState): void;
   /** The last task of a group was forgotten. */
@@ -262,6 +264,11 @@ export class Extensions {
     message: TaskFinished | TaskErred,
   ): void {
     for (const extension of this.#recording) extension.taskRan?.(m, ts, ws, message);
+  }
+
+  /** See {@linkcode Extension.taskRetried}. */
+  taskRetried(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
+    for (const extension of this.#all) extension.taskRetried?.(m, ts, ws, message);
   }
 
   /** See {@linkcode Extension.taskChanged}. */

@@ -68,7 +68,8 @@ export interface AskRunTotals {
 
 /** Asks for the data that the dashboard shows; see `protocol/messages/types/dashboard_data.ts`. */
 export type DashboardRequest =
-  | { readonly op: "picture"; /** Whether to include more than chart data. */ readonly isWhole: boolean }
+  | { readonly op: "picture" }
+  | { readonly op: "cluster_summary" }
   | { readonly op: "task_graph" }
   | { readonly op: "task_list"; readonly filter: TaskFilter }
   | { readonly op: "task_page" | "task_error"; readonly key: Key };

@@ -337,6 +337,7 @@ function ownMessages(): unknown[] {
     { op: "ncores", workers: null },
     { op: "processing", workers: ["tcp://127.0.0.1:8"] },
     { op: "get_task_prefix_states" },
+    { op: "dashboard", target: "/dashboard/task.json?key=inc-1" },
     { op: "explain", keys: ["inc-1"] },
     { op: "similar_keys", text: "inc" },
     { op: "performance" },

@@ -1,0 +1,49 @@
+/**
+ * Answers the operation `dashboard`, with which a client requests a path of the dashboard over its own
+ * connection (`comm/http/dashboard_proxy.ts`). The access levels and the rate limit are those of the HTTP
+ * port.
+ *
+ * @module
+ */
+
+import { accessRefusal, type Routes, text } from "../../comm/http/listener.ts";
+import { RequestPacer } from "../../comm/http/rate_limit.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import type { DashboardReply } from "../../protocol/messages/requests/scheduler_operations.ts";
+import type { TlsInfo } from "../../security/tls_session_info.ts";
+
+/** Answers a request for `target`, a path with an optional query, from the peer of a TLS session. */
+export type DashboardOperation = (
+  target: string,
+  tls: TlsInfo | undefined,
+  signal: AbortSignal,
+) => Promise<DashboardReply>;
+
+/** Returns the handler of the operation. `routes` must only read, and their responses must be finite. */
+export function dashboardOperation(routes: Routes, clock: Clock): DashboardOperation {
+  const pacer = new RequestPacer(clock);
+  const respond = async (target: string, tls: TlsInfo | undefined, signal: AbortSignal) => {
+    const [path = "", query = ""] = target.split("?", 2);
+    const route = Object.hasOwn(routes, path) ? routes[path] : undefined;
+    await pacer.turn(signal, route?.cost);
+    if (route === undefined) return text(404, `There is nothing at ${path}`);
+    return accessRefusal(route, tls) ?? await route.answer({
+      method: "GET",
+      target,
+      headers: new Headers(),
+      body: new Uint8Array(),
+      part: "",
+      query: new URLSearchParams(query),
+      access: route.access,
+    }, signal);
+  };
+  return async (target, tls, signal) => {
+    const response = await respond(target, tls, signal).catch((error) => {
+      // A request for updates is pending whenever a page is closed. That is not a failure to log.
+      if (signal.aborted) return text(503, "The request was cancelled");
+      throw error;
+    });
+    const type = response.headers.get("content-type") ?? "text/plain";
+    return { status: response.status, type, body: await response.text() };
+  };
+}
