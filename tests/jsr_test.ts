@@ -3,8 +3,8 @@
  */
 
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { readPage } from "../tools/manual_pages.ts";
 import { runToEnd, TestProcess } from "./support/processes.ts";
 import { checkoutPackages, startRegistry } from "./support/registry/registry.ts";
 
@@ -28,42 +28,48 @@ function words(command: string): [string, ...string[]] {
   return [Deno.execPath(), "run", "--no-prompt", ...rest];
 }
 
-const dialled = "tls://127.0.0.1:8786";
+const WRITTEN_ADDRESS = "tls://10.0.0.5:8786";
 
-Deno.test("README.md's cluster runs from a registry and an empty cache, and its program prints the documented output", async () => {
+Deno.test("README.md's two machines run from a registry and an empty cache, and its program prints the documented output", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
     await using registry = await startRegistry(await checkoutPackages());
-    const start = {
-      cwd: folder,
-      env: { JSR_URL: registry.url, DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" },
+    const env = {
+      JSR_URL: registry.url,
+      DENO_DIR: `${folder}/cache`,
+      DENO_NO_UPDATE_CHECK: "1",
+      DENO_INSTALL_ROOT: folder,
+      PATH: [`${folder}/bin`, dirname(Deno.execPath()), Deno.env.get("PATH")].join(":"),
     };
-    const creating = block("sh", "deno run --allow-read=certs --allow-write=certs jsr:");
-    const certificates = await runToEnd({ ...start, command: words(creating) });
-    assertEquals(certificates.code, 0, certificates.stderr);
-
-    const scheduling = words(
-      block("sh", "deno run --allow-net --allow-read jsr:@dask/distributed/scheduler"),
-    );
+    const start = { cwd: folder, env };
+    const shell = (line: string): [string, ...string[]] => ["sh", "-c", `exec ${line}`];
+    const [creating = "", scheduling, working = ""] = block("sh", "dask certs").replaceAll(/ *#.*/g, "")
+      .split("\n");
+    for (const line of [block("sh", "deno install"), creating]) {
+      const { code, stderr } = await runToEnd({ ...start, command: shell(line) });
+      assertEquals(code, 0, stderr);
+    }
     await using scheduler = new TestProcess({
       ...start,
-      command: [...scheduling, "--host", "127.0.0.1", "--port", "0"],
+      command: shell(`${scheduling} --host 127.0.0.1 --port 0`),
       name: "scheduler",
     });
     const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/, { deadline: 120 });
 
-    const working = block("sh", "deno run --allow-net --allow-read jsr:@dask/distributed/worker");
-    assertStringIncludes(working, dialled);
-    await using worker = new TestProcess({
-      ...start,
-      command: words(working.replace(dialled, address)),
-      name: "worker",
-    });
+    /** Copies a role's file, with the address at which the test's scheduler listens. */
+    const copy = async (role: string, to: string) => {
+      const text = await Deno.readTextFile(`${folder}/certs/${role}.yaml`);
+      assertStringIncludes(text, WRITTEN_ADDRESS);
+      await Deno.writeTextFile(`${to}/${role}.yaml`, text.replace(WRITTEN_ADDRESS, address));
+    };
+    const other = await Deno.makeTempDir({ dir: folder });
+    await copy("worker", other);
+    await using worker = new TestProcess({ cwd: other, env, command: shell(working), name: "worker" });
     await worker.line(/Registered to:\s+tls:/, { deadline: 120 });
 
+    await copy("client", `${folder}/certs`);
     const program = block("ts", "// main.ts: deno run");
-    assertStringIncludes(program, dialled);
-    await Deno.writeTextFile(`${folder}/main.ts`, program.replace(dialled, address));
+    await Deno.writeTextFile(`${folder}/main.ts`, program);
     const command = /^\/\/ main\.ts: (.*)$/m.exec(program)?.[1] ?? "";
     const { code, stdout, stderr } = await runToEnd({ ...start, command: words(command) });
     const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
@@ -71,8 +77,10 @@ Deno.test("README.md's cluster runs from a registry and an empty cache, and its 
     assertEquals(code, 0, stderr);
     assert(registry.requests.some((path) => path.endsWith("/worker.ts")));
 
-    scheduler.kill("SIGTERM");
-    assertEquals((await scheduler.ended).code, 0, scheduler.stderr);
+    for (const role of [worker, scheduler]) {
+      role.kill("SIGTERM");
+      assertEquals((await role.ended).code, 0, role.stderr);
+    }
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
@@ -135,14 +143,17 @@ Deno.test("README.md's first program runs from a registry and an empty cache", a
   }
 });
 
-Deno.test("The documented command for a git clone runs a program in another folder, and reads only the paths that it allows", async () => {
+Deno.test("README.md's links to a clone keep the project's own imports, and need to read only the clone", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
     const program = block("ts", "// local.ts");
-    await Deno.writeTextFile(`${folder}/main.ts`, program);
-    const [documented = ""] = /^deno run --config CLONE.*$/m.exec(await readPage("platforms.md")) ?? [];
+    await Deno.writeTextFile(`${folder}/local.ts`, program);
+    await Deno.writeTextFile(`${folder}/main.ts`, `import "own";`);
+    const [links = ""] = /"links": \[.*?\]/.exec(readme) ?? [];
     const clone = fileURLToPath(new URL("..", import.meta.url)).replace(/[/\\]$/, "");
-    const command = words(documented.replaceAll("CLONE", clone));
+    const config = `{ "imports": { "own": "./local.ts" }, ${links.replaceAll("CLONE", clone)} }`;
+    await Deno.writeTextFile(`${folder}/deno.json`, config);
+    const command = words(`deno run --allow-net --allow-read=${clone} main.ts`);
     const { code, stdout, stderr } = await runToEnd({ command, cwd: folder });
     const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
     assertEquals([code, stdout], [0, `${printed}\n`], stderr);

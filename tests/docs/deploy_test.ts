@@ -68,26 +68,33 @@ function settingsOf(unit: string): (name: string) => string[] {
 }
 
 Deno.test("the units of docs/deploy/systemd/ start a scheduler and a worker as written", async () => {
-  await using certificates = await Certificates.make();
   await using machine = await Machine.start();
-  let scheduler = "";
+  const credentials = `${machine.cwd}/certs`;
+  await runToEnd({
+    command: [
+      Deno.execPath(),
+      "run",
+      "-A",
+      new URL("../../dask.ts", import.meta.url).href,
+      "certs",
+      credentials,
+    ],
+  });
   const start = async (name: string, ...more: string[]): Promise<TestProcess> => {
     const setting = settingsOf(await read(`systemd/${name}.service`));
     const given = setting("LoadCredential").map((one) => one.split(":")[0]);
-    for (const file of given) await Deno.stat(`${certificates.folder}/${file}`);
-    const [, own = ""] = /SCHEDULER=(\S+)/.exec(setting("Environment").join(" ")) ?? [];
+    for (const file of given) await Deno.stat(`${credentials}/${file}`);
     const [line = ""] = setting("ExecStart");
     const [program, ...args] = line
-      .replaceAll("${CREDENTIALS_DIRECTORY}", certificates.folder)
-      .replaceAll("${SCHEDULER}", own).replaceAll("tls://scheduler.example:8786", scheduler)
+      .replaceAll("${CREDENTIALS_DIRECTORY}", credentials)
       .replaceAll("/var/cache/dask-worker", machine.cwd)
       .split(/\s+/);
     assertEquals(program, "/usr/local/bin/deno");
     return new TestProcess({ command: [Deno.execPath(), ...args, ...more], ...machine, name });
   };
   await using first = await start("dask-scheduler", ...HERE);
-  [, scheduler = ""] = await first.line(/Scheduler at:\s+(tls:\S+)/, { deadline: 120 });
-  await using second = await start("dask-worker");
+  const [, scheduler = ""] = await first.line(/Scheduler at:\s+(tls:\S+)/, { deadline: 120 });
+  await using second = await start("dask-worker", scheduler);
   await second.line(/Registered to:\s+tls:/, { deadline: 120 });
   for (const role of [second, first]) {
     role.kill("SIGTERM");

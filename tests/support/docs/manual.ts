@@ -11,7 +11,7 @@ import { assert } from "@std/assert";
 import { cp } from "node:fs/promises";
 import { readPage } from "../../../tools/manual_pages.ts";
 import { checkoutPackages, startRegistry } from "../registry/registry.ts";
-import { type Block, blocksOf, isSelfContained, Reader } from "./markdown.ts";
+import { type Block, blocksOf, isSelfContained, needsPython, Reader, withOwnDask } from "./markdown.ts";
 
 /** The section of `docs/cluster.md` that starts the cluster which all pages assume. */
 const SET_UP = /^## A secure cluster\n.*?(?=^## )/ms;
@@ -52,7 +52,7 @@ export class ExampleCluster implements AsyncDisposable {
     await Deno.mkdir(`${folder}/cluster`);
     const reader = stack.use(new Reader(`${folder}/cluster`, env));
     const [section = ""] = SET_UP.exec(await readPage("cluster.md")) ?? [];
-    for (const block of blocksOf(section)) await reader.follow(block);
+    for (const block of blocksOf(section)) await reader.follow(withOwnDask(block));
     assert(reader.address !== undefined, "docs/cluster.md did not start a scheduler");
     return new ExampleCluster(folder, env, reader.address, stack.move());
   }
@@ -65,7 +65,8 @@ export class ExampleCluster implements AsyncDisposable {
     const cwd = await Deno.makeTempDir({ dir: this.#folder });
     await cp(`${this.#folder}/cluster`, cwd, { recursive: true });
     await using reader = new Reader(cwd, { ...this.#env, ...env }, this.#address);
-    for (const step of steps) await reader.follow(step);
+    // On a page about Python, `dask` is Python's command.
+    for (const step of needsPython(steps) ? steps : steps.map(withOwnDask)) await reader.follow(step);
   }
 
   /** Stops the cluster and the registry, and removes their files. */

@@ -107,7 +107,7 @@ export class Reader implements AsyncDisposable {
     if (name !== undefined) return void (this.#env[name] = value);
     const python = /^dask (scheduler|worker) /.exec(text)?.[1];
     if (python !== undefined) return await this.#startPythonRole(python, this.#here(text));
-    const role = /^deno run .*@dask\/distributed\/(scheduler|worker)\b/s.exec(text)?.[1];
+    const role = /^deno run .*@dask\/distributed\/(?:dask )?(scheduler|worker)\b/s.exec(text)?.[1];
     if (role !== undefined) return await this.#startRole(role, this.#here(text));
     const here = this.#here(text);
     const command: [string, ...string[]] = text.startsWith("deno run ")
@@ -116,7 +116,9 @@ export class Reader implements AsyncDisposable {
     const { code, stdout, stderr } = await this.#run(command);
     assertEquals(code, 0, `${text}\n${stdout}\n${stderr.slice(-4000)}`);
     this.#printed = stdout;
-    this.#look = /@dask\/distributed\/client (explain|logs|status|story) /.test(text) ? text : undefined;
+    this.#look = /@dask\/distributed\/(?:client|dask) (explain|logs|status|story) /.test(text)
+      ? text
+      : undefined;
   }
 
   /**
@@ -195,6 +197,16 @@ function isAsWanted(printed: string, wanted: string): boolean {
 /** Whether a block is a program that needs no file, command or other block. It has no `// name.ts:` line. */
 export function isSelfContained({ language, text }: Block): boolean {
   return language === "ts" && !FILE_NAME.test(text);
+}
+
+/** Writes out this package's `dask` command in a block, with the least permissions that it needs. */
+export function withOwnDask(block: Block): Block {
+  if (block.language !== "sh") return block;
+  const text = block.text.replace(/^dask (\w+)/, (_, command) => {
+    const permission = command === "certs" ? "--allow-write" : "--allow-net";
+    return `deno run --allow-read ${permission} jsr:@dask/distributed/dask ${command}`;
+  });
+  return { ...block, text };
 }
 
 /** Whether a reader needs Python. */
