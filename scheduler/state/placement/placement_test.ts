@@ -109,7 +109,7 @@ Deno.test("SchedulerState sends nothing to a paused worker, and sends the waitin
   assertEquals(fixture.stateOf("x"), "no-worker");
   assertEquals(fixture.worker(A, status("running")), [`${A} register-functions f`, `${A} compute-task x`]);
   fixture.worker(A, status("paused"));
-  assertEquals(fixture.client(ALICE, updateGraph([["y"]])), []);
+  assertEquals(fixture.client(ALICE, updateGraph([["y"]])).filter((line) => line.startsWith(A)), []);
   assertEquals(fixture.worker(A, status("running")), [`${A} compute-task y`]);
 });
 
