@@ -78,7 +78,7 @@ export const FILE_KINDS: readonly Kind[] = [
   fails(
     "empty key",
     { key: "empty" },
-    /^"tls\w+Key" file ".*" holds no private key: it must contain a private key in PEM format$/,
+    /^"tls\w+Key" file ".*" holds no private key: it must contain a private key in PEM format; it is empty$/,
   ),
   fails(
     "empty CA",
@@ -155,7 +155,7 @@ export const FILE_KINDS: readonly Kind[] = [
   fails(
     "empty revocation list",
     { crl: "empty" },
-    /^"tlsCrlFile" file ".*" holds no revocation list: it must be PEM \("-----BEGIN X509 CRL-----"\) or DER$/,
+    /^"tlsCrlFile" file ".*" holds no revocation list: it must be PEM \("-----BEGIN X509 CRL-----"\) or DER; it is empty$/,
   ),
   fails(
     "missing revocation list",
