@@ -18,7 +18,11 @@ import { type StoryEntry, TRANSITION } from "../../internal/machine/story.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
-import type { ComputeTask, KeepResults } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import {
+  type ComputeTask,
+  inputsOf,
+  type KeepResults,
+} from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { CheckData } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { fromInline, toInline } from "../../protocol/values/payload_kinds.ts";
@@ -177,11 +181,14 @@ export class WorkerDriver {
 
   /** Returns whether a task may fit in memory. If not, reports its failure to the scheduler. */
   admits(task: ComputeTask): boolean { // hot: per task
-    const { memory, state, stream } = this.#parts;
+    const { memory, state, store, stream } = this.#parts;
     const refusal = memory && refusalOf(task, memory.governor.capacity, memory.limit, this.#copiesInputs);
-    if (refusal === undefined || this.#parts.store.has(task.key) || state.executingTask(task.key)) {
-      return true;
-    }
+    if (refusal === undefined || store.has(task.key) || state.executingTask(task.key)) return true;
+    // The scheduler would ignore the failure of a task that it sent ahead of an input.
+    const isAhead = inputsOf(task).some(([key, , holders]) =>
+      !store.has(key) && holders.every((one) => one === state.address)
+    );
+    if (isAhead) return true;
     this.failedRuns++;
     logger.error(refusal.exception_text);
     stream.send(refusal, false);

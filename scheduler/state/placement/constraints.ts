@@ -50,7 +50,7 @@ export function obstacleOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState):
   if (ws.status !== "running") return "status";
   if (!isNamed(m, ts, ws)) return "restrictions";
   if (ts.resources !== null && !hasResources(ws, ts.resources)) return "resources";
-  if (!fitsInMemory(ts, ws) || needsLargerWorker(m, ts, ws)) return "memory";
+  if (!fitsInMemory(ts, ws) || risksRefusal(m, ts, ws)) return "memory";
   if (endangersOthers(m, ts, ws)) return "suspect";
   if (!canFetchInputs(m, ts, ws)) return "unreachable";
   return null;
@@ -76,9 +76,13 @@ export function isNamed(m: SchedulerMachine, ts: TaskState, ws: WorkerState): bo
   return ws.aliases.some((name) => names.has(name) && m.workersByName.get(name)?.has(ws) === true);
 }
 
-/** Whether a worker might refuse a task for lack of memory, while a larger one could run it now or later. */
-function needsLargerWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
-  return mayBeRefused(ts, ws) &&
+/**
+ * Whether a worker might refuse a task for lack of memory, while a larger one could run it now or later. Such
+ * a task is not sent ahead either, because the worker needs the sizes of all inputs to decide.
+ */
+function risksRefusal(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  if (!mayBeRefused(ts, ws)) return false;
+  return ts.waitingOn.size > 0 ||
     ws.pool.workers.some((other) =>
       isLarger(other, ws) && isPossibleWorker(m, ts, other) && canFetchInputs(m, ts, other)
     );

@@ -148,7 +148,7 @@ export class TaskLoop<Large> {
   /** Whether a task has ended since the governor was last asked to collect. */
   #hasEnded = false;
   /** Tasks that have returned, and whose results are on disk until the next turn. */
-  #parked: Parked[] = [];
+  readonly #parked: Parked[] = [];
 
   /** Creates an idle loop, and defines the globals of the stop checks. */
   constructor(parts: TaskLoopParts<Large>) {
@@ -326,7 +326,7 @@ export class TaskLoop<Large> {
     if (this.#justStopped !== undefined) this.#noteRunner();
     this.#justStopped = undefined;
     this.#parts.inputs.noteOtherCode(); // user timers and promises may have run between turns
-    while (this.#parked.length > 0) this.#unpark(this.#parked.shift() as Parked);
+    this.#unparkAll();
     this.#runQueue();
     if (this.#heldMs > 0) return this.#pause();
     this.#isScheduled = false;
@@ -538,6 +538,10 @@ export class TaskLoop<Large> {
     this.#noteRunner();
   }
 
+  #unparkAll(): void {
+    while (this.#parked.length > 0) this.#unpark(this.#parked.shift() as Parked);
+  }
+
   #unpark({ job, ended, typename, result }: Parked): void {
     using parked = result;
     const { governor } = this.#parts;
@@ -625,6 +629,7 @@ export class TaskLoop<Large> {
     // Deferred, so that the running task's outcome is reported first.
     setImmediate(() => {
       try {
+        this.#unparkAll();
         this.flush();
       } finally {
         this.#parts.post({ op: "unusable", reason, functionHash });
