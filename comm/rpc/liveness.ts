@@ -140,6 +140,13 @@ export class LivenessMonitor {
     return () => this.#forget(watched);
   }
 
+  /** Whether the peer at `address` is silent, and this monitor is still waiting for it, for a limited time. */
+  isWaitingFor(address: Address): boolean {
+    return this.#watched.values().some(({ link, steps, seemsBusy }) =>
+      (seemsBusy || steps >= PROBE_AFTER) && link.address === address && link.timeoutFactor() < Infinity
+    );
+  }
+
   #forget(watched: Watched): void {
     if (!this.#watched.delete(watched)) return;
     watched.endRound();

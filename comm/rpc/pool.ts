@@ -17,6 +17,7 @@ import type { Comm } from "../core/comm.ts";
 import type { ConnectOptions } from "../core/connect.ts";
 import { type Platform, systemPlatform } from "../core/injected_dependencies.ts";
 import { CommClosed } from "../core/errors.ts";
+import { wasIgnored } from "../core/retry.ts";
 import { type Throttle, Throttles } from "./adaptive_concurrency.ts";
 import { CANCEL_REQUEST, isWait, mayCancel } from "./cancel_request.ts";
 import { LivenessMonitor, SCHEDULER_TIMEOUT_FACTOR } from "./liveness.ts";
@@ -446,7 +447,9 @@ export class ConnectionPool implements AsyncDisposable {
     const dial = this.#dials.begin(address);
     try {
       const given = AbortSignal.any([ended, dial.signal, ...signal === undefined ? [] : [signal]]);
-      const comm = await this.#connect(address, given, limits);
+      const comm = address === this.#options.scheduler && limits === undefined
+        ? await this.#connectToScheduler(address, given)
+        : await this.#connect(address, given, limits);
       dial.succeeded();
       if (ended.aborted) {
         comm.abort();
@@ -468,6 +471,22 @@ export class ConnectionPool implements AsyncDisposable {
     } finally {
       dial.end();
       this.#changed();
+    }
+  }
+
+  /**
+   * Connects to the scheduler. If it is stopped, a request that needs a new connection waits as long as the
+   * requests that already have one, and not only for the connect timeout.
+   */
+  async #connectToScheduler(address: Address, signal: AbortSignal): Promise<Comm> {
+    for (;;) {
+      // Ask before the attempt too: one that began in a full listen backlog can time out after the resumption.
+      const wasStopped = this.liveness.isWaitingFor(address);
+      try {
+        return await this.#connect(address, signal);
+      } catch (error) {
+        if (!wasIgnored(error) || !(wasStopped || this.liveness.isWaitingFor(address))) throw error;
+      }
     }
   }
 

@@ -63,6 +63,17 @@ Deno.test("Semaphores expires leases that are not renewed, so that a dead holder
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
 });
 
+Deno.test("Semaphores keeps a Python client's lease, whose renewals a stopped scheduler could not read", () => {
+  const fixture = new ExtensionFixture();
+  fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
+  fixture.ask("semaphore_acquire", { name: "s", lease_id: "holder", timeout: null });
+  const next = fixture.ask("semaphore_acquire", { name: "s", lease_id: "rival", timeout: null });
+  fixture.pass(300); // the timer fires before the waiting renewals are read
+  assertEquals(fixture.answers.has(next), false);
+  fixture.pass(30);
+  assertEquals(fixture.answers.get(next), true, "the holder has not renewed its lease after all");
+});
+
 Deno.test("MultiLocks acquires the requested number of locks together, and leaves the others free", () => {
   const fixture = new ExtensionFixture();
   const acquire = (id: string, locks: string[], count = locks.length, timeout: number | null = null) =>

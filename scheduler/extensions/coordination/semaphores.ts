@@ -25,6 +25,9 @@ import { checkOwner, ownerOf, shown, wait } from "./request_helpers.ts";
  */
 const MISSED_RENEWALS_MAX = 3;
 
+/** If an expiry is handled this many seconds late, the scheduler was stopped, and could read no renewals. */
+const LATE_SECONDS = 1;
+
 /** Maximum number of semaphores in metrics. Users may create a lock per file, and each has six metrics. */
 const METRICS_MAX = 1000;
 
@@ -316,10 +319,18 @@ function clientOf(m: SchedulerMachine, id: string): ClientState | undefined {
   return name === undefined ? undefined : m.clients.get(name);
 }
 
-/** Extends a lease if its client may be too busy to renew it, or may reconnect. Returns whether it did. */
+/**
+ * Extends a lease if its client may be too busy to renew it, or may reconnect. A Python client's lease has no
+ * owner, and is extended only if a renewal may still be unread. Returns whether the lease was extended.
+ */
 function extendLease(m: SchedulerMachine, lease: Lease): boolean {
   const { owner } = lease;
-  if (owner === undefined || owner.hasLeft) return false;
+  if (owner === undefined) {
+    if (m.now <= expiryOf(lease) + LATE_SECONDS) return false;
+    lease.since = m.now;
+    return true;
+  }
+  if (owner.hasLeft) return false;
   if (owner.reconnectDeadline !== null) {
     // The client is disconnected, so count the last lease period from the time its connection broke.
     lease.since = owner.disconnectedAt;
