@@ -11,7 +11,7 @@ const CODE =
   /(?:DistributedError\(|super\(|marked\([^;]*?,|\bcode(?:: string)? ?[:=]|CODE =)\s*"([A-Z_]{4,})"/g;
 
 /** Codes of Node that the package imitates internally. Programs don't see them. */
-const INTERNAL = ["ECONNRESET", "ERR_ACCESS_DENIED"];
+const INTERNAL = ["ECONNRESET", "EMFILE", "ERR_ACCESS_DENIED"];
 
 const rows = (await readPage("errors.md")).split("\n").filter((line) => line.startsWith("| `"));
 
