@@ -139,7 +139,7 @@ export function wasUnanswered(error: unknown): boolean {
   return error === undefined || (error instanceof NoAnswer && !error.isConnected);
 }
 
-/** Whether {@linkcode withRetries} failed because the peer's process never responded, as if it were stopped. */
+/** Whether {@linkcode withRetries} failed because the peer never responded, as if it were stopped. */
 export function wasIgnored(error: unknown): boolean {
   return error instanceof CommTimeoutError && error.cause instanceof NoAnswer;
 }

@@ -140,7 +140,7 @@ export class LivenessMonitor {
     return () => this.#forget(watched);
   }
 
-  /** Whether the peer at `address` is silent, and this monitor is still waiting for it, for a limited time. */
+  /** Whether the peer at `address` is silent, and a time limit on its silence is still running. */
   isWaitingFor(address: Address): boolean {
     return this.#watched.values().some(({ link, steps, seemsBusy }) =>
       (seemsBusy || steps >= PROBE_AFTER) && link.address === address && link.timeoutFactor() < Infinity

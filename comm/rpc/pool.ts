@@ -480,7 +480,7 @@ export class ConnectionPool implements AsyncDisposable {
    */
   async #connectToScheduler(address: Address, signal: AbortSignal): Promise<Comm> {
     for (;;) {
-      // Ask before the attempt too: one that began in a full listen backlog can time out after the resumption.
+      // An attempt that met a full listen backlog can time out just after the scheduler has resumed.
       const wasStopped = this.liveness.isWaitingFor(address);
       try {
         return await this.#connect(address, signal);

@@ -63,7 +63,7 @@ Deno.test("Semaphores expires leases that are not renewed, so that a dead holder
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
 });
 
-Deno.test("Semaphores keeps a Python client's lease, whose renewals a stopped scheduler could not read", () => {
+Deno.test("Semaphores keeps a Python client's lease while the scheduler is stopped", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
   fixture.ask("semaphore_acquire", { name: "s", lease_id: "holder", timeout: null });
