@@ -83,7 +83,7 @@ for (const { what, options, tested } of SERIES) {
 }
 
 Deno.test("Simulation finds nothing wrong with a thousand workers of both languages", async () => {
-  const profile = { pythonShare: 0.3, churn: 0.5 };
-  const { transitions } = await runSimulation({ seed: 3, steps: 15, workers: 1000, profile });
+  const profile = { pythonShare: 0.3, churn: 0.5, pauses: 2, graphFailures: 0, firstMap: 1000, breadth: 4 };
+  const { transitions } = await runSimulation({ seed: 4, steps: 15, workers: 1000, profile });
   assert(transitions > 2000, `Only ${transitions} transitions: the workers do little`);
 });

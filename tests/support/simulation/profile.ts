@@ -59,6 +59,8 @@ export interface Profile {
   readonly breadth: number;
   /** Share of results that are so large that the scheduler avoids to copy them. They make a run slow. */
   readonly largeShare: number;
+  /** Number of tasks that are submitted before the first fault, so that every seed has that much work. */
+  readonly firstMap: number;
 }
 
 /**
@@ -114,6 +116,7 @@ function profileByLot(random: Random): Profile {
     breadth: random.pick([1, 1, 4]),
     manyInputs: random.pick([1, 2, 4, 32]),
     largeShare: 0,
+    firstMap: 0,
   };
 }
 

@@ -219,7 +219,7 @@ export class Simulation {
     await this.#scheduler.start();
     const count = this.#size ?? 2 + world.random.below(2);
     for (let i = 0; i < count; i++) this.#addWorker(i % HOSTS, Math.floor(i / HOSTS));
-    this.#addProgram();
+    await this.#submitFirstMap(this.#addProgram());
     for (let step = 0; step < this.#steps; step++) {
       await this.#waits.pass(world.random.chance(0.3) ? 0 : world.delay(0.01));
       this.#act();
@@ -245,6 +245,15 @@ export class Simulation {
       this.#workers.values().every(({ state }) => state.transferIncomingCount === 0)
     );
     await this.#waits.untilCalm(() => checkNothingIsLeft(this.#cluster()));
+  }
+
+  /** Gives the workers the profile's `firstMap`, if it has one. */
+  async #submitFirstMap(program: Program): Promise<void> {
+    const { catalogue, profile } = this.#setting;
+    if (profile.firstMap === 0) return;
+    await this.#waits.pass(0); // lets the roles schedule their first events
+    await this.#waits.until(() => this.#isSettled());
+    program.submit(catalogue.makeMap(profile.firstMap), {}, 1);
   }
 
   /** While tasks that do not end, and that nobody gives up, leave a single thread free, all others do end. */
@@ -318,7 +327,7 @@ export class Simulation {
   }
 
   #describePending(): string {
-    const starting = [...this.#workers.values()].filter((worker) => !worker.isRunning);
+    const starting = [...this.#workers.values()].filter((worker) => !this.#isMember(worker));
     const others = [
       ...this.#programs.filter((program) => !program.isOpen).map(({ role }) =>
         `${role.name} is not connected`
@@ -329,6 +338,14 @@ export class Simulation {
     return [describePending(this.#scheduler, this.#programs), ...others].filter(Boolean).join("; ");
   }
 
+  /**
+   * Whether a worker is neither starting nor leaving. A retired worker runs until its next heartbeat, which
+   * takes several seconds in a large cluster.
+   */
+  #isMember({ isRunning, address }: WorkerMember): boolean {
+    return isRunning && this.#scheduler.machine.workers.has(address);
+  }
+
   #isSettled(): boolean {
     for (const program of this.#programs) {
       program.checkConnected();
@@ -337,7 +354,7 @@ export class Simulation {
         if (!state.ended && !program.isDoubtful(state.key)) return false;
       }
     }
-    for (const worker of this.#workers.values()) if (!worker.isRunning) return false;
+    for (const worker of this.#workers.values()) if (!this.#isMember(worker)) return false;
     return this.#leaving.every((program) => program.isGone);
   }
 

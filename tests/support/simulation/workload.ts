@@ -222,6 +222,11 @@ export class Catalogue {
     return graph;
   }
 
+  /** Returns `size` tasks without inputs. */
+  makeMap(size: number): Definition[] {
+    return Array.from({ length: size }, () => this.#add("map", []));
+  }
+
   /** A task that takes nothing and ends after so many seconds, if ever. */
   makeEndless(seconds: number): Definition {
     const random = this.#random;
