@@ -41,3 +41,17 @@ Deno.test("ConnectionPool.call cancels an aborted wait on the server, and keeps 
 Deno.test("ConnectionPool.call closes the connection of an aborted wait if the peer can't cancel", async () => {
   assertEquals(await connectionsForThreeAborts({ javascript: { protocol: 1, wire: WIRE_VERSION } }), 3);
 });
+
+Deno.test("ConnectionPool.call finishes the dial of an aborted wait, for the caller's next attempt", async () => {
+  const sides = await sidesOf("tls");
+  await using server = new Server({ name: "Peer", operations: serve({ hold: HOLD }, { hold: () => null }) });
+  const { contactAddress } = await server.listen(SCHEMES.tls, sides.server);
+  await using pool = new ConnectionPool(sides.client);
+  const abort = new AbortController();
+  const waiting = pool.call(contactAddress, HOLD, {}, abort.signal);
+  assertEquals([pool.open, pool.openComms.length], [1, 0], "the dial has begun");
+  abort.abort(new RangeError("enough"));
+  await assertRejects(() => waiting, RangeError, "enough");
+  await pollUntil(() => pool.active === 0);
+  assertEquals(pool.openComms.length, 1);
+});
