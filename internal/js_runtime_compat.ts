@@ -183,7 +183,8 @@ const DENO: Runtime = {
     return { isFile, isDirectory, size, stamp: `${mtime?.getTime()} ${size} ${ino} ${dev}` };
   },
   lookSync: (path) => Deno.statSync(path),
-  compile: (text) => modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true }),
+  // Deno has these options, but `@types/node` 26, which a program's npm packages may bring, lacks them.
+  compile: (text) => modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true } as object),
   connect: ({ hostname, port }, signal) =>
     Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),
   mayStartThreads: () => true,
