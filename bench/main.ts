@@ -15,6 +15,7 @@ export const BENCHMARKS = {
     "bench/peers.ts",
     "Small tasks, compared with Dask, Ray, HyperQueue, BullMQ and a thread pool",
   ),
+  jobs: program("bench/jobs/main.ts", "The thumbnails and the sweep of examples/, compared with piscina"),
   graphs: program("bench/graphs/main.ts", "Task graphs of many shapes, compared with Dask"),
   idioms: program("bench/idioms/main.ts", "Concurrent calls, locks, tables and spilling, compared with Dask"),
   network: program("bench/network/main.ts", "A client with high latency to its cluster, compared with Dask"),

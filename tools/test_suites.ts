@@ -33,6 +33,7 @@ export const PROGRAM_SUITES = {
   compat: program("tools/compat.ts", "Names, flags, routes, clients and workers of earlier versions"),
   conformance: program("tools/conformance.ts", "Dask's own tests, on this scheduler"),
   interop: program("tools/interop.ts", "Mixed clusters with Python's distributed"),
+  jobs: program("tools/jobs.ts", "The programs in examples/: embeddings, thumbnails, a sweep and a crawl"),
   matrix: program("tests/support/matrix/run.ts", "Every kind of certificate with every kind of peer"),
   ruff: program("tools/lint_python.ts", "Lint of all Python files"),
   runtimes: program("tools/runtimes.ts", "Clients on Node and Bun"),
@@ -47,6 +48,7 @@ export const PROGRAM_FOLDERS = {
   browser: "tests/browser",
   compat: "tests/compat",
   interop: "tests/interop",
+  jobs: "tests/jobs",
   runtimes: "tests/runtimes",
 } as const;
 

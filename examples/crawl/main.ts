@@ -1,0 +1,51 @@
+// Follows the links of a site from a start page, at no more than 20 requests a second, and prints the titles.
+//
+//   deno run --allow-net --allow-read examples/crawl/main.ts http://localhost:8000/
+
+import { asCompleted, currentTask, LocalCluster } from "jsr:@dask/distributed";
+
+const MAX_PAGES = 1000;
+
+async function fetchPage(url: string): Promise<{ url: string; title: string; links: string[] }> {
+  const response = await fetch(url, { signal: currentTask().signal });
+  const html = await response.text();
+  // Throwing makes the cluster retry, which helps only if the problem is temporary.
+  if (response.status === 429 || response.status >= 500) throw new Error(`${url} HTTP ${response.status}`);
+  if (!response.ok) return { url, title: `HTTP ${response.status}`, links: [] };
+  // Regular expressions keep the example short. Real pages need an HTML parser.
+  const title = /<title>(.*?)<\/title>/i.exec(html)?.[1] ?? "";
+  const links = Array.from(html.matchAll(/<a [^>]*href="([^"#]+)/gi))
+    .flatMap(([, href = ""]) => URL.parse(href, response.url)?.href ?? []);
+  return { url, title, links };
+}
+
+if (Deno.args[0] === undefined) throw new Error("Usage: main.ts URL");
+const start = new URL(Deno.args[0]);
+
+// These tasks mostly wait, so each thread runs several.
+await using cluster = await LocalCluster.start({ tasksPerThread: 10 });
+await using client = await cluster.connectClient();
+const polite = client.with({
+  rate: "20/s",
+  concurrency: 10,
+  retries: { times: 3, delay: "200ms" },
+  timeout: "30s",
+  pure: false,
+});
+
+const seen = new Set([start.href]);
+const pages = asCompleted([polite.submit(fetchPage, start.href)]);
+for await (const future of pages) {
+  const error = await future.exception();
+  if (error !== undefined) {
+    console.log(`failed: ${error.message}`);
+    continue;
+  }
+  const { url, title, links } = await future.result();
+  console.log(`${url} ${title}`);
+  for (const link of links) {
+    if (new URL(link).origin !== start.origin || seen.has(link) || seen.size >= MAX_PAGES) continue;
+    seen.add(link);
+    pages.add(polite.submit(fetchPage, link));
+  }
+}
