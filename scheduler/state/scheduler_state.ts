@@ -32,6 +32,7 @@ import { drainedWorkers, finishRetirement, retirementDeadline, workersToRetire }
 import type { RetireOptions } from "./model/retirement.ts";
 import { removeSilent, silenceDeadline, silentWorkers } from "./handlers/worker_ttl.ts";
 import { type SchedulerSnapshot, snapshot } from "./views/snapshot.ts";
+import { isolationDeadline } from "./placement/suspects.ts";
 import { stealTasks } from "./stealing/stealing.ts";
 import { warnOfStalls } from "./handlers/stall_warnings.ts";
 import { unrunnableByReason } from "./model/unrunnable_tasks.ts";
@@ -82,6 +83,7 @@ export class SchedulerState {
     for (const cs of expiredClients(m, now)) this.#settle(expireClient(m, cs, now));
     if (now >= m.pauses.deadline) this.#settle(startDueRetries(m, now));
     if (now >= m.limiters.deadline) this.#settle(m.begin(`limit-${now}`, now));
+    if (now >= isolationDeadline(m)) this.#settle(m.begin(`isolation-${now}`, now));
     answerWaits(m, now);
     this.#tickExtensions(now);
     stealTasks(m, now);
@@ -122,6 +124,7 @@ export class SchedulerState {
       m.away.deadline,
       m.pauses.deadline,
       m.limiters.deadline,
+      isolationDeadline(m),
       m.requests.deadline,
       m.extensions.deadline,
       idleDeadline(m),

@@ -42,6 +42,7 @@ function setBack(m: SchedulerMachine, seconds: number): void {
     for (const order of ws.freeing.values()) order.time -= seconds;
   }
   for (const cs of m.clients.values()) cs.lastSeen -= seconds;
+  for (const { isolation } of m.pools) isolation.setBack(seconds);
   m.reach.setBack(seconds);
   m.requests.setBack(seconds);
   m.pauses.setBack(seconds);

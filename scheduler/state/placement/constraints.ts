@@ -120,7 +120,7 @@ function endangersOthers(m: SchedulerMachine, ts: TaskState, ws: WorkerState): b
   if (ws.pool.isolation.isIsolated(ws)) return true;
   if (ts.waitingOn.size > 0) return ts.suspicious > 0 || ts.waitingOn.list.some((dts) => dts.suspicious > 0);
   if (ts.suspicious === 0) return false;
-  if (mustRunAlone(m, ts)) return ws.busy > 0;
+  if (mustRunAlone(m, ts)) return ws.busy > 0 && !ws.pool.isolation.isOverdue(ts, m.now);
   return isRootish(ts) && ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads);
 }
 

@@ -67,3 +67,27 @@ Deno.test("SchedulerState lets other tasks run next to a suspect that has secede
   fixture.worker(B, { op: "long-running", key: "x" as Key, run_id, compute_duration: 1, stimulus_id: "s" });
   assertEquals(fixture.stateOf("y"), "processing");
 });
+
+Deno.test("SchedulerState lets no long task keep a suspect, or the queue behind it, waiting", () => {
+  for (const count of [1, 40]) { // a single task is not queued
+    const fixture = new SchedulerFixture({ allowedFailures: 1, workerTtl: Infinity });
+    fixture.addWorker(B, 4);
+    fixture.client(ALICE, updateGraph([["long"]]));
+    fixture.addWorker(A, 4);
+    const rows = Array.from({ length: count }, (_, i): GraphRowSpec => [`x-${i}`]);
+    fixture.client(ALICE, updateGraph(rows));
+    fixture.removeWorker(A);
+    const finishShortTasks = () => {
+      const running = () => rows.map(([key]) => key).filter((key) => fixture.stateOf(key) === "processing");
+      for (let [key] = running(); key !== undefined; [key] = running()) {
+        const suspects = running().filter((key) => fixture.state.tasks.get(key as Key)?.suspicious === 1);
+        assert(suspects.length <= 1, "Two suspects share a worker");
+        fixture.finish(key);
+      }
+      return rows.every(([key]) => fixture.stateOf(key) === "memory");
+    };
+    assertEquals(finishShortTasks(), false);
+    fixture.advance(60);
+    assertEquals([finishShortTasks(), fixture.stateOf("long")], [true, "processing"]);
+  }
+});

@@ -20,7 +20,7 @@ import { addReplica, addToProcessing, exitProcessing, noteProgress } from "../di
 import { inMemoryReport, reportToWanters, sendTask } from "../dispatch/task_messages.ts";
 import { runsBefore, secondsBetween, State, type TaskState, tickOf } from "../model/task_state.ts";
 import { bytesOn } from "../placement/memory_fit.ts";
-import { noteHeldBack, noteIsolated } from "../placement/suspects.ts";
+import { noteIsolated, noteUnplaced } from "../placement/suspects.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
 import { holdBack, isHeldBack } from "./hold_back.ts";
@@ -51,7 +51,7 @@ export function waitingQueued(m: SchedulerMachine, ts: TaskState): void {
   ts.setState(State.QUEUED);
   const { queued, workers } = poolOf(ts);
   queued.push(ts);
-  noteHeldBack(m, ts);
+  noteUnplaced(m, ts);
   if (workers.length === 0) m.stranded.hasChanged = true;
 }
 
@@ -61,7 +61,7 @@ export function waitingNoWorker(m: SchedulerMachine, ts: TaskState): void {
   ts.setState(State.NO_WORKER);
   m.stranded.hasChanged = true;
   poolOf(ts).unrunnable.add(ts);
-  noteHeldBack(m, ts);
+  noteUnplaced(m, ts);
 }
 
 /** Sends a queued task if a worker has room. */
@@ -79,7 +79,7 @@ export function noWorkerProcessing(m: SchedulerMachine, ts: TaskState): void {
   if (holdBack(m, ts)) return;
   if (failsForSize(m, ts) || takesDetour(m, ts)) return;
   const ws = decideWorkerNonRootish(m, ts);
-  if (ws === null) return noteHeldBack(m, ts);
+  if (ws === null) return noteUnplaced(m, ts);
   assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
   place(m, ts, ws);
 }

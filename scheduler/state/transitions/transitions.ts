@@ -14,7 +14,7 @@ import { TransitionTable } from "../../../internal/machine/transition_table.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { mayOvertake } from "../placement/root_tasks.ts";
-import { placeHeldBack } from "../placement/suspects.ts";
+import { placeSuspects } from "../placement/suspects.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { State, STATE_NAMES, stateName, type TaskState } from "../model/task_state.ts";
 import {
@@ -139,7 +139,7 @@ export function runTransitions(m: SchedulerMachine): void {
 /** Sends queued tasks to workers while a worker has room, the most urgent first. */
 export function fillSlots(m: SchedulerMachine): void {
   for (const pool of m.pools) {
-    placeHeldBack(m, pool, runTransitions);
+    placeSuspects(m, pool, runTransitions);
     fillPool(m, pool);
     if (pool.owingTurns.length > 0) pool.owingTurns.length = 0;
   }
