@@ -1,4 +1,4 @@
-import { assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { assertEquals, assertMatch, assertNotMatch, assertThrows } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { captureLog } from "../../tests/support/logs.ts";
@@ -6,7 +6,7 @@ import { ineffectiveSettings } from "./unknown_settings.ts";
 import { Config, type ConfigLayer } from "./config.ts";
 import { DEFAULTS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
-import { configBy, freshConfig, loadConfig, recipeOf, reloadConfig } from "./load.ts";
+import { configBy, configOf, freshConfig, loadConfig, recipeOf, reloadConfig } from "./load.ts";
 import { leaves } from "./settings_tree.ts";
 import { taskClientConfig, taskClientSettings } from "./task_client_settings.ts";
 
@@ -570,4 +570,12 @@ Deno.test("taskClientSettings passes the settings of clients through JSON, and n
   assertEquals(sent.includes("secret"), false);
   const config = taskClientConfig(JSON.parse(sent));
   assertEquals([config.seconds(lease), config.get("distributed.comm.timeouts.connect")], [4, Infinity]);
+});
+
+Deno.test("An error about a configuration file does not quote the private key in it", () => {
+  const text = "distributed:\n  comm:\n    tls:\n      client:\n        key: |\n          BEGIN\n\tSECRET\n";
+  using files = new Files({ "client.yaml": text });
+  const malformed = assertThrows(() => configOf(files.path("client.yaml")), ConfigError, "at line 7");
+  const notPath = assertThrows(() => configOf(text), ConfigError, "path of a file, not its contents");
+  for (const error of [malformed, notPath]) assertNotMatch(Deno.inspect(error), /SECRET/);
 });

@@ -52,16 +52,17 @@ function parse(path: string, text: string): unknown {
       (line) => logger.warning(line),
     );
     return value;
-  } catch (cause) {
-    const [why = ""] = messageOf(cause).split("\n", 1);
+  } catch (error) {
+    // Keep only the first line, and no cause: the parser quotes the file, which may contain a private key.
+    const [why = ""] = messageOf(error).split("\n", 1);
     const at = text.split("\n").findIndex((line) => line.includes("\u00a0"));
     const hint = at < 0 ? "" : `. Line ${at + 1} has a no-break space, which YAML does not treat as a space`;
-    throw malformed(path, `${why}${hint}`, { cause });
+    throw malformed(path, `${why}${hint}`);
   }
 }
 
-function malformed(path: string, why: string, options?: ErrorOptions): ConfigError {
-  return new ConfigError(`Configuration "${path}" is malformed: ${why}`, options);
+function malformed(path: string, why: string): ConfigError {
+  return new ConfigError(`Configuration "${path}" is malformed: ${why}`);
 }
 
 /** Paths of the settings that accept true or false, including those whose default is not a boolean. */

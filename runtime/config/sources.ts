@@ -101,6 +101,10 @@ export function places(env: ConfigEnvironment): string[] {
  * now unreadable.
  */
 export function readPlace(place: string, isNamed = false, before?: Found): Found {
+  // The errors below quote the path, but the contents of a file may include a private key.
+  if (isNamed && place.includes("\n")) {
+    throw new ConfigError("Cannot read configuration: give the path of a file, not its contents");
+  }
   if (!mayRead(place)) {
     const flag = `${runtime.readFlag}=${place}`;
     if (isNamed) throw new ConfigError(`Cannot read configuration "${place}": add ${flag}`);
