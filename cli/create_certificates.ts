@@ -32,7 +32,7 @@ import {
   valueFrom,
   wholeNumber,
 } from "./flags.ts";
-import { roleConfigText, withCredentials } from "./role_config_file.ts";
+import { isRoleConfig, roleConfigText, withCredentials } from "./role_config_file.ts";
 import { printText, VERSION } from "./run_as_process.ts";
 
 const ROLES = ["scheduler", "worker", "client"] as const;
@@ -93,8 +93,20 @@ export async function createCertificates(args: readonly string[]): Promise<undef
   }
   const pairs = flags.on["shared"] === true ? SHARED : PER_ROLE;
   const files = await makeFiles(flags.text["name"] ?? "dask", days, pairs, address);
-  await writeFiles(folder, files, force);
-  printText(summary(folder, days, address));
+  const foreign = await foreignConfigs(folder);
+  const written = files.filter(({ name }) => !foreign.some((role) => name === `${role}.yaml`));
+  await writeFiles(folder, written, force);
+  printText(summary(folder, { days, address, pairs, foreign }));
+}
+
+/** Returns the roles whose `.yaml` in `folder` is some other file of the user, such as a Kubernetes manifest. */
+async function foreignConfigs(folder: string): Promise<Role[]> {
+  const foreign: Role[] = [];
+  for (const role of ROLES) {
+    const file = path(folder)(`${role}.yaml`);
+    if (await exists(file) && !isRoleConfig(decodeTextFile(await Deno.readFile(file)))) foreign.push(role);
+  }
+  return foreign;
 }
 
 /** Completes a host, with or without a scheme and a port, to the address of a scheduler. */
@@ -255,7 +267,7 @@ async function configOfPair(folder: string, { name, role }: WantedPair, pair: Pa
   const model = at(`${await exists(at(`${name}.yaml`)) ? name : role}.yaml`);
   if (!await exists(model)) return [];
   const read = async (file: string) => decodeTextFile(await Deno.readFile(file));
-  const text = withCredentials(await read(model), { "ca-file": await read(at("ca.pem")), ...pair });
+  const text = withCredentials(await read(model), role, { "ca-file": await read(at("ca.pem")), ...pair });
   return text === undefined ? [] : [{ name: `${name}.yaml`, text, isSecret: true }];
 }
 
@@ -270,8 +282,14 @@ function pairSummary(
   const config = names.includes(`${name}.yaml`) ? `  --config ${at(`${name}.yaml`)}\nor\n` : "";
   return `Made ${names.join(", ")} in ${folder}, for a ${role}, until ${validTo.toISOString()}.
 
-${config}  --tls-ca-file ${at("ca.pem")} --tls-cert ${at(`${name}.pem`)} --tls-key ${at(`${name}.key`)}
+${config}  ${tlsFlags(folder, name)}
 `;
+}
+
+/** Returns the flags that give a role the pair `name`. */
+function tlsFlags(folder: string, name: string): string {
+  const at = (file: string) => shellWord(path(folder)(file));
+  return `--tls-ca-file ${at("ca.pem")} --tls-cert ${at(`${name}.pem`)} --tls-key ${at(`${name}.key`)}`;
 }
 
 function path(folder: string): (name: string) => string {
@@ -316,9 +334,31 @@ async function exists(path: string): Promise<boolean> {
   }
 }
 
+/** What was made for a new CA. */
+interface Made {
+  readonly days: number;
+  readonly address: string;
+  readonly pairs: Pairs;
+  /** The roles that got no configuration file. */
+  readonly foreign: readonly Role[];
+}
+
 /** Returns what a new CA's files are for, and the commands that start the cluster. */
-function summary(folder: string, days: number, address: string): string {
-  const file = (role: Role) => path(folder)(`${role}.yaml`);
+function summary(folder: string, { days, address, pairs, foreign }: Made): string {
+  const at = path(folder);
+  const flagsOf = (role: Role) =>
+    foreign.includes(role)
+      ? `${role === "worker" ? `${shellWord(address)} ` : ""}${tlsFlags(folder, pairs[role])}`
+      : `--config ${shellWord(at(`${role}.yaml`))}`;
+  const security = {
+    tlsCaFile: at("ca.pem"),
+    tlsClientCert: at(`${pairs.client}.pem`),
+    tlsClientKey: at(`${pairs.client}.key`),
+  };
+  const connect = foreign.includes("client")
+    ? `${JSON.stringify(address)}, { security: ${JSON.stringify(security)} }`
+    : `undefined, { config: ${JSON.stringify(at("client.yaml"))} }`;
+  const kept = foreign.map((role) => `${role}.yaml was not written by this command, and is left as it is.\n`);
   const { host, port } = addressHostPort(address);
   const portFlag = port === DEFAULT_PORT ? "" : ` --port ${port}`;
   const machines = host === LOOPBACK
@@ -328,14 +368,14 @@ function summary(folder: string, days: number, address: string): string {
     days * CA_LIFETIMES
   } days.
 Each role's .yaml file has all that the role needs to reach ${address}, including its secret key.
-${machines}
+${kept.join("")}${machines}
 ca.key signs more certificates: keep it off the machines of the cluster.
 
-  ${commandLine("scheduler")} --config ${shellWord(file("scheduler"))}${portFlag}
-  ${commandLine("worker")} --config ${shellWord(file("worker"))}
+  ${commandLine("scheduler")} ${flagsOf("scheduler")}${portFlag}
+  ${commandLine("worker")} ${flagsOf("worker")}
 
 In a program:
 
-  await using client = await Client.connect(undefined, { config: ${JSON.stringify(file("client"))} });
+  await using client = await Client.connect(${connect});
 `;
 }

@@ -29,9 +29,17 @@ const RULES = `      authorization: # who may do what; Python's Dask ignores it
           - { ou: client, role: client, access: administer } # or submit, or observe
 `;
 
+/** The start of every role's file. */
+const HEADER = "# Dask configuration of a ";
+
+/** Whether `text` is that of a role's file, which the user may have edited. */
+export function isRoleConfig(text: string): boolean {
+  return text.includes(HEADER);
+}
+
 /** Returns the YAML of a role's file. */
 export function roleConfigText({ role, address, credentials, hasRules }: RoleConfig): string {
-  return `# Dask configuration of a ${role}. Keep it secret: it contains a private key.
+  return `${HEADER}${role}. Keep it secret: it contains a private key.
 scheduler-address: ${JSON.stringify(address)}
 distributed:
   comm:
@@ -42,14 +50,18 @@ ${block("        ", "cert", credentials)}${block("        ", "key", credentials)
 }
 
 /**
- * Replaces the credentials in a role's file, and keeps everything that the user has added to it, such as
- * revocations. Returns undefined unless the file has exactly one PEM block for each of the three settings.
+ * Replaces the CA and the credentials of `role` in a role's file. It keeps everything that the user has added,
+ * such as revocations, or a client certificate for a worker's tasks. Returns undefined unless the file has
+ * exactly one PEM block for each of the three settings.
  */
-export function withCredentials(text: string, credentials: Credentials): string | undefined {
+export function withCredentials(text: string, role: TlsRole, credentials: Credentials): string | undefined {
   const found: string[] = [];
+  let section = "";
   const replaced = text.replaceAll("\r\n", "\n").replace(
-    /^( +)(ca-file|cert|key): \|\n(?:\1 +.*(?:\n|$))+/gm,
-    (_, indent: string, name: keyof Credentials) => {
+    /^ +(scheduler|worker|client):|^( +)(ca-file|cert|key): \|\n(?:\2 +.*(?:\n|$))+/gm,
+    (match, heading: string | undefined, indent: string, name: keyof Credentials) => {
+      section = heading ?? section;
+      if (heading !== undefined || (name !== "ca-file" && section !== role)) return match;
       found.push(name);
       return block(indent, name, credentials);
     },

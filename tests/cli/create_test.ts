@@ -121,11 +121,15 @@ Deno.test("security/create --pair renews the credentials in a role's file, and k
   await inFolder(async (folder) => {
     await create(folder, folder);
     const file = `${folder}/worker.yaml`;
-    const edited = `${await Deno.readTextFile(file)}      ciphers: ECDHE+AESGCM\n`;
+    const forTasks = /^ +client:\n[^]*END PRIVATE KEY-+\n/m.exec(
+      await Deno.readTextFile(`${folder}/client.yaml`),
+    );
+    const edited = `${await Deno.readTextFile(file)}      ciphers: ECDHE+AESGCM\n${forTasks}`;
     await Deno.writeTextFile(file, `\ufeff${edited.replaceAll("\n", "\r\n")}`);
     await create(folder, folder, "--pair", "worker", "--force");
     assertEquals(setting(file, "worker.key"), await Deno.readTextFile(`${folder}/worker.key`));
     assertEquals(setting(file, "ciphers"), "ECDHE+AESGCM");
+    assertEquals(setting(file, "client.key"), await Deno.readTextFile(`${folder}/client.key`));
 
     await create(folder, folder, "--pair", "ann", "--role", "client");
     assertEquals(setting(`${folder}/ann.yaml`, "client.cert"), await Deno.readTextFile(`${folder}/ann.pem`));
@@ -180,6 +184,21 @@ Deno.test("security/create overwrites files only with --force, and overwritten k
     assertNotEquals(await Deno.readTextFile(`${folder}/worker.key`), "mine");
     const { mode } = await Deno.stat(`${folder}/worker.key`);
     if (mode !== null) assertEquals(mode & 0o777, 0o600);
+  });
+});
+
+Deno.test("security/create keeps a .yaml file that it did not write, with or without --force", async () => {
+  await inFolder(async (folder) => {
+    const [file, manifest] = [`${folder}/worker.yaml`, "kind: Deployment\n"];
+    await Deno.writeTextFile(file, manifest);
+    for (const flags of [[], ["--force"]]) {
+      const { code, stdout, stderr } = await create(folder, folder, ...flags);
+      assertEquals([code, await Deno.readTextFile(file)], [0, manifest], stderr);
+      assertMatch(stdout, /worker\.yaml was not written by this command/);
+      assertMatch(stdout, /worker tls:\S+ --tls-ca-file \S+ --tls-cert \S+worker\.pem --tls-key /);
+      const key = await Deno.readTextFile(`${folder}/client.key`);
+      assertEquals(setting(`${folder}/client.yaml`, "client.key"), key);
+    }
   });
 });
 
