@@ -5,6 +5,8 @@
  * @module
  */
 
+import { declaredStatics } from "../../internal/syntax/function_properties.ts";
+import { parseFunction } from "../../internal/syntax/parse_function.ts";
 import { findExport } from "./exported_functions.ts";
 import { type FunctionSourceError, refuse } from "./function_refusals.ts";
 import {
@@ -14,6 +16,7 @@ import {
   nameOf,
   ownBody,
   sourceBody,
+  textOf,
 } from "./function_source.ts";
 
 /** What `closure` was given. */
@@ -62,7 +65,11 @@ function exportOrClass(fn: AnyFunction, entry: AnyFunction): NamedFunctionBody {
     throw refuse(nameOf(fn), `its module can't be used: ${obstacle}`, "move it to a module of its own");
   }
   if (!isClass(fn)) throw refuseProperties(fn);
-  return sourceBody(fn, { entry, asClass: "itself" });
+  const source = sourceBody(fn, { entry, asClass: "itself" });
+  const parsed = parseFunction(textOf(fn));
+  const declared = parsed && declaredStatics(parsed.node);
+  if (declared !== undefined && hasProperties(fn, declared)) throw refuseProperties(fn);
+  return source;
 }
 
 /** Refuses a closure that other code could not use as it does locally. */
@@ -77,9 +84,13 @@ export function checkNested(fn: AnyFunction): void {
   if (hasProperties(fn)) throw refuseProperties(fn);
 }
 
-/** Whether user code has assigned properties to a function or to its prototype. */
-function hasProperties(fn: AnyFunction): boolean {
-  return Object.keys(fn).length > 0 || Object.keys(fn.prototype ?? {}).length > 0;
+/**
+ * Whether user code has assigned properties to a function or to its prototype.
+ *
+ * @param declared The properties that the function's source creates.
+ */
+function hasProperties(fn: AnyFunction, declared: readonly string[] = []): boolean {
+  return Object.keys(fn).some((key) => !declared.includes(key)) || Object.keys(fn.prototype ?? {}).length > 0;
 }
 
 function refuseProperties(fn: AnyFunction): FunctionSourceError {

@@ -37,16 +37,23 @@ export function findOwnProperties(fn: SyntaxNode): PropertyTest | undefined {
  * block, which could define any.
  */
 export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined {
-  const members = nodesOf(asNode(type["body"])?.["body"]);
-  if (members.some((member) => member.type === "StaticBlock")) return undefined;
-  const statics = members.filter((member) => member["static"] === true);
+  const declared = declaredStatics(type);
+  if (declared === undefined) return undefined;
+  const statics = nodesOf(asNode(type["body"])?.["body"]).filter((member) => member["static"] === true);
   const name = asNode(type["id"])?.["name"];
   const isClass = (node: SyntaxNode): boolean => {
     if (node.type === "Identifier") return node["name"] === name;
     if (node.type !== "ThisExpression") return nameOf(node) === "constructor";
     return statics.some(({ start, end }) => start <= node.start && node.end <= end);
   };
-  return testOf(type, isClass, statics.map(knownKeyOf));
+  return testOf(type, isClass, declared);
+}
+
+/** Returns the names of a class's static members; undefined if it has a static block, which could define any. */
+export function declaredStatics(type: SyntaxNode): readonly string[] | undefined {
+  const members = nodesOf(asNode(type["body"])?.["body"]);
+  if (members.some((member) => member.type === "StaticBlock")) return undefined;
+  return members.filter((member) => member["static"] === true).map(knownKeyOf);
 }
 
 /** Builds the test from the properties read on nodes that match `namesOwner`; undefined if none is read. */

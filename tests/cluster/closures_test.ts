@@ -134,3 +134,22 @@ Deno.test("closure refuses what would not work as it does locally", () => {
   assertThrows(() => closure({ data }, () => data), SerializationError, '"closure.data.weak"');
   assertThrows(() => closure([] as never, () => 1), TypeError, "must be a plain object");
 });
+
+Deno.test("closure refuses a class with properties that its source lacks", () => {
+  class Declared {
+    static rate = 1;
+  }
+  closure({ Declared }, () => Declared.rate);
+  const Assigned = Object.assign(class {}, { rate: 5 });
+  assertThrows(() => closure({ Assigned }, () => Assigned.rate), FunctionSourceError, "it has properties");
+  class Mixed {}
+  Object.assign(Mixed.prototype, { rate: 5 });
+  assertThrows(() => closure({ Mixed }, () => new Mixed()), FunctionSourceError, "it has properties");
+});
+
+Deno.test("The refusal of a function among the values of a closure names the user's file", () => {
+  const other = 1;
+  const helper = () => other;
+  const { message } = assertThrows(() => closure({ helper }, () => helper()), FunctionSourceError);
+  assertStringIncludes(message, `Submitted at ${import.meta.url}:`);
+});
