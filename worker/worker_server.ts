@@ -51,6 +51,7 @@ import { type LeaveOptions, moveResults } from "./registration/retirement.ts";
 import type { WorkerMemory } from "./memory/worker_memory.ts";
 import type { Store } from "./memory/store.ts";
 import { usageWith } from "./monitoring/heartbeat_metrics.ts";
+import { ProcessShare } from "./monitoring/process_share.ts";
 import { ActorRoutes } from "./actors/actor_routes.ts";
 import { defaultActorThreads } from "./actors/actor_threads.ts";
 import { Actors } from "./actors/actors.ts";
@@ -164,6 +165,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #state: WorkerState;
   readonly #actors: Actors;
   readonly #report: WorkerInfoReporter;
+  /** Undefined in simulations, which have no real process. */
+  readonly #share: ProcessShare | undefined;
   readonly #nanny: Address | null;
   readonly #credentials: Credentials;
   readonly #transfers: Transfers;
@@ -254,13 +257,14 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       settings: resources.settings,
       onFailure: (error) => this.#fail(error),
     });
+    this.#share = parts.usage === undefined ? new ProcessShare(this.#store) : undefined;
     this.#report = new WorkerInfoReporter(this, {
       platform,
       state: this.#state,
       driver: this.driver,
       store: this.#store,
       credentials: this.#credentials,
-      usage: parts.usage ?? (() => usageWith(executor)),
+      usage: parts.usage ?? (() => usageWith(executor, this.#share?.usage())),
       tasksPerThread: resources.settings.tasksPerThread,
       resources: resources.settings.state.resources ?? {},
       nanny: this.#nanny,
@@ -549,6 +553,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#heartbeats.stop();
+    this.#share?.[Symbol.dispose]();
     logger.info(`Stopping worker at ${this.address}`);
     this.driver.close();
     if (!this.plugins.isEmpty) await this.plugins.close();

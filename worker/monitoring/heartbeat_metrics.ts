@@ -64,9 +64,15 @@ export class Metrics {
   }
 }
 
-/** Returns the memory and CPU usage of this process plus the executor's child processes. */
-export function usageWith({ usage }: Pick<Executor, "usage">): ProcessUsage {
-  const { memory, cpuSeconds } = processUsage();
+/**
+ * Adds the memory and CPU usage of the executor's child processes to `own`. Default: that of this whole
+ * process.
+ */
+export function usageWith(
+  { usage }: Pick<Executor, "usage">,
+  own: ProcessUsage = processUsage(),
+): ProcessUsage {
+  const { memory, cpuSeconds } = own;
   return { memory: memory + (usage?.memory ?? 0), cpuSeconds: cpuSeconds + (usage?.cpuSeconds ?? 0) };
 }
 
