@@ -5,7 +5,7 @@
  * @module
  */
 
-import { SHARE_ENV, Worker } from "node:worker_threads";
+import { Worker } from "node:worker_threads";
 
 /** The states of a read, in the first word of the shared memory. */
 const [PENDING, DONE, FAILED] = [0, 1, 2];
@@ -36,7 +36,7 @@ let reader: Worker | undefined;
 export function bytesOfBlob(blob: Blob): Uint8Array<ArrayBuffer> {
   if (reader === undefined) {
     // Copying the environment would make Deno prompt for permission.
-    reader = new Worker(new URL(`data:text/javascript,${encodeURIComponent(SOURCE)}`), { env: SHARE_ENV });
+    reader = new Worker(new URL(`data:text/javascript,${encodeURIComponent(SOURCE)}`), { env: {} });
     reader.on("error", () => reader = undefined).unref();
   }
   const memory = new SharedArrayBuffer(STATE_BYTES + blob.size);

@@ -58,7 +58,12 @@ function check(
 ): void {
   const lines = stdout.trimEnd().split("\n");
   assertEquals(lines.slice(0, PRINTED.length), PRINTED, stderr);
-  assertEquals(lines.slice(-3), ['"refused" "FunctionSourceError"', `"tls" "${tls}"`, '"closed"'], stderr);
+  assertEquals(lines.slice(-4), [
+    '"refused" "FunctionSourceError"',
+    '"closure" 0.043 "https://example.com/b/c"',
+    `"tls" "${tls}"`,
+    '"closed"',
+  ], stderr);
   assertEquals([code, stderr], [0, ""]);
 }
 

@@ -587,6 +587,7 @@ function tagOf(object: object): string {
   if (tag === "Map" || tag === "Set" || tag === "ArrayBuffer" || tag === "BigInt") {
     return object instanceof BUILTIN[tag] || isOfAnotherRealm(object, tag) ? tag : "";
   }
+  if (tag === "Blob" && object instanceof File) return "File"; // on Bun, both classes have one prototype
   return tag === "Error" || object instanceof Error ? "Error" : tag;
 }
 

@@ -5,7 +5,16 @@
  * @module
  */
 
-import { asCompleted, Client, delayed, remoteModule, type Security, TaskError } from "../../../mod.ts";
+import {
+  asCompleted,
+  Client,
+  closure,
+  delayed,
+  registerClass,
+  remoteModule,
+  type Security,
+  TaskError,
+} from "../../../mod.ts";
 import process from "node:process";
 
 const [address = "", folder = ""] = process.argv.slice(2);
@@ -87,6 +96,27 @@ const security: Security = {
   } catch (reason) {
     say("refused", reason instanceof Error && reason.name);
   }
+
+  class Weight {
+    grams = 0;
+    get kilos(): number {
+      return this.grams / 1000;
+    }
+  }
+  registerClass(Weight);
+  const weigh = closure({ Weight, factor, total }, async (blob: Blob, file: File, url: URL) => {
+    const weight = new Weight();
+    weight.grams = factor * await total.result() + blob.size;
+    return [weight, new URL(`${await blob.text()}/${file.name}`, url)] as const;
+  });
+  const [weight, url] = await client.submit(
+    weigh,
+    new Blob(["b"]),
+    new File([], "c"),
+    new URL("https://example.com/a"),
+  )
+    .result();
+  say("closure", weight.kilos, url.href);
 
   const lock = client.lock("program");
   const lease = await lock.acquire();
