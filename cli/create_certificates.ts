@@ -99,7 +99,7 @@ export async function createCertificates(args: readonly string[]): Promise<undef
   printText(summary(folder, { days, address, pairs, foreign }));
 }
 
-/** Returns the roles whose `.yaml` in `folder` is some other file of the user, such as a Kubernetes manifest. */
+/** Returns the roles whose `.yaml` in `folder` is a file of the user, such as a Kubernetes manifest. */
 async function foreignConfigs(folder: string): Promise<Role[]> {
   const foreign: Role[] = [];
   for (const role of ROLES) {

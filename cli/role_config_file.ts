@@ -50,7 +50,7 @@ ${block("        ", "cert", credentials)}${block("        ", "key", credentials)
 }
 
 /**
- * Replaces the CA and the credentials of `role` in a role's file. It keeps everything that the user has added,
+ * Replaces the CA and the credentials of `role` in a role's file. It keeps all that the user has added,
  * such as revocations, or a client certificate for a worker's tasks. Returns undefined unless the file has
  * exactly one PEM block for each of the three settings.
  */

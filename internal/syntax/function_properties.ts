@@ -49,7 +49,7 @@ export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined
   return testOf(type, isClass, declared);
 }
 
-/** Returns the names of a class's static members; undefined if it has a static block, which could define any. */
+/** Returns the names of a class's static members; undefined if a static block could define any. */
 export function declaredStatics(type: SyntaxNode): readonly string[] | undefined {
   const members = nodesOf(asNode(type["body"])?.["body"]);
   if (members.some((member) => member.type === "StaticBlock")) return undefined;

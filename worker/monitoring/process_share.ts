@@ -25,7 +25,7 @@ export class ProcessShare implements Disposable {
     shares.add(this);
   }
 
-  /** Returns the worker's own results, plus an equal part of the process's other memory and of its CPU time. */
+  /** Returns the worker's own results, plus an equal part of the process's other memory and CPU time. */
   usage(): ProcessUsage {
     const { memory, cpuSeconds } = processUsage();
     const all = [...shares.has(this) ? shares : [this]];
