@@ -209,19 +209,30 @@ const unobservedLogs = new WeakMap<FutureOwner, UnobservedFailureLog>();
 
 /** Logs the error of a failed task, if user code never observed it. */
 function logUnobserved(owner: FutureOwner, state: KeyState): void {
-  const isUnobserved = state.status === "error" && !waitedFor.has(state) &&
-    !observedErrors.has(state.blame?.path[0] ?? state.key);
-  if (!isUnobserved) return;
+  if (state.status !== "error" || waitedFor.has(state) || isObserved(state)) return;
   markObserved(state);
-  const log = unobservedLogs.get(owner) ?? new UnobservedFailureLog(owner.platform.clock);
-  unobservedLogs.set(owner, log);
-  log.add(state);
+  unobservedLogOf(owner).add(state);
 }
 
-/** Logs a closing client's unobserved failures, and the counts of suppressed ones. */
+function isObserved(state: KeyState): boolean {
+  return observedErrors.has(state.blame?.path[0] ?? state.key);
+}
+
+function unobservedLogOf(owner: FutureOwner): UnobservedFailureLog {
+  const log = unobservedLogs.get(owner) ?? new UnobservedFailureLog(owner.platform.clock);
+  unobservedLogs.set(owner, log);
+  return log;
+}
+
+/**
+ * Logs a closing client's unobserved failures, and the counts of suppressed ones. A program that awaits its
+ * Futures in order stops at the first error, so errors that are equal to an observed one are only counted.
+ */
 export function logLastUnobserved(owner: FutureOwner, failures: readonly KeyState[]): void {
+  const log = unobservedLogOf(owner);
+  for (const state of failures) if (state.status === "error" && isObserved(state)) log.noteReceived(state);
   for (const state of failures) logUnobserved(owner, state);
-  unobservedLogs.get(owner)?.flush();
+  log.flush();
 }
 
 /** Releases Futures that were garbage collected. */

@@ -36,9 +36,17 @@ export class UnobservedFailureLog {
   /** Failure counts in this period, by error name and stack. The first failure provides the title. */
   readonly #kinds = new Map<string, { readonly title: string; count: number }>();
   #periodEnd = -Infinity;
+  /** The errors that the program has received, and the number of unobserved failures that repeat one. */
+  readonly #received = new Set<string>();
+  #repeats = 0;
 
   constructor(clock: Pick<Clock, "now">) {
     this.#clock = clock;
+  }
+
+  /** Records that the program has received the error of a task. Equal errors are then only counted. */
+  noteReceived({ exception }: Pick<KeyState, "exception">): void {
+    this.#received.add(textOf(decodeError(exception)));
   }
 
   /** Logs a failed task, or counts it. */
@@ -49,6 +57,10 @@ export class UnobservedFailureLog {
       this.#periodEnd = now + PERIOD_MS;
     }
     const info = decodeError(exception);
+    if (this.#received.has(textOf(info))) {
+      this.#repeats++;
+      return;
+    }
     const title = `"${keySplit(keyText(blame?.path[0] ?? key))}" with ${info.name}`;
     // Group by stack, not by task name: all anonymous functions are named "lambda".
     const place = `${info.name} ${info.stack?.match(FRAME)?.join() ?? title}`;
@@ -73,5 +85,14 @@ export class UnobservedFailureLog {
       logger.error(`Unobserved failures that were not logged: ${count - LOGGED_MAX} of ${title}`);
     }
     this.#kinds.clear();
+    if (this.#repeats === 0) return;
+    logger.warning(
+      `Further tasks failed with an error that the program has already received: ${this.#repeats}`,
+    );
+    this.#repeats = 0;
   }
+}
+
+function textOf({ name, message }: { readonly name: string; readonly message: string }): string {
+  return `${name}: ${message}`;
 }

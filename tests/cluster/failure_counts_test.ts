@@ -43,3 +43,17 @@ Deno.test("FailureLog logs five errors of a class that differ in their message, 
     'Further tasks of crawl failed: 3, the latest with Error("page 7")',
   ]);
 });
+
+Deno.test("FailureLog repeats only the beginning of a long error in its count", async () => {
+  using log = new LogWatch();
+  await using cluster = await TestCluster.start({ nWorkers: 1, silenceLogs: "warning" });
+  const crawl = (_page: number) => {
+    throw new Error("x".repeat(150));
+  };
+  await wait(cluster.client.map(crawl, [1, 2]));
+  await cluster.advance("31s");
+  assertEquals(warnings(log), [
+    "Compute Failed",
+    `Further tasks of crawl failed: 1, the latest with Error("${"x".repeat(53)}…`,
+  ]);
+});

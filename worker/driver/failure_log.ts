@@ -24,6 +24,8 @@ const PERIOD_MS = 30_000;
  * an argument of the task, such as a URL.
  */
 const ERRORS_MAX = 5;
+/** Number of characters that a count repeats of an error that was already logged. */
+const REPEATED_LENGTH = 60;
 
 /** The failures of one function with one class of error, either with or without retries left. */
 interface Kind {
@@ -109,7 +111,9 @@ export class FailureLog {
 
 function report(kind: Kind): void {
   const { title, count, latest = "" } = kind;
-  if (count > 0) logger.warning(`Further ${title} failed: ${count}, the latest with ${oneLine(latest)}`);
+  const isShortened = kind.logged.has(latest) && latest.length > REPEATED_LENGTH;
+  const shown = isShortened ? `${latest.slice(0, REPEATED_LENGTH).toWellFormed()}…` : latest;
+  if (count > 0) logger.warning(`Further ${title} failed: ${count}, the latest with ${oneLine(shown)}`);
   kind.count = 0;
   kind.latest = undefined;
 }
