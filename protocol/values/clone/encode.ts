@@ -269,9 +269,7 @@ class CloneWriter {
     if (codec !== undefined) return this.#newEncoded(CloneKind.Encoded, object, name, codec, id);
     const lost = Reflect.ownKeys(object).find((key) => !isOrdinaryProperty(object, key));
     if (lost !== undefined) {
-      const reason = "it is an accessor, a symbol or not enumerable, so registerClass needs the options " +
-        `"encode" and "decode" for "${name}"`;
-      throw this.#refused(reason, id, lost);
+      throw this.#refused("it is an accessor, a symbol or not enumerable", id, lost, codecAdvice(object));
     }
     this.#begin(CloneKind.Instance);
     this.#text(name);
@@ -516,7 +514,9 @@ class CloneWriter {
       `an instance of "${name}" would lose its class${copyAdvice(object)}`,
       this.#parents[id] ?? -1,
       this.#steps[id],
-      `send plain data, or call registerClass(${name}) in the program before it submits the task`,
+      needsCodec(object)
+        ? codecAdvice(object)
+        : `send plain data, or call registerClass(${name}) in the program before it submits the task`,
     );
   }
 
@@ -530,22 +530,36 @@ class CloneWriter {
     return this.#refused(reason, this.#parents[id] ?? -1, this.#steps[id]);
   }
 
-  #refused(
-    reason: string,
-    parent: number,
-    step: Step,
-    advice = "send plain data, or what structured clone supports",
-  ): SerializationError {
+  #refused(reason: string, parent: number, step: Step, advice?: string): SerializationError {
     let path = "";
     for (let id = parent, next = step; id >= 0; next = this.#steps[id], id = this.#parents[id] ?? -1) {
-      path = stepText(this.#objects[id] as object, next) + path;
+      const object = this.#objects[id] as object;
+      path = stepText(object, next) + path;
+      if (this.#layouts[id] === CloneKind.Instance) advice ??= codecAdvice(object);
     }
+    advice ??= "send plain data, or what structured clone supports";
     path = this.#root + path;
     return new SerializationError(
       `Cannot serialize "${shownPath(path)}": ${reason}; ${advice}`,
       path,
     );
   }
+}
+
+/** Whether an instance has own properties that can't be sent, as those of decimal.js have `constructor`. */
+function needsCodec(instance: object): boolean {
+  if (Array.isArray(instance) || ArrayBuffer.isView(instance)) return false; // their keys are their elements
+  return Reflect.ownKeys(instance).some((key) =>
+    !isOrdinaryProperty(instance, key) || typeof Reflect.get(instance, key) === "function"
+  );
+}
+
+/** Suggests how to register the class of an instance whose own properties can't be sent. */
+function codecAdvice(instance: object): string {
+  const name = classNameOf(instance);
+  return "send plain data, or give two functions that convert the instance to plain data and back: call " +
+    `registerClass(${name}, { encode: (value) => …, decode: (data, ${name}) => new ${name}(…) }) ` +
+    "in the program before it submits the task";
 }
 
 /** Suggests how to copy a subclass of `Array`, `Map` or `Set`, which libraries such as D3 return. */

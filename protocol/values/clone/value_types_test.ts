@@ -57,3 +57,20 @@ Deno.test("An instance of a registered class is refused where it would lose stat
     assertStringIncludes(new TextDecoder().decode(frames[0]), "Python");
   }
 });
+
+Deno.test("The error for an instance that holds a function asks for encode and decode, also before registration", () => {
+  class Amount {
+    readonly format = { round: Math.round };
+  }
+  class Big {
+    constructor() {
+      this.constructor = Big; // as decimal.js does
+    }
+  }
+  assertThrows(() => serializeValue(new Big()), SerializationError, "registerClass(Big, { encode: ");
+  for (const Class of [Big, Amount]) {
+    encodeAs({ name: Class.name, Class, codec: undefined });
+    const advice = `registerClass(${Class.name}, { encode: `;
+    assertThrows(() => serializeValue([new Class()]), SerializationError, advice);
+  }
+});
