@@ -4,10 +4,8 @@
  * @module
  */
 
-import { posix } from "node:path";
 import { DISTRIBUTED } from "../../internal/errors.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
-import { callingFile, currentCall, occurrencesOf } from "./call_sites.ts";
+import { currentCall } from "./call_sites.ts";
 import { noteOnMinified } from "./injected_identifiers.ts";
 
 /** A position in a function's source. */
@@ -21,7 +19,7 @@ export interface SourcePlace {
 }
 
 /** Maximum number of characters of a source line in an error message. */
-const LINE_SHOWN = 80;
+export const LINE_SHOWN = 80;
 
 /**
  * A function can't be run on a worker. The message says why, and what to do.
@@ -123,7 +121,7 @@ export function refuseBound(name: string, place: SourcePlace): FunctionSourceErr
 /** The outer variables that each error of {@linkcode refuseFree} is about. */
 const freeNames = new WeakMap<FunctionSourceError, readonly string[]>();
 
-/** Returns the error for a function that uses outer variables. {@linkcode withLinesToWrite} completes it. */
+/** Returns the error for a function that uses outer variables. `refusal_advice.ts` completes it. */
 export function refuseFree(name: string, places: readonly SourcePlace[]): FunctionSourceError {
   const names = places.map((place) => place.name);
   const list = new Intl.ListFormat("en").format(names.map((name) => `"${name}"`));
@@ -140,51 +138,9 @@ export function refuseFree(name: string, places: readonly SourcePlace[]): Functi
   return error;
 }
 
-/** The function that an error is about. */
-export interface RefusedFunction {
-  /** The function's own name; empty if it has none. */
-  readonly name: string;
-  /** The function's source. */
-  readonly text: string;
-  /** The names that were already given to `closure`. */
-  readonly given?: readonly string[];
-  /** Why a module that may export the function can't be used, if there is one. */
-  readonly obstacle?: string | undefined;
-}
-
-/** Adds the lines of code that solve the problem, if the function depends on its surroundings. */
-export function withLinesToWrite(error: FunctionSourceError, fn: RefusedFunction): FunctionSourceError {
-  if (error.variable === undefined && fn.obstacle === undefined) return error;
-  const isNamed = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u.test(fn.name);
-  const code = isNamed ? fn.name : fn.text.length <= LINE_SHOWN && !fn.text.includes("\n") ? fn.text : "…";
-  const names = freeNames.get(error);
-  const path = JSON.stringify(pathOfModule(fn.text) ?? "./tasks.ts");
-  const lines = [
-    error.message,
-    ...fn.obstacle === undefined ? [] : [`Its module can't be used automatically: ${fn.obstacle}.`],
-    ...names === undefined ? [] : [
-      "Pass the values as arguments, or send them with the function:",
-      `  closure({ ${[...fn.given ?? [], ...names].join(", ")} }, ${code})`,
-    ],
-    `${names === undefined ? "Let" : "Or let"} workers import the function from a module that exports it:`,
-    `  remoteModule<typeof import(${path})>(import.meta.resolve(${path}), { upload: true }).${
-      isNamed ? fn.name : "task"
-    }`,
-  ];
-  const { variable, line, cause } = error;
-  const place = variable === undefined ? undefined : { name: variable, line, text: "" };
-  return new FunctionSourceError(lines.join("\n"), place, cause === undefined ? undefined : { cause });
-}
-
-/** Returns the path from the calling file to the other local module that contains `text`, if there is one. */
-function pathOfModule(text: string): string | undefined {
-  const from = callingFile();
-  if (from === undefined) return undefined;
-  const [found, second] = occurrencesOf(text, [from]).take(2);
-  if (found === undefined || second !== undefined) return undefined;
-  if (found.file === from || found.file === runtime.mainModule) return undefined;
-  const path = posix.relative(new URL(".", from).pathname, new URL(found.file).pathname);
-  return path.startsWith("../") ? path : `./${path}`;
+/** Returns the outer variables that an error is about, if {@linkcode refuseFree} made it. */
+export function freeNamesOf(error: FunctionSourceError): readonly string[] | undefined {
+  return freeNames.get(error);
 }
 
 /** Formats an identifier with its source line. The line is omitted if it is the function's first. */

@@ -16,7 +16,8 @@ import { bodyHash, withFields } from "./body_hash.ts";
 import { callingFile, type Later, rememberSite, shareSite } from "./call_sites.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { findExport } from "./exported_functions.ts";
-import { FunctionSourceError, placeIn, refuse, refuseFree, withLinesToWrite } from "./function_refusals.ts";
+import { FunctionSourceError, placeIn, refuse, refuseFree } from "./function_refusals.ts";
+import { withLinesToWrite } from "./refusal_advice.ts";
 import { impurityOf, type SourceFacts, standaloneSource } from "./standalone_source.ts";
 import { findTestedVariable } from "./typeof_checks.ts";
 

@@ -123,8 +123,8 @@ Deno.test("functionBody names a free variable, its line, and what to do", () => 
       'Cannot send function "lambda" to a worker: it uses "offset", which is declared outside of it',
       "Pass the values as arguments, or send them with the function:",
       "  closure({ offset }, …)",
-      "Or let workers import the function from a module that exports it:",
-      '  remoteModule<typeof import("./tasks.ts")>(import.meta.resolve("./tasks.ts"), { upload: true }).task',
+      "Or export it from a file other than the main one, move what it uses there, and import it:",
+      '  import { task } from "./tasks.ts";',
     ],
   );
   assert(error instanceof TypeError);

@@ -26,6 +26,7 @@ import { noteHome } from "./exported_functions.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
 import { type AnyFunction, isSubstituted, sendClassesBy, textOf } from "./function_source.ts";
 import { valueBody } from "./function_values.ts";
+import { withoutAdvice } from "./refusal_advice.ts";
 
 /** Options of {@linkcode registerClass}. */
 export interface RegisterClassOptions<C extends abstract new (...args: never[]) => object, Data> {
@@ -134,7 +135,7 @@ function rowOf([name, functions]: readonly [string, readonly AnyFunction[]]): un
     if (bodies.every(({ inputs }) => inputs === undefined)) return [name, ...bodies.map(({ body }) => body)];
     throw wrongArgument('"encode" and "decode" can\'t use Futures or actors');
   } catch (cause) {
-    const [why] = messageOf(cause).split("\nPass the values", 1);
+    const why = cause instanceof Error ? withoutAdvice(cause) : messageOf(cause);
     throw new FunctionSourceError(
       `Cannot send the registered class "${name}" to workers. Export it from a module, and import it in the ` +
         `file that registers it; "encode" and "decode" may be closures.\n${why}`,

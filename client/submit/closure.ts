@@ -17,7 +17,7 @@ import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import { encodeClone } from "../../protocol/values/clone/encode.ts";
 import { isFuture } from "../futures/future.ts";
 import { bodyHash } from "../functions/body_hash.ts";
-import { FunctionSourceError, withLinesToWrite } from "../functions/function_refusals.ts";
+import { FunctionSourceError } from "../functions/function_refusals.ts";
 import {
   type AnyFunction,
   isClass,
@@ -28,6 +28,7 @@ import {
   textOf,
 } from "../functions/function_source.ts";
 import { checkNested, type Closure, closures, valueBody } from "../functions/function_values.ts";
+import { asValueOfClosure, withLinesToWrite } from "../functions/refusal_advice.ts";
 
 /**
  * Returns `fn`, marked so that it is sent to workers together with the outer variables in `values`. Write the
@@ -111,11 +112,15 @@ function bodyOf(root: AnyFunction, { code, captures }: Closure): NamedFunctionBo
       return { index };
     }
     const inner = closures.get(object);
-    if (inner?.captures === undefined) {
-      links.push(valueBody(inner?.fn ?? object as AnyFunction, closure));
-      return { index };
+    try {
+      if (inner?.captures === undefined) {
+        links.push(valueBody(inner?.fn ?? object as AnyFunction, closure));
+        return { index };
+      }
+      if (object !== root) checkNested(inner.fn);
+    } catch (error) {
+      throw error instanceof FunctionSourceError ? asValueOfClosure(error, root.name) : error;
     }
-    if (object !== root) checkNested(inner.fn);
     links.push(inner.code);
     return { index, captures: inner.captures };
   };

@@ -36,7 +36,7 @@ Deno.test("Closures and imported functions run on workers", async (t) => {
     async () => {
       assertEquals(await client.gather([client.submit(double, 5), client.submit(triple, 5)]), [10, 15]);
       const { message } = assertThrows(() => client.submit(times(4), 5), FunctionSourceError);
-      assertStringIncludes(message, 'remoteModule<typeof import("../support/fixtures/pricing.ts")>');
+      assertStringIncludes(message, "closure({ ");
     },
   );
 

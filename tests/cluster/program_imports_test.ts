@@ -2,7 +2,7 @@
  * A worker that has neither the files nor the import map of a program runs the code that the program runs.
  */
 
-import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
+import { assertEquals, assertMatch, assertNotEquals, assertNotMatch } from "@std/assert";
 import { version } from "acorn";
 import { pathToFileURL } from "node:url";
 import { resolveInProgram } from "../../client/functions/program_imports.ts";
@@ -74,11 +74,12 @@ Deno.test("A program's imports reach a worker that lacks its files and its impor
   const [late, circular, stale, own] = first.refusals;
   assertMatch(
     late,
-    /top-level await[^]*import\.meta\.resolve\("\.\/waits\.ts"\), \{ upload: true \}\)\.late$/,
+    /top-level await[^]*import\.meta\.resolve\("\.\/waits\.ts"\), \{ upload: true \}\)\.late$/m,
   );
   assertMatch(circular, /imports the main module|top-level await/);
   assertMatch(stale, /edited\.ts" has changed since this program started/);
-  assertMatch(own, /\n {2}closure\(\{ two \}, own\)\n/);
+  assertMatch(own, /\n {2}import \{ own \} from "\.\/tasks\.ts";\n.*\n {2}closure\(\{ two \}, own\)$/);
+  assertNotMatch(circular, /remoteModule/); // workers would run the main module
 });
 
 Deno.test("A package in node_modules is named by its installed version, unless it links to a local folder", async () => {
