@@ -9,7 +9,7 @@ import { runToEnd, TestProcess } from "./support/processes.ts";
 import { checkoutPackages, startRegistry } from "./support/registry/registry.ts";
 
 const readme = await Deno.readTextFile(new URL("../README.md", import.meta.url));
-const blocks = [...readme.matchAll(/^```(\w+)\n(.*?)^```$/gms)].map(([, language, text]) => ({
+const blocks = [...readme.matchAll(/^```(\w+)(?: ignore)?\n(.*?)^```$/gms)].map(([, language, text]) => ({
   language,
   text: text ?? "",
 }));
@@ -131,8 +131,11 @@ Deno.test("README.md's first program runs from a registry and an empty cache", a
     await using registry = await startRegistry(await checkoutPackages());
     const program = block("ts", "// local.ts");
     await Deno.writeTextFile(`${folder}/local.ts`, program);
+    await Deno.writeTextFile(`${folder}/tasks.ts`, block("ts", "// tasks.ts"));
+    // `deno task test examples` can't check the types of a block that imports another one.
+    const command = /^\/\/ local\.ts: (.*)$/m.exec(program)?.[1] ?? "";
     const { code, stdout, stderr } = await runToEnd({
-      command: words(/^\/\/ local\.ts: (.*)$/m.exec(program)?.[1] ?? ""),
+      command: words(command.replace("deno run", "deno run --check")),
       cwd: folder,
       env: { JSR_URL: registry.url, DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" },
     });
@@ -143,17 +146,18 @@ Deno.test("README.md's first program runs from a registry and an empty cache", a
   }
 });
 
-Deno.test("README.md's links to a clone keep the project's own imports, and need to read only the clone", async () => {
+Deno.test("README.md's links to a clone keep the project's own imports, and need to read only both folders", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
     const program = block("ts", "// local.ts");
     await Deno.writeTextFile(`${folder}/local.ts`, program);
+    await Deno.writeTextFile(`${folder}/tasks.ts`, block("ts", "// tasks.ts"));
     await Deno.writeTextFile(`${folder}/main.ts`, `import "own";`);
     const [links = ""] = /"links": \[.*?\]/.exec(readme) ?? [];
     const clone = fileURLToPath(new URL("..", import.meta.url)).replace(/[/\\]$/, "");
     const config = `{ "imports": { "own": "./local.ts" }, ${links.replaceAll("CLONE", clone)} }`;
     await Deno.writeTextFile(`${folder}/deno.json`, config);
-    const command = words(`deno run --allow-net --allow-read=${clone} main.ts`);
+    const command = words(`deno run --allow-net --allow-read=${clone},. main.ts`);
     const { code, stdout, stderr } = await runToEnd({ command, cwd: folder });
     const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
     assertEquals([code, stdout], [0, `${printed}\n`], stderr);
