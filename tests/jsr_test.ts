@@ -157,7 +157,8 @@ Deno.test("README.md's links to a clone keep the project's own imports, and need
     const clone = fileURLToPath(new URL("..", import.meta.url)).replace(/[/\\]$/, "");
     const config = `{ "imports": { "own": "./local.ts" }, ${links.replaceAll("CLONE", clone)} }`;
     await Deno.writeTextFile(`${folder}/deno.json`, config);
-    const command = words(`deno run --allow-net --allow-read=${clone},. main.ts`);
+    // Deno checks a linked package with the project's compiler options, which are laxer than this package's.
+    const command = words(`deno run --check --allow-net --allow-read=${clone},. main.ts`);
     const { code, stdout, stderr } = await runToEnd({ command, cwd: folder });
     const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
     assertEquals([code, stdout], [0, `${printed}\n`], stderr);

@@ -64,7 +64,9 @@ export class ProgramClasses {
       const [Class, encode, decode] = await Promise.all(
         bodies.map(async (body) => (await this.#loadPart(body)).fn),
       );
-      const codec: Codec | undefined = encode && decode && { encode, decode };
+      const codec: Codec | undefined = encode === undefined || decode === undefined
+        ? undefined
+        : { encode, decode };
       byName.set(name, { name, Class: Class as ValueType["Class"], codec });
     }
     findTaskClassesBy(() => running.getStore());
