@@ -22,6 +22,7 @@ const OURS = [
   ),
   ...["executor", "task-permissions", "tasks-per-process"].map((name) => `distributed.worker.${name}`),
   "distributed.worker.actor-threads",
+  "distributed.client.collect-garbage",
   "distributed.client.reconnect",
   "distributed.nanny.hang-timeout",
   ...["GLIBC_TUNABLES", "MALLOC_TOP_PAD_"].map((name) => `distributed.nanny.pre-spawn-environ.${name}`),
