@@ -11,10 +11,19 @@ import { cacheBudget, type Limits, STEP_BYTES } from "./policy.ts";
 const { add, load, exchange } = Atomics;
 const [toBigInt, toNumber, { ceil }] = [BigInt, Number, Math];
 
-/** Indices of the counters. A thread also counts its own part of the first two. */
-const Counter = { cached: 0, wanted: 1, dropped: 2, count: 3 } as const;
+/** Indices of the counters. A thread also counts its own part of the first three. */
+const Counter = { cached: 0, wanted: 1, busy: 2, dropped: 3, count: 4 } as const;
 /** Indices of the values that are set, not counted. */
-const Published = { limit: 0, pauseBytes: 1, killBytes: 2, mayFree: 3, wantsTrim: 4, count: 5 } as const;
+const Published = {
+  limit: 0,
+  pauseBytes: 1,
+  killBytes: 2,
+  capacity: 3,
+  mayFree: 4,
+  isSpilling: 5,
+  wantsTrim: 6,
+  count: 7,
+} as const;
 
 /** The shared memory through which a thread takes part in a ledger. */
 export type LedgerMemory = Readonly<Record<"published" | "totals" | "own", SharedArrayBuffer>>;
@@ -35,13 +44,16 @@ export class Ledger implements Limits {
   readonly #caches = new Set<Cache>();
   /** Dropped bytes that are not yet in the shared counter, which is too slow to update for each task. */
   #unreported = 0;
+  #isBusy = false;
 
   /** @param memory From {@linkcode Ledger.forThread}. Default: new accounts, without limits. */
   constructor(memory?: LedgerMemory) {
     this.#published = new Float64Array(memory?.published ?? wordsOf(Published.count));
     this.#totals = new BigInt64Array(memory?.totals ?? wordsOf(Counter.count));
     this.#own = new BigInt64Array(memory?.own ?? wordsOf(Counter.count));
-    if (memory === undefined) this.publish({ limit: Infinity, pauseBytes: Infinity, killBytes: Infinity });
+    if (memory !== undefined) return;
+    this.publish({ limit: Infinity, pauseBytes: Infinity, killBytes: Infinity });
+    this.capacity = Infinity;
   }
 
   /** See {@linkcode Limits.limit}. */
@@ -57,6 +69,24 @@ export class Ledger implements Limits {
   /** See {@linkcode Limits.killBytes}. */
   get killBytes(): number {
     return this.#published[Published.killBytes] as number;
+  }
+
+  /** See `MemoryGovernor.capacity`. */
+  get capacity(): number {
+    return this.#published[Published.capacity] as number;
+  }
+
+  set capacity(bytes: number) {
+    this.#published[Published.capacity] = bytes;
+  }
+
+  /** Whether results are being written to disk. */
+  get isSpilling(): boolean {
+    return this.#published[Published.isSpilling] === 1;
+  }
+
+  set isSpilling(is: boolean) {
+    this.#published[Published.isSpilling] = is ? 1 : 0;
   }
 
   /** Whether the governor has results to spill or garbage to collect. */
@@ -130,14 +160,25 @@ export class Ledger implements Limits {
     this.#add(Counter.wanted, bytes);
   }
 
+  /** Number of threads that are running tasks, and are not waiting for room. */
+  get busyThreads(): number {
+    return toNumber(load(this.#totals, Counter.busy));
+  }
+
+  /** Records whether this thread is one of the {@linkcode Ledger.busyThreads}. */
+  setBusy(isBusy: boolean): void { // hot: per batch
+    if (isBusy !== this.#isBusy) this.#add(Counter.busy, isBusy ? 1 : -1);
+    this.#isBusy = isBusy;
+  }
+
   /** Returns the memory for the ledger of a new thread. */
   forThread(): LedgerMemory {
     return { published: this.#published.buffer, totals: this.#totals.buffer, own: wordsOf(Counter.count) };
   }
 
-  /** Takes the caches and waits of a thread that has ended out of the totals. */
+  /** Takes the caches, waits and tasks of a thread that has ended out of the totals. */
   settle({ own }: LedgerMemory): void {
-    for (const counter of [Counter.cached, Counter.wanted]) {
+    for (const counter of [Counter.cached, Counter.wanted, Counter.busy]) {
       add(this.#totals, counter, -exchange(new BigInt64Array(own), counter, 0n));
     }
   }

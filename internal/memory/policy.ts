@@ -121,6 +121,30 @@ export function admission(
   return isFatal ? "refuse" : "admit";
 }
 
+/** Measures for how long an allocation has waited without memory being freed. */
+export class Stall {
+  #since = 0;
+  /** The lowest level so far. Only a new low counts, or other tasks' results could prolong a wait for ever. */
+  #lowest = Infinity;
+
+  /** Starts a new wait, or prolongs one because memory is certain to be freed. */
+  restart(now: number, level: number): void {
+    this.#since = now;
+    this.#lowest = level;
+  }
+
+  /** Counts any fall from `level` as progress again, because an allocation has been admitted. */
+  raise(level: number): void {
+    this.#lowest = Math.max(this.#lowest, level);
+  }
+
+  /** Returns the milliseconds since `level`, a size that should fall, last reached a new low. */
+  msAt(now: number, level: number): number {
+    if (level < this.#lowest - STEP_BYTES) this.restart(now, level);
+    return now - this.#since;
+  }
+}
+
 /** The state of a process at one check. */
 export interface Reading {
   /** The time of the check. */

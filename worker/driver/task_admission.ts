@@ -39,7 +39,7 @@ export function refusalOf(
   const need =
     `its ${inputs.length} inputs have ${bytesText(stored)}${copies}, and the worker has room for ` +
     bytesText(Math.max(Math.floor(capacity), 0));
-  const error = doesNotFit(keyText(task.key), need, limit);
+  const error = doesNotFit(`Task "${keyText(task.key)}"`, need, limit);
   return {
     op: "task-erred",
     status: "error",

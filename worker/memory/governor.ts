@@ -17,6 +17,7 @@ import {
   Ladder,
   type MemoryThresholds,
   SIGNIFICANT_BYTES,
+  Stall,
   STEP_BYTES,
   type Steps,
   urgencyOf,
@@ -42,8 +43,15 @@ export interface GovernedWorker {
   readonly limit: number;
   /** The fractions of the limit at which to spill, pause and terminate. */
   readonly thresholds: MemoryThresholds;
-  /** Returns the size of the results in memory, and whether any of them can still be spilled or released. */
-  readonly results: () => { readonly nbytes: number; readonly mayLeave: boolean };
+  /**
+   * Returns the size of the results in memory, whether any of them can still be spilled or released, and
+   * whether some are being written to disk.
+   */
+  readonly results: () => {
+    readonly nbytes: number;
+    readonly mayLeave: boolean;
+    readonly isSpilling?: boolean;
+  };
   /** Spills `nbytes` of results to disk; undefined if spilling is off. */
   readonly evict: ((nbytes: number) => void) | undefined;
   /** Whether any task is running. */
@@ -85,12 +93,11 @@ export class MemoryGovernor {
   #collected = 0;
   /** The ledger's count of dropped bytes at the last check, and the time when it last changed. */
   #dropped = { bytes: 0, at: 0 };
-  /** Time when an allocation last found room; or when results last left memory, if that is later. */
-  #progressAt = 0;
+  /** The time since an allocation last found room, or since results last left memory. */
+  readonly #stall = new Stall();
   /** Whether the last allocation found no room. */
   #isShort = false;
-  /** Size of the results in memory, and whether memory was tight, at the last check. */
-  #results = 0;
+  /** Whether memory was tight at the last check. */
   #isTight = false;
   /** The smallest memory usage seen: the size of the idle process. */
   #leastUsed = Infinity;
@@ -152,6 +159,11 @@ export class MemoryGovernor {
     this.#running = { clock, resources };
   }
 
+  /** Size of the results that the workers with a limit have in memory. */
+  get #results(): number {
+    return sum([...this.#members], ({ worker }) => worker.limit > 0 ? worker.results().nbytes : 0);
+  }
+
   /** Bytes that were dropped since the last collection. */
   get #garbage(): number {
     return this.#process.ledger.dropped - this.#collected;
@@ -179,9 +191,12 @@ export class MemoryGovernor {
     if (this.#running === undefined) return true;
     const { ledger, used } = this.#process;
     const [now, demand] = [this.#running.clock.now(), used() + nbytes];
-    if (!this.#isShort) this.#progressAt = now;
+    const awaitsDisk = demand > ledger.killBytes && ledger.isSpilling;
+    if (!this.#isShort || awaitsDisk) this.#stall.restart(now, this.#results);
     this.#isShort = demand > ledger.pauseBytes;
-    return admission(ledger, demand, true, now - this.#progressAt) !== "wait";
+    if (admission(ledger, demand, true, this.#stall.msAt(now, this.#results)) === "wait") return false;
+    this.#stall.raise(this.#results);
+    return true;
   }
 
   #check(now: number): void {
@@ -207,6 +222,8 @@ export class MemoryGovernor {
 
     ledger.mayFree = this.#garbage >= SIGNIFICANT_BYTES ||
       decided.some(([{ worker }]) => worker.evict !== undefined && worker.results().mayLeave);
+    ledger.isSpilling = decided.some(([{ worker }]) => worker.results().isSpilling);
+    ledger.capacity = this.capacity;
     if (used <= ledger.pauseBytes && this.admissions.wanted === 0) this.#isShort = false;
     this.admissions.recheck();
   }
@@ -215,11 +232,8 @@ export class MemoryGovernor {
   #decide(now: number, used: number): (readonly [Member, Steps])[] {
     const { limit, wanted, cached } = this.#process.ledger;
     const limited = [...this.#members].filter(({ worker }) => worker.limit > 0);
-    const results = sum(limited, ({ worker }) => worker.results().nbytes);
-    if (results < this.#results) this.#progressAt = now;
-    this.#results = results;
     const process = {
-      ...{ now, limit, used, results },
+      ...{ now, limit, used, results: this.#results },
       wanted: wanted + this.admissions.wanted,
       reclaimable: cached + this.#garbage,
     };

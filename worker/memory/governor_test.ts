@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { FakeProcess } from "../../tests/support/governed_process.ts";
 
 const MB = 1e6;
@@ -47,7 +47,7 @@ Deno.test("MemoryGovernor.noteResults pauses before the next check, and measures
 
 Deno.test("MemoryGovernor holds an allocation back while results leave, and two seconds longer", async () => {
   const process = new FakeProcess();
-  let nbytes = 100;
+  let nbytes = 100 * MB;
   using _worker = process.add("w", 1000 * MB, { results: () => ({ nbytes, mayLeave: true }) });
   let begun = 0;
   const allocate = () => void process.governor.admissions.pass(300 * MB, (room) => room.then(() => begun++));
@@ -55,10 +55,39 @@ Deno.test("MemoryGovernor holds an allocation back while results leave, and two 
   process.used = 600 * MB;
   allocate();
   assertEquals(process.check()[0], `w spills ${300 * MB}`);
-  for (; nbytes > 95; nbytes--) assertEquals(await begunAfter(10), 0);
+  for (; nbytes > 50 * MB; nbytes -= 10 * MB) assertEquals(await begunAfter(10), 0);
   assertEquals([await begunAfter(19), await begunAfter(2)], [0, 1]);
   allocate();
   assertEquals(await begunAfter(0), 2, "it waits only once for memory that never frees up");
+});
+
+/** Starts an allocation of 300 MB. Returns a function that runs a check, and returns whether it has begun. */
+function allocateIn(process: FakeProcess): () => Promise<boolean> {
+  let hasBegun = false;
+  void process.governor.admissions.pass(300 * MB, (room) => room.then(() => hasBegun = true));
+  return async () => (process.check(), await 0, hasBegun);
+}
+
+Deno.test("MemoryGovernor does not hold an allocation back for ever while other results come and go", async () => {
+  const process = new FakeProcess();
+  let checks = 0;
+  using _worker = process.add("w", 1000 * MB, {
+    results: () => ({ nbytes: checks % 2 * 20 * MB, mayLeave: false }),
+  });
+  process.used = 600 * MB;
+  for (const hasBegun = allocateIn(process); !await hasBegun(); checks++) assert(checks < 30);
+});
+
+Deno.test("MemoryGovernor holds a fatal allocation back for as long as a slow disk is writing", async () => {
+  const process = new FakeProcess();
+  using _worker = process.add("w", 1000 * MB, {
+    results: () => ({ nbytes: 500 * MB, mayLeave: true, isSpilling: true }),
+  });
+  process.used = 700 * MB;
+  const hasBegun = allocateIn(process);
+  for (let checks = 0; checks < 100; checks++) assert(!await hasBegun());
+  process.used = 200 * MB;
+  assert(await hasBegun());
 });
 
 Deno.test("MemoryGovernor.capacity is the room between the idle process and the nanny's threshold", () => {

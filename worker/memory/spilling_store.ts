@@ -128,6 +128,11 @@ export class SpillingStore implements Store {
     return this.#unused.size > 0;
   }
 
+  /** Whether results are being written to disk. */
+  get isWriting(): boolean {
+    return this.#isWriting;
+  }
+
   /** See {@linkcode Store.size}. */
   get size(): number {
     let both = 0;

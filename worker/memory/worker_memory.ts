@@ -169,7 +169,11 @@ export class WorkerMemory implements AsyncDisposable {
       ...callbacks,
       results: () => {
         const nbytes = store.nbytes.memory;
-        return { nbytes, mayLeave: spilling?.mayEvict ?? nbytes > 0 };
+        return {
+          nbytes,
+          mayLeave: spilling?.mayEvict ?? nbytes > 0,
+          isSpilling: spilling?.isWriting ?? false,
+        };
       },
       evict: spilling && ((nbytes) => spilling.evict(nbytes)),
     });

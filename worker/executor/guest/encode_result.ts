@@ -4,6 +4,8 @@
  * @module
  */
 
+import { sum } from "../../../internal/sum.ts";
+import { bytesText } from "../../../internal/units.ts";
 import { sharedMemory } from "../../../internal/v8/shared_memory.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { serializeInSlices } from "../../../protocol/values/serialize.ts";
@@ -28,6 +30,7 @@ export interface ResultParts {
  * Serializes a result. Parks it on disk if memory has no room for the worker's copy beside it.
  *
  * @throws {SerializationError} If a part of the value can't be serialized.
+ * @throws {RangeError} If the copy does not fit in memory, and the result can't be parked.
  */
 // hot: per task
 export function encodeResult(
@@ -36,13 +39,26 @@ export function encodeResult(
   parts: ResultParts,
 ): Serialized | SlicedPayload | ParkedResult {
   const { sharesResults = false, governor, settings: { parking } } = parts;
-  if (sharesResults && isLargeString(value)) return shareString(value, sparesOf(job));
+  if (sharesResults && isLargeString(value)) {
+    makeRoomForCopy(job, value.length, governor);
+    return shareString(value, sparesOf(job));
+  }
   const result = serializeInSlices(value, "result", job.fn?.isForPython !== true);
-  if (sharesResults && parking !== undefined && !governor.mayCopy(result.nbytes)) {
-    const isStored = result.frames.some((frame) => frame instanceof Uint8Array && isShared(frame.buffer));
-    const mayPark = !isStored && result.nbytes <= (parking.maxBytes ?? Infinity);
+  if (sharesResults && !governor.mayCopy(result.nbytes)) {
+    // Frames in shared memory belong to stored results, and are not copied.
+    const own = result.frames.filter((frame) => !(frame instanceof Uint8Array && isShared(frame.buffer)));
+    const mayPark = parking !== undefined && own.length === result.frames.length &&
+      result.nbytes <= (parking.maxBytes ?? Infinity);
     const parked = mayPark ? ParkedResult.write(parking.directory, result) : undefined;
     if (parked !== undefined) return parked;
+    makeRoomForCopy(job, sum(own, ({ byteLength }) => byteLength), governor);
   }
   return sharesResults && result instanceof SlicedPayload ? result.join(sharedMemory) : result;
+}
+
+function makeRoomForCopy(job: Job, nbytes: number, governor: ThreadGovernor): void {
+  governor.makeRoom(job, nbytes, () => ({
+    text: `its result of ${bytesText(nbytes)} must be copied in memory, as it can't pass through the disk`,
+    totalBytes: 2 * nbytes,
+  }));
 }

@@ -138,7 +138,7 @@ const slots = new Slots(memory);
 const { handle, end } = startTaskLoop({
   slots,
   settings,
-  governor: new ThreadGovernor(ledger, settings.nthreads),
+  governor: new ThreadGovernor(ledger, settings.nthreads, slots),
   post,
   sharesResults: !settings.keepsState,
   large,

@@ -11,7 +11,6 @@ import { DistributedError } from "../../../internal/errors.ts";
 import { isPromiseLike } from "../../../internal/async/promise_like.ts";
 import type { ClientTask } from "../../../internal/task_client_interface.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
-import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
 import { typenameOf } from "../../../protocol/values/serialize.ts";
@@ -323,6 +322,7 @@ export class TaskLoop<Large> {
   }
 
   #run(): void {
+    this.#parts.governor.ledger.setBusy(true);
     if (this.#justStopped !== undefined) this.#noteRunner();
     this.#justStopped = undefined;
     this.#parts.inputs.noteOtherCode(); // user timers and promises may have run between turns
@@ -414,6 +414,7 @@ export class TaskLoop<Large> {
     }
     this.flush();
     if (this.#hasEnded) this.#collectIfDue(now());
+    this.#parts.governor.ledger.setBusy(false);
     this.#inspectionTimer ??= setTimeout(() => {
       this.#inspectionTimer = undefined;
       if (this.#isScheduled || this.#awaited.size > 0) return;
@@ -547,9 +548,11 @@ export class TaskLoop<Large> {
     const { governor } = this.#parts;
     try {
       governor.afterParking();
+      const { nbytes } = parked;
       governor.makeRoom(
-        parked.nbytes,
-        () => [keyText(job.key), `its result has ${bytesText(parked.nbytes)}`],
+        job,
+        nbytes,
+        () => ({ text: `its result has ${bytesText(nbytes)}`, totalBytes: nbytes }),
       );
       this.#report(job, ended, typename, parked.read());
     } catch (error) {

@@ -48,7 +48,7 @@ const slots = new Slots();
 const frames = new KeptFrames();
 const limit = memoryBytes || Infinity;
 processLedger.publish({ limit, pauseBytes: limit, killBytes: limit });
-const governor = new ThreadGovernor(processLedger, 1);
+const governor = new ThreadGovernor(processLedger, 1, slots);
 const lock = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
 const post = (report: Parameters<typeof encodeReport>[0]): void => {
   writeIpcMessage(writeSync, lock, encodeReport(report));

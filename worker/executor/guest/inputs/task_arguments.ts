@@ -9,7 +9,6 @@
 import { crc32 } from "node:zlib";
 import { sum } from "../../../../internal/sum.ts";
 import { bytesText } from "../../../../internal/units.ts";
-import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { InputUse } from "../../../../protocol/messages/types/input_access_mode.ts";
 import type { ActorAt } from "../../../../protocol/values/clone/format.ts";
 import { decodeColumns } from "../../../../protocol/values/columns/decode.ts";
@@ -107,13 +106,16 @@ export function decodeArguments(job: Job, parts: ArgumentParts): unknown[] { // 
 }
 
 /** Waits for room for a task's own copy of a payload. */
-function makeRoomFor({ key, batch, task }: Job, row: PackedValue, governor: ThreadGovernor): void {
+function makeRoomFor(job: Job, row: PackedValue, governor: ThreadGovernor): void {
+  const { batch, task } = job;
   // The last task that uses a payload takes the buffers that the thread owns, without a copy.
   const isTaken = row[1] === 1 && row[0] !== PLAIN && row[0] !== JAVASCRIPT &&
     !largeFramesOf(batch.bytes, row).some(isShared);
-  governor.makeRoom(isTaken ? 0 : sizeOf(row), () => {
+  governor.makeRoom(job, isTaken ? 0 : sizeOf(row), () => {
     const rows = [...task[6], ...task[4] < 0 ? [task[3]] : []].map((index) => valueAt(batch, index));
-    return [keyText(key), `it needs its own copy of ${bytesText(sum(rows, sizeOf))} of inputs and arguments`];
+    const nbytes = sum(rows, sizeOf);
+    const text = `it needs its own copy of ${bytesText(nbytes)} of inputs and arguments`;
+    return { text, totalBytes: 2 * nbytes };
   });
 }
 

@@ -6,7 +6,6 @@
 
 import { sum } from "../../../../internal/sum.ts";
 import { bytesText } from "../../../../internal/units.ts";
-import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { PackedValue } from "../../channel/batch_format.ts";
 import type { ParkedInputs } from "../../executor.ts";
 import { readExactly } from "./parked_result.ts";
@@ -26,14 +25,14 @@ export function readParked(job: Job, { path, lengths }: ParkedInputs, governor: 
   const { batch } = job;
   const buffers = [...batch.bytes.buffers];
   const describe = () => {
-    const size = bytesText(sum(lengths.flat(), (length) => length));
-    return [keyText(job.key), `it needs its own copy of ${size} of small inputs`] as const;
+    const totalBytes = sum(lengths.flat(), (length) => length);
+    return { text: `it needs its own copy of ${bytesText(totalBytes)} of small inputs`, totalBytes };
   };
   using file = openSync(path);
   lengths.forEach((frames, position) => {
     const row = batch.values[job.task[6][position] as number] as PackedValue; // no other task has this row
     frames.forEach((length, i) => {
-      governor.makeRoom(length, describe);
+      governor.makeRoom(job, length, describe);
       row[2 + 2 * i] = -buffers.push(readExactly(file, new Uint8Array(length)).buffer);
       row[3 + 2 * i] = length;
     });

@@ -14,6 +14,7 @@ import {
   hasGrownEnough,
   headroom,
   IDLE_MS,
+  Stall,
   STEP_BYTES,
   urgencyOf,
 } from "../../../../internal/memory/policy.ts";
@@ -24,6 +25,9 @@ import {
   collectGarbageSync,
   onCollected,
 } from "../../../../internal/v8/garbage_collection.ts";
+import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
+import type { Slots } from "../../channel/shared_task_status.ts";
+import type { Job } from "../task/thread_task_state.ts";
 
 /** Minimum milliseconds between two measurements of memory. Less work than that allocates little. */
 export const MEASURE_MS = 10;
@@ -36,11 +40,20 @@ const now = performance.now.bind(performance);
 const CAN_TRIM = Deno.build.os === "linux";
 const sleeper = new Int32Array(new SharedArrayBuffer(4));
 
+/** What a task needs memory for. */
+export interface Need {
+  /** A clause for the error, with the size. */
+  readonly text: string;
+  /** The bytes that the task would hold in an otherwise idle process, with the originals of its copies. */
+  readonly totalBytes: number;
+}
+
 /** Governs the memory of one thread. */
 export class ThreadGovernor {
   /** The accounts of the process. */
   readonly ledger: Ledger;
   readonly #threads: number;
+  readonly #slots: Slots;
   /** The smallest sizes of the heap and of the buffers since the last collection between two tasks. */
   #least = { heap: 0, buffers: 0 };
   /** The ledger's count of dropped bytes at the last collection. */
@@ -51,8 +64,12 @@ export class ThreadGovernor {
   /** When the thread last ran out of tasks; undefined if no timer waits for it to stay idle. */
   #idleSince: number | undefined = undefined;
 
-  /** @param threads Number of threads that run tasks in this process. */
-  constructor(ledger: Ledger, threads: number) {
+  /**
+   * @param threads Number of threads that run tasks in this process.
+   * @param slots Tells whether a task that waits for room must stop.
+   */
+  constructor(ledger: Ledger, threads: number, slots: Slots) {
+    this.#slots = slots;
     this.ledger = ledger;
     this.#threads = threads;
     this.#collected = ledger.dropped;
@@ -132,30 +149,44 @@ export class ThreadGovernor {
   /**
    * Blocks until the process has room for `nbytes` more, or can free no more memory.
    *
-   * @param describe Returns the key of the task, and what it needs the memory for, with the size.
    * @throws {RangeError} If the allocation would get the process killed.
    */
-  makeRoom(nbytes: number, describe: () => readonly [key: string, need: string]): void { // hot: per input
+  makeRoom(job: Job, nbytes: number, describe: () => Need): void { // hot: per input
     if ((this.#allowed -= nbytes) >= 0) return;
     const { ledger } = this;
     const wanted = nbytes + (this.#allowed = STEP_BYTES);
-    let used = memoryUsage().rss;
-    if (used + wanted <= min(ledger.pauseBytes, ledger.killBytes)) return;
-    if (!ledger.mayFree && used + wanted <= ledger.killBytes) return;
+    const demand = memoryUsage().rss + wanted;
+    if (demand <= ledger.killBytes && (demand <= ledger.pauseBytes || !ledger.mayFree)) return;
+    const { text, totalBytes } = describe();
     ledger.addWanted(wanted);
-    let verdict: ReturnType<typeof admission> = "wait";
-    for (let least = Infinity, progressAt = now(); verdict === "wait";) {
+    ledger.setBusy(false);
+    const isAdmitted = this.#awaitRoom(job, wanted, totalBytes <= ledger.capacity);
+    ledger.setBusy(true);
+    ledger.addWanted(-wanted);
+    if (isAdmitted) return;
+    this.#allowed = 0;
+    const need = `${text}, and its process already uses ${bytesText(memoryUsage().rss)}`;
+    throw doesNotFit(`Task "${keyText(job.key)}"`, need, ledger.limit);
+  }
+
+  /**
+   * Returns whether `wanted` bytes may be allocated. A task that `fitsAlone` is not refused while other tasks
+   * or the disk are still at work, however long they take.
+   */
+  #awaitRoom({ slot }: Job, wanted: number, fitsAlone: boolean): boolean {
+    const { ledger } = this;
+    const stall = new Stall();
+    let used = memoryUsage().rss;
+    for (let isFirst = true; !this.#slots.mustStop(slot); isFirst = false) {
       if (used + wanted > ledger.killBytes) ledger.shed();
-      if (least === Infinity || this.#dropped > 0) collectGarbageSync();
+      if (isFirst || this.#dropped > 0) collectGarbageSync();
       else wait(sleeper, 0, 0, MEASURE_MS);
       used = memoryUsage().rss;
-      if (used < least - STEP_BYTES) [least, progressAt] = [used, now()];
-      verdict = admission(ledger, used + wanted, ledger.mayFree, now() - progressAt);
+      const awaitsOthers = fitsAlone && (ledger.isSpilling || ledger.busyThreads > 0);
+      if (awaitsOthers && used + wanted > ledger.killBytes) stall.restart(now(), used);
+      const verdict = admission(ledger, used + wanted, ledger.mayFree, stall.msAt(now(), used));
+      if (verdict !== "wait") return verdict === "admit";
     }
-    ledger.addWanted(-wanted);
-    if (verdict === "admit") return;
-    this.#allowed = 0;
-    const [key, need] = describe();
-    throw doesNotFit(key, `${need}, and its process already uses ${bytesText(used)}`, ledger.limit);
+    return used + wanted <= ledger.killBytes;
   }
 }
