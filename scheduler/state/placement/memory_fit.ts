@@ -11,6 +11,8 @@ import type { WorkerState } from "../model/worker_state.ts";
 
 /** The largest part of a worker's limit that a task can take twice, beside the idle process. */
 const SAFE_SHARE = 1 / 3;
+/** Limits within this factor count as equal, because machines of one type report slightly different sizes. */
+const SAME_SIZE = 1.1;
 
 /** Whether a worker is killed at its limit, and refuses the tasks that would take it there. */
 function enforcesLimit(ws: WorkerState): boolean { // hot: per task
@@ -32,7 +34,7 @@ export function mayBeRefused(ts: TaskState, ws: WorkerState): boolean { // hot: 
   return enforcesLimit(ws) && bytesOn(ts, ws) > ws.memoryLimit * SAFE_SHARE;
 }
 
-/** Whether `other` has a higher memory limit than `ws`, or none. */
+/** Whether `other` has a clearly higher memory limit than `ws`, or none. */
 export function isLarger(other: WorkerState, ws: WorkerState): boolean {
-  return (other.memoryLimit || Infinity) > (ws.memoryLimit || Infinity);
+  return (other.memoryLimit || Infinity) > (ws.memoryLimit || Infinity) * SAME_SIZE;
 }

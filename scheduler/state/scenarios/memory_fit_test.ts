@@ -8,14 +8,13 @@ import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 /** Returns a scheduler whose workers have nannies and these limits. */
 function cluster(...limits: readonly (readonly [Address, number])[]): SchedulerFixture {
   const fixture = new SchedulerFixture();
-  for (const [address, memory_limit] of limits) {
-    const nanny = `${address}0` as Address;
-    fixture.state.addWorker(
-      { address, name: address, status: "running", nthreads: 1, memory_limit, nanny },
-      fixture.now,
-    );
-  }
+  for (const [address, limit] of limits) addWorker(fixture, address, limit);
   return fixture;
+}
+
+function addWorker({ state, now }: SchedulerFixture, address: Address, memory_limit: number): void {
+  const nanny = `${address}0` as Address;
+  state.addWorker({ address, name: address, status: "running", nthreads: 1, memory_limit, nanny }, now);
 }
 
 /**
@@ -45,6 +44,22 @@ Deno.test("A task that a worker might refuse goes to a larger worker, if there i
   assertEquals(submit(cluster([A, 1e6], [B, 4e6]), 1, 3e5)(), [A]);
   assertEquals(submit(cluster([A, 1e6], [B, 4e6]), 1, 6e5)(), [B]);
   assertEquals(submit(cluster([A, 1e6], [B, 1e6]), 1, 6e5)(), [A]);
+});
+
+Deno.test("Large tasks do not crowd onto a worker whose limit is only slightly higher", () => {
+  assertEquals(submit(cluster([A, 1e6], [B, 1.01e6]), 1, 4e5)(), [A]);
+});
+
+Deno.test("A large task is not sent ahead of its last input, because a refusal would be ignored", () => {
+  const sentAhead = (nbytes: number) => {
+    const fixture = new SchedulerFixture({ followersMax: 2 });
+    addWorker(fixture, A, 1e6);
+    fixture.client(ALICE, updateGraph([["large", [], "make"]]));
+    fixture.finish("large", nbytes);
+    const sent = fixture.client(ALICE, updateGraph([["first"], ["use", ["first", "large"]]]));
+    return sent.includes(`${A} compute-task use`);
+  };
+  assertEquals([sentAhead(100), sentAhead(6e5)], [true, false]);
 });
 
 Deno.test("A large task waits for a larger worker that is paused, until that worker leaves", () => {
