@@ -607,6 +607,7 @@ export class Client implements Submitter, AsyncDisposable {
    * depend on it are cancelled.
    *
    * @throws {SerializationError} If the value can't be serialized; the message has the path.
+   * @throws {RangeError} If the value does not fit in the memory of any worker (`"INPUTS_TOO_LARGE"`).
    * @throws {TimeoutError} If no worker could store it before `timeout`.
    */
   async scatter<T>(value: T, options: ScatterOptions = {}): Promise<Future<T>> {

@@ -78,6 +78,8 @@ export interface ServedWorker {
   run(request: Run, signal: AbortSignal): Promise<RunReply>;
   /** Calls a method of an actor. */
   callActor(request: ActorExecute, signal: AbortSignal): AsyncIterable<ActorReplies>;
+  /** Admits large scattered values. */
+  readonly driver: { admitUpload(nbytes: number): Promise<void> };
   /** Call stacks, profiles, system samples and hardware benchmarks. */
   readonly diagnostics: Diagnostics;
   /** The worker's plugins. */
@@ -124,7 +126,10 @@ export function workerOperations(
     "plugin-remove": ({ name }) => started().plugins.remove(name),
     get_data: (request, comm) => data.serve(request, comm),
     update_data: (request, comm) => {
-      started(); // throws while the worker is starting, when it cannot store values yet
+      const { driver } = started(); // throws while the worker is starting, when it cannot store values yet
+      if (request.upcoming !== undefined) {
+        return driver.admitUpload(request.upcoming).then(() => ({ nbytes: {}, status: "OK" } as const));
+      }
       const values = new Map(Object.entries(request.data)) as Map<Key, Serialized>;
       // For a Python client, don't pass the connection, so that its values are never freed as unreported. The
       // client may still report such a value later, and the scheduler could not tell that it has been freed.

@@ -6,7 +6,7 @@
  */
 
 import { CommClosed, isConnectionFailure } from "../../comm/core/errors.ts";
-import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import { marked, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -15,7 +15,11 @@ import { BOOLEAN, either, whole } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import { PLACES } from "../../protocol/messages/types/name_validators.ts";
-import type { Scatter, UpdateWorkerDataReply } from "../../protocol/messages/requests/data_transfer.ts";
+import type {
+  Scatter,
+  UpdateWorkerData,
+  UpdateWorkerDataReply,
+} from "../../protocol/messages/requests/data_transfer.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { isBorrowed } from "../../protocol/framing/payload_copies.ts";
@@ -24,6 +28,7 @@ import {
   COPIES_SENT,
   copiesOf,
   isRelayedByWorkers,
+  roomRequest,
   SCATTER_DIAL,
   scatterDeadline,
   scatterToWorkers,
@@ -474,6 +479,8 @@ export class Scatterer {
 
   /**
    * Sends the payload to `copies` workers, and informs the scheduler. Returns undefined if none accepted it.
+   *
+   * @throws {RangeError} If the value is too large for the workers that answered.
    */
   async #giveDirectly(
     key: Key,
@@ -485,6 +492,8 @@ export class Scatterer {
     const { routes } = this.#host;
     const frees: Record<Address, number> = Object.create(null);
     let failure: unknown;
+    /** The error of a worker that is too small. Another worker may still take the value. */
+    let refusal: Error | undefined;
     const give = async (worker: Address, values: Values) => {
       if (failure !== undefined || !routes.shouldDial(worker)) return false;
       try {
@@ -498,7 +507,9 @@ export class Scatterer {
         }
         return taken !== undefined;
       } catch (error) {
-        failure ??= error;
+        if (error instanceof RpcError && error.remote.fields?.["code"] === "INPUTS_TOO_LARGE") {
+          refusal = marked(new RangeError(error.remote.message, { cause: error }), "INPUTS_TOO_LARGE");
+        } else failure ??= error;
         return false;
       }
     };
@@ -510,7 +521,7 @@ export class Scatterer {
       if (failure === undefined) return future;
       future.release(); // otherwise the workers that accepted the value would keep it forever
     }
-    if (failure !== undefined) throw failure;
+    if ((failure ??= refusal) !== undefined) throw failure;
     return undefined;
   }
 
@@ -614,8 +625,11 @@ export class Scatterer {
     const { routes, pool, platform } = this.#host;
     const upload = async () => {
       using limit = scatterDeadline(worker, data, signal, pool, platform.clock);
-      const values = { data, stimulus_id: `scatter-${key}` };
-      return await routes.call(worker, WORKER_OPERATIONS.update_data, values, limit.signal, SCATTER_DIAL);
+      const send = (request: Omit<UpdateWorkerData, "op">) =>
+        routes.call(worker, WORKER_OPERATIONS.update_data, request, limit.signal, SCATTER_DIAL);
+      const room = roomRequest(data);
+      if (room !== undefined) await send(room);
+      return await send({ data, stimulus_id: `scatter-${key}` });
     };
     try {
       const nbytes = sum(Object.values(data), (value) => value.nbytes);

@@ -7,9 +7,11 @@
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
+import { SIGNIFICANT_BYTES } from "../../internal/memory/policy.ts";
 import { sum } from "../../internal/sum.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { UpdateWorkerData } from "../../protocol/messages/requests/data_transfer.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { ConnectionPool, DialLimits } from "./pool.ts";
 
@@ -82,6 +84,15 @@ export function scatterDeadline(
     return () => cancel();
   };
   return new Deadline({ signal, timeout: TAKE_MS + TAKE_MS_PER_MB * nbytes / 1e6 }, late, { timer });
+}
+
+/**
+ * Returns the `update_data` request that asks a TypeScript worker to make room for large values before they
+ * are sent; undefined if they are small. It fails with the code `"INPUTS_TOO_LARGE"` if they can't fit.
+ */
+export function roomRequest(values: Values): Omit<UpdateWorkerData, "op"> | undefined {
+  const upcoming = sum(Object.values(values), (value) => value.nbytes);
+  return upcoming < SIGNIFICANT_BYTES ? undefined : { data: {}, upcoming };
 }
 
 /** Returns the number of workers that get each value: all, or the requested number, at least one. */

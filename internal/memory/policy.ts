@@ -52,6 +52,8 @@ const GARBAGE_SHARE = 1 / 8;
 const NOMINAL_LIMIT = 4096 * MIB;
 /** V8 collects a thread's own buffers by itself before they reach this size, and does so more cheaply. */
 const SELF_COLLECTED_BYTES = 96 * MIB;
+/** The garbage that a connection's buffers reach while a large message arrives, before V8 collects it. */
+const RECEIVING_GARBAGE_BYTES = 64 * MIB;
 /** Number of checks for which usage keeps growing after a pause, while running tasks finish. */
 const PAUSE_LAG_CHECKS = 3;
 /** A worker that resumed with nothing to free pauses again after growing by this fraction of its limit. */
@@ -119,6 +121,11 @@ export function admission(
   const isFatal = demand > killBytes;
   if (stalledMs < PATIENCE_MS && (isFatal || (mayFree && demand > pauseBytes))) return "wait";
   return isFatal ? "refuse" : "admit";
+}
+
+/** Returns the peak memory for receiving a message of `nbytes`. */
+export function receivingBytes(nbytes: number): number {
+  return nbytes + Math.min(nbytes, RECEIVING_GARBAGE_BYTES);
 }
 
 /** Measures for how long an allocation has waited without memory being freed. */

@@ -23,6 +23,7 @@ import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import {
   copiesOf,
   isRelayedByWorkers,
+  roomRequest,
   SCATTER_DIAL,
   scatterDeadline,
   scatterToWorkers,
@@ -283,9 +284,13 @@ export class ScatterRelay {
     const { pool, state, clock, closing } = this.#host;
     using limit = hasTimeout ? scatterDeadline(worker, values, closing, pool, clock) : undefined;
     const [signal, dial] = limit === undefined ? [closing] : [limit.signal ?? closing, SCATTER_DIAL];
+    const room = roomRequest(values);
     for (let tries = 1; tries <= TRIES; tries++) {
       await this.#awaitPendingFrees(worker, values, tries > 1, signal);
       if (!state.acceptsScatteredValues(worker)) return false; // dialling a departed worker would take long
+      if (room !== undefined && state.members("deno").some(({ address }) => address === worker)) {
+        await pool.call(worker, WORKER_OPERATIONS.update_data, room, signal, dial);
+      }
       const before = state.freesOf(worker);
       const taken = await fetch?.()
         ? undefined

@@ -1,6 +1,6 @@
 /** Workers stay within their memory limit. `tests/support/memory_sweep.ts` has the whole sweep. */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, Nanny, Scheduler, Security } from "../../mod.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { seedOf } from "../../internal/random.ts";
@@ -62,6 +62,16 @@ Deno.test("A worker with 500 MiB takes large results, and fails only the tasks t
     const last = client.submit((a: Uint8Array) => a.at(-1), client.submit(keep));
     assertEquals(await last.result(), 3);
     assertEquals(await client.submit(() => Reflect.get(globalThis, "kept").at(-1)).result(), 3);
+  });
+  await t.step("a scattered value that does not fit is refused, also through the scheduler", async () => {
+    const scatter = (from: Client) => from.scatter(new Uint8Array(320 * MIB), { hash: false, copy: false });
+    assertTooLarge(await assertRejects(() => scatter(client)), /320.0 MiB/);
+    await using far = await Client.connect(scheduler.address, { security, directToWorkers: false });
+    await assertRejects(
+      () => scatter(far),
+      Error,
+      "does not fit in a worker with a memory limit of 500.0 MiB",
+    );
   });
   assert(nanny.pid === pid, "the worker was restarted");
 });

@@ -41,7 +41,9 @@ import type {
 } from "../executor/executor.ts";
 import { TaskPermissionError } from "../executor/processes/permission_error.ts";
 import { RECYCLED_BYTES_MIN } from "../../internal/v8/shared_memory.ts";
-import { SIGNIFICANT_BYTES } from "../../internal/memory/policy.ts";
+import { doesNotFit } from "../../internal/memory/does_not_fit.ts";
+import { bytesText } from "../../internal/units.ts";
+import { receivingBytes, SIGNIFICANT_BYTES } from "../../internal/memory/policy.ts";
 import { withoutFrames } from "../../internal/v8/stack_filter.ts";
 import { FineMetrics } from "./fine_metrics.ts";
 import { ScatteredValues, type ScatterSender } from "./scattered_values.ts";
@@ -193,6 +195,22 @@ export class WorkerDriver {
     logger.error(refusal.exception_text);
     stream.send(refusal, false);
     return false;
+  }
+
+  /**
+   * Makes room for scattered values of `nbytes`, before they are sent.
+   *
+   * @throws {RangeError} If receiving them would get the worker killed.
+   */
+  async admitUpload(nbytes: number): Promise<void> {
+    const { memory } = this.#parts;
+    if (memory === undefined) return;
+    const { admissions, capacity } = memory.governor;
+    const peak = receivingBytes(nbytes);
+    if (peak <= capacity) return await admissions.pass(nbytes, (room) => room);
+    const need = `receiving its ${bytesText(nbytes)} takes ${bytesText(peak)}, and the worker has room for ` +
+      bytesText(Math.max(Math.floor(capacity), 0));
+    throw doesNotFit("The scattered data", need, memory.limit);
   }
 
   /** Calls `onTransition`, which must not throw, with each transition from now on. */

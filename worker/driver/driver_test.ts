@@ -11,7 +11,8 @@ import type { ExecutionRequest, Executor } from "../executor/executor.ts";
 import { LaterStore } from "../../tests/support/later_store.ts";
 import { MemoryStore } from "../memory/memory_store.ts";
 import type { Store } from "../memory/store.ts";
-import { WorkerDriver } from "./driver.ts";
+import { FakeProcess } from "../../tests/support/governed_process.ts";
+import { WorkerDriver, type WorkerDriverParts } from "./driver.ts";
 import type { SchedulerMessage } from "../state/instruction.ts";
 import { WorkerState } from "../state/worker_state.ts";
 
@@ -60,8 +61,10 @@ function performerOf(
   clock: Clock = systemClock,
   hasProfile = true,
   hurry = () => {},
+  memory?: WorkerDriverParts["memory"],
 ): WorkerDriver {
   return new WorkerDriver({
+    memory,
     settings: { hasProfile, showsArguments: true, bandwidth: 100e6 },
     schedulerDelay: () => 100,
     clock,
@@ -225,4 +228,21 @@ Deno.test("WorkerDriver flushes a pending release of a value before it acknowled
   assertEquals(waiting.map(({ op }) => op), ["release-worker-data"]);
   driver.takeData(new Map([[X, VALUE]]));
   assertEquals(waiting, []);
+});
+
+Deno.test("WorkerDriver.admits refuses a task whose inputs can't fit, unless it was sent ahead of one", async () => {
+  await using scope = new AsyncTaskGroup();
+  const process = new FakeProcess();
+  using _worker = process.add("w", 1e9);
+  const sent: SchedulerMessage[] = [];
+  const memory = { limit: 1e9, governor: process.governor, inputParking: () => undefined };
+  const driver = performerOf(new MemoryStore(), UNUSED, scope, sent, systemClock, false, undefined, memory);
+  const admits = (nbytes: number, holder: string) =>
+    driver.admits({
+      ...compute(Y, ["f".repeat(64) as FunctionHash, Uint8Array.of(0x90), []], { x: [holder as Address] }),
+      nbytes: { [X]: nbytes },
+    });
+  const [own, peer] = ["tls://10.0.0.1:1", "tls://10.0.0.2:1"];
+  assertEquals([admits(9e8, peer), admits(9.9e8, own), sent], [true, true, []]);
+  assertEquals([admits(9.9e8, peer), sent.map(({ op }) => op)], [false, ["task-erred"]]);
 });

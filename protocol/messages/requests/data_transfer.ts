@@ -12,6 +12,7 @@ import {
   checkKeys,
   checkName,
   checkNames,
+  checkSize,
   type ClientId,
   isName,
   isNumber,
@@ -120,6 +121,8 @@ export interface UpdateWorkerData {
   readonly data: Readonly<Record<string, Serialized>>;
   /** ID of the stimulus that caused this message. */
   readonly stimulus_id?: string;
+  /** Not in Dask: bytes that the next request will bring. The worker makes room for them, or refuses. */
+  readonly upcoming?: number;
 }
 
 /** Response to {@linkcode UpdateWorkerData}. */
@@ -230,7 +233,9 @@ export function parseUpdateDataRequest(message: RawMessage): UpdateData {
 
 /** Parses an `update_data` request to a worker. Throws {@linkcode MessageError}. */
 export function parseUpdateWorkerData(message: RawMessage): UpdateWorkerData {
-  return { op: "update_data", data: valuesOf(message) };
+  const data = valuesOf(message);
+  if (message["upcoming"] === undefined) return { op: "update_data", data };
+  return { op: "update_data", data, upcoming: checkSize(message, "upcoming") };
 }
 
 /** Parses a response to {@linkcode UpdateWorkerData}; undefined if it is invalid. */
