@@ -131,7 +131,7 @@ export function receivingBytes(nbytes: number): number {
 /** Measures for how long an allocation has waited without memory being freed. */
 export class Stall {
   #since = 0;
-  /** The lowest level so far. Only a new low counts, or other tasks' results could prolong a wait for ever. */
+  /** The lowest level so far. Only a new low counts, or other tasks could prolong a wait for ever. */
   #lowest = Infinity;
 
   /** Starts a new wait, or prolongs one because memory is certain to be freed. */
