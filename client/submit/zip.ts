@@ -7,6 +7,8 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import { described } from "../../internal/options/options.ts";
 
+const FOR_CONSTANTS = "To give all calls the same value, use closure({ value }, (x) => f(x, value))";
+
 /**
  * Validates the iterables of `map`, and returns whether any of them is async.
  *
@@ -21,7 +23,7 @@ export function checkIterables(what: string, iterables: readonly unknown[]): boo
     if (has(value, Symbol.iterator)) return;
     if (has(value, Symbol.asyncIterator)) isAsync = true;
     else {
-      const which = iterables.length === 1 ? "" : `, for parameter ${i + 1}`;
+      const which = iterables.length === 1 ? "" : `, for parameter ${i + 1}. ${FOR_CONSTANTS}`;
       throw wrongArgument(`${what} takes iterables, such as arrays, not ${described(value)}${which}`);
     }
   });

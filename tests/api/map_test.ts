@@ -39,7 +39,11 @@ Deno.test("Client.map rejects arguments that are not iterable, and says what it 
       assertMatch(error.message, /^Client\.map takes iterables, such as arrays, /);
       assertMatch(error.message, text);
     }
-    assertThrows(() => client.map(add, [1], 5 as never), TypeError, "not 5, for parameter 2");
+    assertThrows(
+      () => client.map(add, [1], 5 as never),
+      TypeError,
+      "not 5, for parameter 2. To give all calls the same value, use closure({ value }, (x) => f(x, value))",
+    );
     assertThrows(() => client.map(inc, ...[] as unknown as [[]]), TypeError, "got no iterable");
     await Promise.resolve();
   });

@@ -11,6 +11,7 @@ import {
 import {
   asCompleted,
   Client,
+  closure,
   ConfigError,
   DistributedError,
   FunctionSourceError,
@@ -97,6 +98,7 @@ Deno.test("FunctionSourceError names the file and the line of the call that subm
     () => client.run(times, 1),
     () => client.submit(Math.abs, 1),
     () => client.actor(Counter),
+    () => client.submit(closure({ times }, (x: number) => times(x)), 1),
   ];
   const first = (await Deno.readTextFile(new URL(import.meta.url))).split("\n").indexOf("  const calls = [") +
     2;
