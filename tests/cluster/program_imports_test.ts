@@ -24,10 +24,11 @@ function filesOf(scheduler: string, rate: number): Record<string, string> {
     "rate.ts": `export const RATE: number = ${rate};`,
     "tasks.ts": `import { RATE } from "@/rate.ts"; export const price = (x: number) => x * RATE;`,
     "types.ts": `console.log("a module of types was loaded"); export interface Row {}`,
-    "waits.ts": `const awaited = await 1; export const late = () => awaited;`,
+    // Only the first run has a top-level await, which "cycle.ts" would reach through the main module.
+    "waits.ts": `const awaited = ${rate === 2 ? "await " : ""}1; export const late = () => awaited;`,
     "cycle.ts": `import "./main.ts"; const three = 3; export const circular = () => three;`,
     "edited.ts": `const one = 1; export const stale = () => one;`,
-    "main.ts": `import { Client } from "${import.meta.resolve("../../client.ts")}";
+    "main.ts": `import { Client } from "${import.meta.resolve("../../mod.ts")}";
 import { Row } from "./types.ts";
 import * as tasks from "./tasks.ts";
 import { late } from "./waits.ts";
@@ -35,6 +36,8 @@ import { circular } from "./cycle.ts";
 import { stale } from "./edited.ts";
 const two = 2;
 export const own = (_?: Row) => two;
+void run();
+async function run() {
 await using client = await Client.connect("${scheduler}");
 const refusal = (fn: () => unknown) => {
   try { client.submit(fn); } catch (error) { return error.message; }
@@ -50,7 +53,8 @@ const futures = [
   }),
 ];
 for (const name of ["rate.ts", "tasks.ts"]) Deno.removeSync(new URL(name, import.meta.url));
-console.log(JSON.stringify({ results: await client.gather(futures), key: futures[0].key, refusals }));`,
+console.log(JSON.stringify({ results: await client.gather(futures), key: futures[0].key, refusals }));
+}`,
   };
 }
 
@@ -71,12 +75,12 @@ Deno.test("A program's imports reach a worker that lacks its files and its impor
   const [first, second] = [await runWith(2), await runWith(3)];
   assertEquals([first.results, second.results], [[20, [version, 2]], [30, [version, 3]]]);
   assertNotEquals(first.key, second.key);
-  const [late, circular, stale, own] = first.refusals;
+  const [[late, , stale, own], [, circular]] = [first.refusals, second.refusals];
   assertMatch(
     late,
     /top-level await[^]*import\.meta\.resolve\("\.\/waits\.ts"\), \{ upload: true \}\)\.late$/m,
   );
-  assertMatch(circular, /imports the main module|top-level await/);
+  assertMatch(circular, /imports the main module/);
   assertMatch(stale, /edited\.ts" has changed since this program started/);
   assertMatch(own, /\n {2}import \{ own \} from "\.\/tasks\.ts";\n.*\n {2}closure\(\{ two \}, own\)$/);
   assertNotMatch(circular, /remoteModule/); // workers would run the main module
