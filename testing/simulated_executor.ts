@@ -232,7 +232,8 @@ export class TaskRunner implements Executor {
 
   /** Builds a success outcome. Copies the value now, because the task may mutate it later. */
   #success(run: TaskRun, value: unknown): ExecutionOutcome {
-    const result = isolated(serializeValue(value, "result"));
+    const encode = () => isolated(serializeValue(value, "result"));
+    const result = classesOf(this.#functionOf(run.request))?.encoding(encode) ?? encode();
     return { kind: "success", ...this.#runInfo(run), result, typename: typenameOf(value) };
   }
 

@@ -99,13 +99,15 @@ export function encodeAs(type: ValueType): void {
 
 /** Returns the registered class whose instances have exactly this prototype. */
 export function classWithPrototype(prototype: object): ValueType | undefined { // hot: per object of a class
-  return byPrototype.get(prototype);
+  return (ofRunningTask()?.byPrototype ?? byPrototype).get(prototype);
 }
 
 /** The classes that a task's program has registered. */
 export interface TaskClasses {
   /** The classes, by name. */
   readonly byName: ReadonlyMap<string, ValueType>;
+  /** The classes, by the prototype of their instances. */
+  readonly byPrototype: ReadonlyMap<unknown, ValueType>;
   /** The field `classes` of the task's function. */
   readonly field: Uint8Array;
 }

@@ -531,7 +531,10 @@ export class TaskLoop<Large> {
     if ((isDue || !isArrayIterationIntact()) && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
     if (job.called - job.start >= MEASURE_MS) this.#parts.governor.afterCall();
-    const result = encodeResult(job, value, this.#parts);
+    const classes = classesOf(functionOf(job));
+    const result = classes === undefined
+      ? encodeResult(job, value, this.#parts)
+      : classes.encoding(() => encodeResult(job, value, this.#parts));
     if (!(result instanceof ParkedResult)) return this.#report(job, ended, typenameOf(value), result);
     // Finish in the next turn, when no stack frame or promise refers to the value.
     this.#parked.push({ job, ended, typename: typenameOf(value), result });

@@ -9,7 +9,6 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { decodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
 import {
   type Codec,
-  encodeAs,
   findTaskClassesBy,
   type TaskClasses,
   type ValueType,
@@ -48,10 +47,14 @@ export class ProgramClasses {
     if (classes === undefined) return this.#load().then(() => this.run(task, onChange));
     if (classes !== latest) {
       latest = classes;
-      for (const type of classes.byName.values()) encodeAs(type);
       onChange?.();
     }
     return running.run(classes, task);
+  }
+
+  /** Returns what `encode` returns. It serializes the result of a task that {@linkcode run} has run. */
+  encoding<T>(encode: () => T): T { // hot: per task
+    return this.#classes === undefined ? encode() : running.run(this.#classes, encode);
   }
 
   async #load(): Promise<void> {
@@ -70,7 +73,8 @@ export class ProgramClasses {
       byName.set(name, { name, Class: Class as ValueType["Class"], codec });
     }
     findTaskClassesBy(() => running.getStore());
-    this.#classes ??= { byName, field: this.#field };
+    const byPrototype = new Map(byName.values().map((type) => [type.Class.prototype, type]));
+    this.#classes ??= { byName, byPrototype, field: this.#field };
   }
 }
 
