@@ -152,13 +152,25 @@ function dashboardTypes(): Promise<Counts> {
   return deno("check", "--no-lock", "--config", `${folder}/browser.json`, `${folder}/page.js`);
 }
 
+/** Lints the package by its own rules, and the stand-alone programs, which print, by Deno's default rules. */
+async function lint(): Promise<Counts> {
+  const programs = [
+    "--no-config",
+    "--rules-exclude=no-unversioned-import",
+    "examples",
+    "bench/jobs",
+    "bench/peers",
+  ];
+  return sum(await deno("lint"), await deno("lint", ...programs));
+}
+
 /** The static checks, by name. The slow ones come first, so that both lanes finish at about the same time. */
 const CHECKS = {
   types: { help: "Types of all modules", run: () => deno("check") },
   examples: { help: "Types of the examples in README.md, the manual and docstrings", run: examples },
   publish: { help: "A dry run of publishing", run: publish },
   arch: { help: "Import layers, purity and line width", run: () => deno("run", "-A", "tools/arch.ts") },
-  lint: { help: "deno lint", run: () => deno("lint") },
+  lint: { help: "deno lint", run: lint },
   format: { help: "deno fmt --check", run: () => deno("fmt", "--check") },
   page: { help: "Types of the dashboard's scripts", run: dashboardTypes },
   docs: { help: "Docstrings of the public API", run: documentation },
