@@ -20,7 +20,7 @@ const root = new URL("../", import.meta.url);
  */
 const internal = ["internal", "internal/order", "internal/syntax"];
 const protocol = ["protocol", ...internal];
-const runtime = ["runtime", ...protocol];
+const runtime = ["storage", "runtime", ...protocol];
 const security = ["security", ...runtime];
 const comm = ["comm", ...security];
 const scheduler = ["scheduler", "scheduler/extensions", "scheduler/state", ...comm];
@@ -35,6 +35,7 @@ const rules: Rules = {
     { folder: ".", imports: ["cli", "testing", ...deploy] },
     { folder: "cli", imports: deploy },
     { folder: "testing", imports: deploy },
+    { folder: "bag/formats", imports: ["storage", ...internal] },
     { folder: "deploy", imports: client },
     { folder: "client", imports: ["client/state", "launcher", ...comm] },
     { folder: "client/state", imports: protocol, pure: true },
@@ -49,6 +50,7 @@ const rules: Rules = {
     { folder: "worker/executor", imports: runtime },
     { folder: "comm", imports: security },
     { folder: "security", imports: runtime },
+    { folder: "storage", imports: internal },
     { folder: "runtime", imports: protocol },
     { folder: "protocol", imports: internal, pure: true },
     { folder: "internal/order", imports: ["internal"], pure: true },

@@ -1,0 +1,70 @@
+/**
+ * The operations that each kind of storage implements, and their errors.
+ *
+ * @module
+ */
+
+/** One version of a file. It is plain data, so it can be a task's argument. */
+export interface FileInfo {
+  /** An absolute local path, or an `https:`, `http:` or `s3:` URL. */
+  readonly url: string;
+  /** Size in bytes. `Infinity` if a web server does not serve ranges: such a file is read as a whole. */
+  readonly size: number;
+  /** The modification time or ETag. Empty if a web server reports neither. */
+  readonly version: string;
+}
+
+/** Where `s3:` URLs are. It holds no credentials: each process reads those from its own environment. */
+export interface S3Options {
+  /** URL of an S3-compatible server. Default: `AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, or else AWS. */
+  readonly endpoint?: string | undefined;
+  /** Default: `AWS_REGION`, `AWS_DEFAULT_REGION`, or else `us-east-1`. */
+  readonly region?: string | undefined;
+}
+
+/** Options for reaching files. They are plain data. */
+export interface StorageOptions {
+  /** The server of `s3:` URLs. */
+  readonly s3?: S3Options | undefined;
+}
+
+/** The contents of a file, in pieces. */
+export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+/** A kind of storage. */
+export interface Backend {
+  /** Returns the current version of a file, or `undefined` if there is no such file. */
+  stat(url: string): Promise<FileInfo | undefined>;
+  /**
+   * Lists the files in `folder` and its sub-folders, in any order. A `depth` of 1 leaves out sub-folders. A
+   * missing folder is empty.
+   */
+  list(folder: string, depth: number): AsyncIterable<FileInfo>;
+  /**
+   * Reads the bytes from `start` up to `end`, where `start < end <= file.size`.
+   *
+   * @throws {FileChangedError} If the file is gone, or is no longer that version.
+   */
+  read(file: FileInfo, start: number, end: number): AsyncIterable<Uint8Array>;
+  /** Creates or replaces a file, and its folders. Readers see all of the file or none of it. */
+  write(url: string, chunks: Chunks): Promise<void>;
+  /** Deletes a file, if it exists. */
+  remove(url: string): Promise<void>;
+}
+
+/** A file was changed or deleted between `stat` and the end of `read`. */
+export class FileChangedError extends Error {
+  override readonly name = "FileChangedError";
+
+  constructor(url: string) {
+    super(
+      `${displayUrl(url)} was changed or deleted while the job was reading it, or differs between workers. ` +
+        "Run the job again when the file is complete, on storage that all workers share.",
+    );
+  }
+}
+
+/** Returns a URL for messages: without user, password and query, which may be credentials. */
+export function displayUrl(url: string): string {
+  return /^https?:\/\//i.test(url) ? url.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//") : url;
+}

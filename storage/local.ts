@@ -1,0 +1,89 @@
+/**
+ * Files on this machine's file systems.
+ *
+ * @module
+ */
+
+import type { Stats } from "node:fs";
+import { mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { type Backend, FileChangedError, type FileInfo } from "./backend.ts";
+
+const READ_BYTES = 1024 * 1024;
+
+/** The backend of absolute local paths. */
+export const local: Backend = {
+  async stat(path) {
+    const stats = await unlessMissing(stat(path));
+    return stats?.isFile() ? infoOf(path, stats) : undefined;
+  },
+
+  async *list(folder, depth) {
+    for (const entry of await unlessMissing(readdir(folder, { withFileTypes: true })) ?? []) {
+      const path = join(folder, entry.name);
+      // A link to a folder could form a cycle, so only a search of limited depth follows it.
+      if (entry.isDirectory() || (entry.isSymbolicLink() && depth < Infinity)) {
+        if (depth > 1) yield* local.list(path, depth - 1);
+      }
+      const file = entry.isDirectory() ? undefined : await local.stat(path);
+      if (file !== undefined) yield file;
+    }
+  },
+
+  async *read(file, start, end) {
+    const handle = await unlessMissing(open(file.url, "r"));
+    if (handle === undefined) throw new FileChangedError(file.url);
+    try {
+      for (let position = start; position < end;) {
+        const buffer = new Uint8Array(Math.min(READ_BYTES, end - position));
+        const { bytesRead } = await handle.read(buffer, 0, buffer.length, position);
+        // Checked after every read, because the caller may stop at any chunk.
+        const { size, version } = infoOf(file.url, await handle.stat());
+        if (bytesRead === 0 || size !== file.size || version !== file.version) {
+          throw new FileChangedError(file.url);
+        }
+        position += bytesRead;
+        yield buffer.subarray(0, bytesRead);
+      }
+    } finally {
+      await handle.close();
+    }
+  },
+
+  async write(path, chunks) {
+    await mkdir(dirname(path), { recursive: true });
+    // The leading dot hides the file from globs, if the process is killed before the rename.
+    const temporary = join(dirname(path), `.${basename(path)}.${crypto.randomUUID()}.tmp`);
+    const handle = await open(temporary, "wx");
+    try {
+      try {
+        for await (const chunk of chunks) {
+          for (let done = 0; done < chunk.length;) done += (await handle.write(chunk, done)).bytesWritten;
+        }
+        await handle.datasync();
+      } finally {
+        await handle.close();
+      }
+      await rename(temporary, path);
+    } catch (error) {
+      await rm(temporary, { force: true });
+      throw error;
+    }
+  },
+
+  remove: (path) => rm(path, { force: true }),
+};
+
+function infoOf(path: string, stats: Stats): FileInfo {
+  return { url: path, size: stats.size, version: String(stats.mtimeMs) };
+}
+
+async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
+  try {
+    return await operation;
+  } catch (error) {
+    const { code } = error as { code?: unknown };
+    if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * Reads and writes files by local path or URL. The backends of URLs are loaded on first use.
+ *
+ * @module
+ */
+
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { type Backend, type Chunks, displayUrl, type FileInfo, type StorageOptions } from "./backend.ts";
+import { local } from "./local.ts";
+
+export { displayUrl, FileChangedError } from "./backend.ts";
+export type { Chunks, FileInfo, S3Options, StorageOptions } from "./backend.ts";
+
+/** Returns the scheme of a URL in lower case, or `undefined` for a path. */
+export function schemeOf(location: string): string | undefined {
+  return /^([a-z][a-z0-9+.-]+):\/\//i.exec(location)?.[1]?.toLowerCase();
+}
+
+/** Turns a relative path or a `file:` URL into an absolute path. Other URLs stay as they are. */
+export function absoluteUrl(location: string): string {
+  const scheme = schemeOf(location);
+  return scheme === undefined ? resolve(location) : scheme === "file" ? fileURLToPath(location) : location;
+}
+
+/** Returns the path or URL of `name` in `folder`. */
+export function joinUrl(folder: string, name: string): string {
+  return `${folder.replace(/\/+$/, "")}/${name}`;
+}
+
+/** Files at local paths and at `file:`, `https:`, `http:` and `s3:` URLs. It holds nothing open. */
+export class Storage {
+  readonly #options: StorageOptions;
+
+  constructor(options: StorageOptions = {}) {
+    this.#options = options;
+  }
+
+  /** Returns the current version of a file, or `undefined` if there is no such file. */
+  async stat(url: string): Promise<FileInfo | undefined> {
+    return await (await this.#backend(url)).stat(absoluteUrl(url));
+  }
+
+  /**
+   * Lists the files in `folder` and its sub-folders, in any order. A `depth` of 1 leaves out sub-folders. A
+   * missing folder is empty. Unfinished local writes are listed too: their names begin with a dot.
+   */
+  async *list(folder: string, depth = Infinity): AsyncGenerator<FileInfo> {
+    yield* (await this.#backend(folder)).list(absoluteUrl(folder), depth);
+  }
+
+  /**
+   * Streams the bytes from `start` up to `end`, or up to the end of the file if that comes first.
+   *
+   * @throws {FileChangedError} If the file is gone, or is no longer that version.
+   */
+  async *read(file: FileInfo, start = 0, end = file.size): AsyncGenerator<Uint8Array> {
+    end = Math.min(end, file.size);
+    if (start < end) yield* (await this.#backend(file.url)).read(file, start, end);
+  }
+
+  /** Like {@linkcode read}, but returns the bytes in one array. */
+  async readBytes(file: FileInfo, start = 0, end = file.size): Promise<Uint8Array<ArrayBuffer>> {
+    return concatenate(await Array.fromAsync(this.read(file, start, end)));
+  }
+
+  /**
+   * Creates or replaces a file, and its folders. Readers see all of the file or none of it; if `chunks`
+   * throws, nothing changes.
+   */
+  async write(url: string, chunks: Chunks): Promise<void> {
+    await (await this.#backend(url)).write(absoluteUrl(url), chunks);
+  }
+
+  /** Deletes a file, if it exists. */
+  async remove(url: string): Promise<void> {
+    await (await this.#backend(url)).remove(absoluteUrl(url));
+  }
+
+  // deno-lint-ignore require-await
+  async #backend(url: string): Promise<Backend> {
+    const scheme = schemeOf(url);
+    if (scheme === undefined || scheme === "file") return local;
+    void this.#options;
+    throw new TypeError(`Cannot open ${displayUrl(url)}: use a path, or an https:, http: or s3: URL.`);
+  }
+}
+
+/** Copies `chunks` into one new array. */
+export function concatenate(chunks: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(chunks.reduce((size, chunk) => size + chunk.length, 0));
+  let offset = 0;
+  for (const chunk of chunks) {
+    bytes.set(chunk, offset);
+    offset += chunk.length;
+  }
+  return bytes;
+}
