@@ -10,7 +10,7 @@ export interface FileInfo {
   readonly url: string;
   /** Size in bytes. `Infinity` if a web server does not serve ranges: such a file is read as a whole. */
   readonly size: number;
-  /** The modification time or ETag. Empty if a web server reports neither. */
+  /** The modification time or ETag. If a web server reports neither, it differs at every `stat`. */
   readonly version: string;
 }
 
@@ -66,5 +66,16 @@ export class FileChangedError extends Error {
 
 /** Returns a URL for messages: without user, password and query, which may be credentials. */
 export function displayUrl(url: string): string {
-  return /^https?:\/\//i.test(url) ? url.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//") : url;
+  return url.replace(/^(https?:[^?#]*).*/is, "$1").replace(/^(\w+:\/\/)[^/]*@/, "$1");
+}
+
+/** Copies `chunks` into one new array. */
+export function concatenate(chunks: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(chunks.reduce((size, chunk) => size + chunk.length, 0));
+  let offset = 0;
+  for (const chunk of chunks) {
+    bytes.set(chunk, offset);
+    offset += chunk.length;
+  }
+  return bytes;
 }

@@ -6,10 +6,17 @@
 
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Backend, type Chunks, displayUrl, type FileInfo, type StorageOptions } from "./backend.ts";
+import {
+  type Backend,
+  type Chunks,
+  concatenate,
+  displayUrl,
+  type FileInfo,
+  type StorageOptions,
+} from "./backend.ts";
 import { local } from "./local.ts";
 
-export { displayUrl, FileChangedError } from "./backend.ts";
+export { concatenate, displayUrl, FileChangedError } from "./backend.ts";
 export type { Chunks, FileInfo, S3Options, StorageOptions } from "./backend.ts";
 
 /** Returns the scheme of a URL in lower case, or `undefined` for a path. */
@@ -31,6 +38,7 @@ export function joinUrl(folder: string, name: string): string {
 /** Files at local paths and at `file:`, `https:`, `http:` and `s3:` URLs. It holds nothing open. */
 export class Storage {
   readonly #options: StorageOptions;
+  #s3: Backend | undefined;
 
   constructor(options: StorageOptions = {}) {
     this.#options = options;
@@ -77,22 +85,11 @@ export class Storage {
     await (await this.#backend(url)).remove(absoluteUrl(url));
   }
 
-  // deno-lint-ignore require-await
   async #backend(url: string): Promise<Backend> {
     const scheme = schemeOf(url);
     if (scheme === undefined || scheme === "file") return local;
-    void this.#options;
+    if (scheme === "https" || scheme === "http") return (await import("./http.ts")).http;
+    if (scheme === "s3") return this.#s3 ??= new (await import("./s3.ts")).S3(this.#options.s3);
     throw new TypeError(`Cannot open ${displayUrl(url)}: use a path, or an https:, http: or s3: URL.`);
   }
-}
-
-/** Copies `chunks` into one new array. */
-export function concatenate(chunks: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(chunks.reduce((size, chunk) => size + chunk.length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    bytes.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return bytes;
 }

@@ -35,7 +35,7 @@ const rules: Rules = {
     { folder: ".", imports: ["cli", "testing", ...deploy] },
     { folder: "cli", imports: deploy },
     { folder: "testing", imports: deploy },
-    { folder: "bag/formats", imports: ["storage", ...internal] },
+    { folder: "bag/formats", imports: ["storage", ...protocol] },
     { folder: "deploy", imports: client },
     { folder: "client", imports: ["client/state", "launcher", ...comm] },
     { folder: "client/state", imports: protocol, pure: true },

@@ -45,7 +45,7 @@ export type RowOf<C extends Columns> = {
 
 /** Options of all readers. */
 export interface ReadOptions extends StorageOptions {
-  /** Bytes of a file per partition. Default: 1/16 of all files' size, but between 4 MiB and 64 MiB. */
+  /** Bytes of a file per partition. Default: about 1/16 of all files, between 4 MiB and 64 MiB. */
   readonly blockSize?: number | undefined;
   /** Whether a row that can't be read fails the job, or is skipped and counted. Default: `"error"`. */
   readonly badRows?: "error" | "skip" | undefined;
@@ -65,7 +65,7 @@ export interface ReadCsvOptions<C extends Columns = Columns> extends ReadTextOpt
   readonly columns?: C | undefined;
   /** The character between fields. Default: comma, semicolon, tab or `|`, whichever fits the header. */
   readonly delimiter?: string | undefined;
-  /** The decimal separator. Default: the one that the file's first numbers show. */
+  /** The decimal separator. Default: the one that each column's first numbers show. */
   readonly decimal?: "." | "," | undefined;
   /** The names of all columns, for files without a header. */
   readonly header?: readonly string[] | undefined;
@@ -130,7 +130,7 @@ export interface Split {
   readonly format: keyof SourceOptions;
   readonly file: FileInfo;
   readonly options: ReadCsvOptions;
-  /** The range of bytes in which the split's records or row groups begin. */
+  /** The range of bytes in which the split's records begin. For Parquet, a range of rows. */
   readonly start: number;
   readonly end: number;
   /** What planning found out about the file, such as its encoding and header. Only its format reads it. */

@@ -1,0 +1,90 @@
+/**
+ * Reads the formats that have one record per line: text and NDJSON.
+ *
+ * @module
+ */
+
+import { messageOf } from "../../internal/errors.ts";
+import type { Storage } from "../../storage/storage.ts";
+import type { SkippedRow, Split } from "./format.ts";
+import { BadFileError, type PlanRequest, type Reader } from "./reader.ts";
+import { blocksOf, type Sample, sampleText, type TextLayout } from "./text_file.ts";
+import { TextSplit } from "./text_split.ts";
+
+const MAX_LINE_BYTES = 16 * 1024 * 1024;
+
+/** Reads lines, without their line ends. Empty lines are rows too. */
+export const textReader: Reader = {
+  plan: async (request) => blocksOf(request, (await sampleOf(request)).layout),
+
+  async *read(storage, split) {
+    for await (const lines of linesOf(open(storage, split), split)) {
+      yield lines.map((line) => line.endsWith("\r") ? line.slice(0, -1) : line);
+    }
+  },
+};
+
+/** Reads one JSON value per line, and ignores blank lines. */
+export const ndjsonReader: Reader = {
+  async plan(request) {
+    const { layout, bytes } = await sampleOf(request);
+    // With `badRows: "skip"`, the lines of an indented document that happen to be JSON would become rows.
+    if (/^\s*([[{]\s*[\r\n]|\[\s*\{.*\},\s*[\r\n])/.test(bytes.toString("latin1"))) {
+      const reason =
+        "the file is one JSON document, not a value per line. Convert it, as with `jq -c '.[]'`.";
+      throw new BadFileError(request.file, undefined, reason);
+    }
+    return blocksOf(request, layout);
+  },
+
+  async *read(storage, split, onSkip) {
+    const text = open(storage, split, onSkip);
+    for await (const lines of linesOf(text, split)) {
+      const rows: unknown[] = [];
+      for (let index = 0; index < lines.length; index++) {
+        const line = (lines[index] as string).trim(); // also removes the BOM of a concatenated file
+        if (line === "") continue;
+        try {
+          const row: unknown = JSON.parse(line);
+          rows.push(hasLargeNumber(row) ? JSON.parse(line, keepDigits) : row);
+        } catch (error) {
+          await text.badRow(text.line + index, `the line is not JSON (${messageOf(error)}).`);
+        }
+      }
+      yield rows;
+    }
+  },
+};
+
+function sampleOf(request: PlanRequest): Promise<Sample> {
+  return sampleText(request, request.options.maxRecordSize ?? MAX_LINE_BYTES);
+}
+
+function open(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void): TextSplit {
+  const { newline } = split.layout as TextLayout;
+  return new TextSplit(storage, split, (window) => window.indexOf(newline) + 1 || -1, onSkip);
+}
+
+async function* linesOf(text: TextSplit, split: Split): AsyncGenerator<string[]> {
+  for await (const piece of text.pieces()) {
+    const lines = piece.split((split.layout as TextLayout).newline);
+    lines.pop();
+    yield lines;
+    text.line += lines.length;
+  }
+}
+
+/** Whether `JSON.parse` may have rounded an integer in `value`. */
+function hasLargeNumber(value: unknown): boolean {
+  if (typeof value === "number") return Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  if (typeof value !== "object") return false;
+  if (Array.isArray(value)) return value.some(hasLargeNumber);
+  for (const name in value) if (hasLargeNumber((value as Record<string, unknown>)[name])) return true;
+  return false;
+}
+
+/** A reviver that turns an integer beyond 2^53 into a `bigint`. */
+function keepDigits(_name: string, value: unknown, context?: { source?: string }): unknown {
+  const source = context?.source ?? "";
+  return !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value;
+}

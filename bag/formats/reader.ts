@@ -1,0 +1,50 @@
+/**
+ * What each readable format implements, and how it reports faults in a file.
+ *
+ * @module
+ */
+
+import { printableLines } from "../../internal/escape_for_display.ts";
+import { displayUrl, type FileInfo, type Storage } from "../../storage/storage.ts";
+import type { ReadCsvOptions, SkippedRow, Split } from "./format.ts";
+
+/** A file to plan. */
+export interface PlanRequest {
+  readonly storage: Storage;
+  readonly file: FileInfo;
+  readonly options: ReadCsvOptions;
+  readonly blockSize: number;
+  /** The layout of the source's first file, unless this is that file. */
+  readonly firstLayout: unknown;
+}
+
+/** A format that can be read. */
+export interface Reader {
+  /** Divides a file into splits. A file without rows may have none. */
+  plan(request: PlanRequest): Promise<Pick<Split, "start" | "end" | "layout">[]>;
+  /** Reads a split as batches of rows. */
+  read(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void): AsyncGenerator<unknown[]>;
+}
+
+/** A file, or a row in it, can't be read. The message names the file, the place and the cause. */
+export class BadFileError extends Error {
+  override readonly name = "BadFileError";
+
+  /** @param place For example `"line 7"`. */
+  constructor(file: FileInfo, place: string | undefined, reason: string, options?: ErrorOptions) {
+    super(describeFault(file, place, reason), options);
+  }
+}
+
+/** Ends the message about a row that could be skipped. */
+export const SKIP_ADVICE = ' To leave out such rows, pass { badRows: "skip" }.';
+
+/** Returns a message about a place in a file. Control characters from the file are escaped. */
+export function describeFault(file: FileInfo, place: string | undefined, reason: string): string {
+  return printableLines(`${displayUrl(file.url)}${place === undefined ? "" : `, ${place}`}: ${reason}`);
+}
+
+/** Quotes text from a file for a message, and shortens it. */
+export function quoted(text: string): string {
+  return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+}

@@ -1,0 +1,53 @@
+/**
+ * Writes NDJSON and CSV, as UTF-8 with LF line ends.
+ *
+ * @module
+ */
+
+import type { WriteCsvOptions } from "./format.ts";
+import { BadRowError, type Batches, Table, toJson } from "./writer.ts";
+
+const UTF8 = new TextEncoder();
+/** Text that a spreadsheet may run as a formula. A signed number is harmless, and stays a number. */
+const FORMULA = /^(?![+-]\d+([.,]\d+)?(e[+-]?\d+)?$)(\s*[=+\-@＝＋－＠]|[\t\r])/i;
+/** Includes all usual delimiters, because a spreadsheet may split at another one than the file's. */
+const NEEDS_QUOTES = /[",;|\t\r\n]|^\s|\s$|^\cZ/;
+
+/** Writes one JSON value per line. */
+export async function* encodeNdjson(batches: Batches): AsyncGenerator<Uint8Array> {
+  for await (const batch of batches) yield UTF8.encode(`${batch.map((row) => toJson(row)).join("\n")}\n`);
+}
+
+/** Writes a header and one record per row. */
+export async function* encodeCsv(batches: Batches, options: WriteCsvOptions): AsyncGenerator<Uint8Array> {
+  const { delimiter = ",", escapeFormulas = true } = options;
+  const fieldOf = (value: unknown): string => {
+    let text = textOf(value);
+    if (escapeFormulas && typeof value !== "number" && FORMULA.test(text)) text = `'${text}`;
+    return NEEDS_QUOTES.test(text) || text.includes(delimiter) ? `"${text.replaceAll('"', '""')}"` : text;
+  };
+  const recordOf = (values: readonly unknown[]): string => {
+    const record = values.map(fieldOf).join(delimiter);
+    // Readers ignore a record with only delimiters as a blank line.
+    return `${record.length < values.length ? '""' : ""}${record}\n`;
+  };
+  let table: Table | undefined;
+  for await (const batch of batches) {
+    let text = table === undefined ? recordOf((table = new Table(options.columns, batch[0])).names) : "";
+    for (const row of batch) text += recordOf(table.valuesOf(row));
+    yield UTF8.encode(text);
+  }
+}
+
+function textOf(value: unknown): string {
+  if (value === null || value === undefined) return "";
+  if (typeof value === "string") {
+    if (value.isWellFormed()) return value;
+    throw new BadRowError("a string has a lone surrogate, which UTF-8 can't hold. Use toWellFormed().");
+  }
+  if (typeof value === "number" || typeof value === "bigint" || typeof value === "boolean") {
+    return String(value);
+  }
+  const json = toJson(value);
+  return json.startsWith('"') ? JSON.parse(json) : json; // such as a Date
+}

@@ -1,0 +1,144 @@
+/**
+ * HTTP requests with retries and a time limit, and ranged reads that resume, for web servers and S3.
+ *
+ * @module
+ */
+
+import { systemClock } from "../internal/async/clock.ts";
+import { messageOf } from "../internal/errors.ts";
+import { runtime } from "../internal/js_runtime_compat.ts";
+import { displayUrl, FileChangedError, type FileInfo } from "./backend.ts";
+
+/** Pauses before the retries of a request, in milliseconds. Each is shortened at random by up to half. */
+const PAUSES_MS = [50, 200, 800, 3200, 6400];
+/** How long a server may stay silent, in milliseconds. It also limits the upload of one part. */
+const SILENCE_MS = 120_000;
+const TRANSIENT_STATUSES = new Set([408, 429, 500, 502, 503, 504]);
+
+/** A failure that may pass, so that the request is worth repeating. */
+export class TransientError extends Error {}
+
+/** Counts the failures of one operation, and pauses between its attempts. */
+class Retries {
+  #failures = 0;
+
+  /** Waits before the next attempt. Throws if `error` is permanent, or the attempts are used up. */
+  async after(error: unknown, url: string): Promise<void> {
+    if (!(error instanceof TransientError)) throw error;
+    const pause = PAUSES_MS[this.#failures++];
+    if (pause === undefined) {
+      throw new Error(`Cannot reach ${displayUrl(url)} in ${this.#failures} attempts: ${error.message}`);
+    }
+    await systemClock.sleep(pause * (1 - Math.random() / 2));
+  }
+}
+
+/** Runs `attempt` until it ends without a {@linkcode TransientError}, at most six times. */
+export async function retrying<T>(url: string, attempt: () => Promise<T>): Promise<T> {
+  for (const retries = new Retries();;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      await retries.after(error, url);
+    }
+  }
+}
+
+/** A response. Its body must be read or discarded. */
+export interface Reply {
+  readonly status: number;
+  readonly headers: Headers;
+  chunks(): AsyncGenerator<Uint8Array>;
+  text(): Promise<string>;
+  discard(): Promise<void>;
+}
+
+/**
+ * Sends one request.
+ *
+ * @throws {TransientError} If the network fails, the server is silent, or its status asks for a retry.
+ */
+export async function send(url: string, init: RequestInit): Promise<Reply> {
+  const abort = new AbortController();
+  async function step<T>(operation: Promise<T>): Promise<T> {
+    const cancel = systemClock.timer(SILENCE_MS, () => abort.abort(new Error("the server does not answer")));
+    try {
+      return await operation;
+    } catch (error) {
+      if (runtime.faultOf(error) === "unpermitted") throw error;
+      // The runtime's error quotes the URL, whose query may be a credential. So it is not kept as the cause.
+      const cause = error instanceof Error && error.cause !== undefined ? `: ${messageOf(error.cause)}` : "";
+      throw new TransientError((messageOf(error) + cause).replace(/https?:\/\/\S+/gi, displayUrl));
+    } finally {
+      cancel();
+    }
+  }
+  const response = await step(fetch(url, { ...init, signal: abort.signal }));
+  const reader = response.body?.getReader();
+  const reply: Reply = {
+    status: response.status,
+    headers: response.headers,
+    async *chunks() {
+      try {
+        while (reader !== undefined) {
+          const { done, value } = await step(reader.read());
+          if (done) return;
+          yield value;
+        }
+      } finally {
+        await reply.discard();
+      }
+    },
+    text: async () => await new Blob(await Array.fromAsync(reply.chunks()) as BlobPart[]).text(),
+    discard: async () => await reader?.cancel().catch(() => {}), // rejects only if the body already failed
+  };
+  if (!TRANSIENT_STATUSES.has(reply.status)) return reply;
+  await reply.discard();
+  throw new TransientError(`the server answered with status ${reply.status}`);
+}
+
+/** How a backend requests a file, and interprets the replies. */
+export interface RangeServer {
+  get(url: string, headers: Record<string, string>): Promise<Reply>;
+  /** Whether the reply holds the version `file.version`. */
+  isSameVersion(reply: Reply, file: FileInfo): boolean;
+  /** Consumes a reply with an unexpected status, and returns the error to throw. */
+  refusal(reply: Reply, url: string): Promise<Error>;
+}
+
+/** Reads a range of a file. If the connection breaks, it continues at the first missing byte. */
+export async function* readRange(
+  server: RangeServer,
+  file: FileInfo,
+  start: number,
+  end: number,
+): AsyncGenerator<Uint8Array> {
+  const hasRanges = file.size < Infinity;
+  for (let retries = new Retries(); start < end;) {
+    try {
+      const reply = await server.get(file.url, hasRanges ? { range: `bytes=${start}-${end - 1}` } : {});
+      const { status, headers } = reply;
+      if (![200, 206, 404, 416].includes(status)) throw await server.refusal(reply, file.url);
+      const [, first = 0, size = file.size] = /(\d+)-\d+\/(\d+)/.exec(headers.get("content-range") ?? "") ??
+        [];
+      let position = Number(first);
+      if (status > 206 || !server.isSameVersion(reply, file) || +size !== file.size || position > start) {
+        await reply.discard();
+        throw new FileChangedError(file.url);
+      }
+      for await (const chunk of reply.chunks()) {
+        const wanted = chunk.subarray(start - position, end - position);
+        position += chunk.length;
+        if (wanted.length === 0) continue;
+        start += wanted.length;
+        if (hasRanges) retries = new Retries();
+        yield wanted;
+        if (position > end) return;
+      }
+      if (!hasRanges) return;
+      if (start < end) throw new TransientError("the response ended early");
+    } catch (error) {
+      await retries.after(error, file.url);
+    }
+  }
+}

@@ -1,0 +1,226 @@
+/**
+ * Objects in S3 and compatible stores. Credentials come only from this process's environment; without them,
+ * requests are anonymous. No metadata service is asked.
+ *
+ * @module
+ */
+
+import { AwsV4Signer } from "aws4fetch";
+import { runtime } from "../internal/js_runtime_compat.ts";
+import { type Backend, type Chunks, concatenate, type FileInfo, type S3Options } from "./backend.ts";
+import { type RangeServer, readRange, type Reply, retrying, send, TransientError } from "./requests.ts";
+
+/** Size of the parts of an upload. S3 allows 10,000 parts, so an object can have 78 GiB. */
+const PART_BYTES = 8 * 1024 * 1024;
+const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
+
+interface S3Request {
+  readonly query?: Record<string, string>;
+  readonly headers?: Record<string, string>;
+  readonly body?: Uint8Array<ArrayBuffer> | string;
+}
+
+/** Returns an environment variable, if it is set and this process may read it. */
+function permittedVariable(name: string): string | undefined {
+  return runtime.may({ name: "env", variable: name }) && runtime.variable(name) || undefined;
+}
+
+/** The backend of `s3://bucket/key` URLs. Keys are written as they are, without percent-encoding. */
+export class S3 implements Backend, RangeServer {
+  readonly #endpoint: string | undefined;
+  readonly #region: string;
+  readonly #credentials: { accessKeyId: string; secretAccessKey: string; sessionToken?: string } | undefined;
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
+
+  /** @param variable Reads the environment. */
+  constructor(options: S3Options = {}, variable: (name: string) => string | undefined = permittedVariable) {
+    this.#endpoint = options.endpoint ?? variable("AWS_ENDPOINT_URL_S3") ?? variable("AWS_ENDPOINT_URL");
+    this.#region = options.region ?? variable("AWS_REGION") ?? variable("AWS_DEFAULT_REGION") ?? "us-east-1";
+    const accessKeyId = variable("AWS_ACCESS_KEY_ID")?.trim();
+    const secretAccessKey = variable("AWS_SECRET_ACCESS_KEY")?.trim();
+    const sessionToken = variable("AWS_SESSION_TOKEN")?.trim();
+    this.#credentials = accessKeyId && secretAccessKey
+      ? { accessKeyId, secretAccessKey, ...sessionToken && { sessionToken } }
+      : undefined;
+  }
+
+  async stat(url: string): Promise<FileInfo | undefined> {
+    const { key } = parse(url);
+    if (key === "" || key.endsWith("/")) return undefined;
+    const reply = await retrying(url, () => this.#send("HEAD", url, {}));
+    if (reply.status !== 200 && reply.status !== 404) throw await this.refusal(reply, url);
+    await reply.discard();
+    if (reply.status === 404) return undefined;
+    return { url, size: Number(reply.headers.get("content-length")), version: etagOf(reply) };
+  }
+
+  async *list(folder: string, depth: number): AsyncGenerator<FileInfo> {
+    const { bucket, key } = parse(folder);
+    const prefix = key.replace(/([^/])$/, "$1/");
+    let token: string | undefined;
+    do {
+      const query = {
+        "list-type": "2",
+        prefix,
+        ...depth === 1 && { delimiter: "/" },
+        ...token !== undefined && { "continuation-token": token },
+      };
+      const { text } = await this.#call("GET", `s3://${bucket}`, { query });
+      if (!text.includes("</ListBucketResult>")) {
+        throw new Error(
+          `Cannot list ${folder}: the server's answer is not an S3 listing. Check the endpoint.`,
+        );
+      }
+      for (const [entry] of text.matchAll(/<Contents>.*?<\/Contents>/gs)) {
+        const name = element(entry, "Key") ?? "";
+        // Consoles create empty objects whose names end in a slash, to show folders.
+        if (name.endsWith("/") || name.slice(prefix.length).split("/").length > depth) continue;
+        const version = (element(entry, "ETag") ?? "").replaceAll('"', "");
+        yield { url: `s3://${bucket}/${name}`, size: Number(element(entry, "Size")), version };
+      }
+      const isTruncated = element(text, "IsTruncated") === "true";
+      token = isTruncated ? element(text, "NextContinuationToken") : undefined;
+      if (isTruncated && !token) throw new Error(`Cannot list ${folder}: the server lacks ListObjectsV2.`);
+    } while (token !== undefined);
+  }
+
+  read(file: FileInfo, start: number, end: number): AsyncGenerator<Uint8Array> {
+    return readRange(this, file, start, end);
+  }
+
+  async write(url: string, chunks: Chunks): Promise<void> {
+    let uploadId: string | undefined;
+    let parts = "";
+    let partNumber = 0;
+    try {
+      for await (const body of inParts(chunks)) {
+        if (uploadId === undefined && body.length < PART_BYTES) {
+          await this.#call("PUT", url, { body });
+          return;
+        }
+        if (body.length === 0) break;
+        uploadId ??= element((await this.#call("POST", url, { query: { uploads: "" } })).text, "UploadId") ??
+          "";
+        const query = { partNumber: String(++partNumber), uploadId };
+        const { reply } = await this.#call("PUT", url, { query, body });
+        parts += `<Part><PartNumber>${partNumber}</PartNumber><ETag>"${etagOf(reply)}"</ETag></Part>`;
+      }
+      const body = `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`;
+      await this.#call("POST", url, { query: { uploadId: uploadId ?? "" }, body });
+    } catch (error) {
+      // The first error matters more than a failure to clean up.
+      if (uploadId) await this.#call("DELETE", url, { query: { uploadId } }).catch(() => {});
+      throw error;
+    }
+  }
+
+  async remove(url: string): Promise<void> {
+    await this.#call("DELETE", url, {});
+  }
+
+  get(url: string, headers: Record<string, string>): Promise<Reply> {
+    return this.#send("GET", url, { headers });
+  }
+
+  isSameVersion(reply: Reply, file: FileInfo): boolean {
+    return etagOf(reply) === file.version;
+  }
+
+  async refusal(reply: Reply, url: string): Promise<Error> {
+    // Only the code is quoted: the rest of an error can contain the access key and the session token.
+    const code = element(await reply.text(), "Code");
+    const region = reply.headers.get("x-amz-bucket-region") ?? this.#region;
+    let advice = "";
+    if (region !== this.#region) advice = ` Pass { s3: { region: "${region}" } }.`;
+    else if (this.#credentials === undefined && reply.status !== 404) {
+      advice =
+        " The request was anonymous: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY on the workers, " +
+        "and let them read these variables (--allow-env).";
+    }
+    return new Error(
+      `S3 refused a request for ${url}: status ${reply.status}${code ? `, ${code}` : ""}.${advice}`,
+    );
+  }
+
+  /** Sends a request with retries, and reads its reply. */
+  #call(method: string, url: string, request: S3Request): Promise<{ reply: Reply; text: string }> {
+    return retrying(url, async () => {
+      const reply = await this.#send(method, url, request);
+      const isGone = method === "DELETE" && reply.status === 404;
+      if (reply.status >= 300 && !isGone) throw await this.refusal(reply, url);
+      const text = await reply.text();
+      // Completing an upload can fail after the status 200 was sent.
+      if (!isGone && text.includes("<Error>")) throw new TransientError(element(text, "Code"));
+      return { reply, text };
+    });
+  }
+
+  async #send(method: string, url: string, { query = {}, headers = {}, body }: S3Request): Promise<Reply> {
+    const { bucket, key } = parse(url);
+    // A dot in a bucket's name would not match the certificate of its own host name.
+    const base = this.#endpoint !== undefined
+      ? `${this.#endpoint.replace(/\/+$/, "")}/${bucket}`
+      : bucket.includes(".")
+      ? `https://s3.${this.#region}.amazonaws.com/${bucket}`
+      : `https://${bucket}.s3.${this.#region}.amazonaws.com`;
+    const search = Object.entries(query).map(([name, value]) => `${name}=${encode(value)}`).join("&");
+    const target = `${base}/${key.split("/").map(encode).join("/")}${search && `?${search}`}`;
+    const signed = this.#credentials && await new AwsV4Signer({
+      ...this.#credentials,
+      method,
+      url: target,
+      headers,
+      service: "s3",
+      region: this.#region,
+      cache: this.#signingKeys,
+    }).sign();
+    const all = new Headers(signed?.headers ?? headers);
+    all.set("accept-encoding", "identity");
+    return await send(target, { method, headers: all, body: body ?? null, redirect: "manual" });
+  }
+}
+
+function parse(url: string): { bucket: string; key: string } {
+  const [, bucket, key = ""] = /^s3:\/\/([\w.-]+)(?:\/(.*))?$/is.exec(url) ?? [];
+  // The URL is not quoted, because people put credentials before the bucket.
+  if (bucket === undefined) throw new TypeError("An S3 URL must have the form s3://bucket/key.");
+  if (/(^|\/)\.\.?(\/|$)/.test(key)) throw new TypeError(`${url} can't be requested: it has a . or .. part.`);
+  return { bucket, key };
+}
+
+function encode(text: string): string {
+  return encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+}
+
+function etagOf(reply: Reply): string {
+  return (reply.headers.get("etag") ?? "").replaceAll('"', "");
+}
+
+/** Returns the text of the first XML element with this name. */
+function element(xml: string, name: string): string | undefined {
+  return new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml)?.[1]?.replace(
+    /&(#?)(\w+);/g,
+    (all, isNumber: string, entity: string) =>
+      isNumber ? String.fromCodePoint(Number(`0${entity}`)) : ENTITIES[entity] ?? all,
+  );
+}
+
+/** Regroups bytes into parts of exactly {@linkcode PART_BYTES}, and a last one that is shorter or empty. */
+async function* inParts(chunks: Chunks): AsyncGenerator<Uint8Array<ArrayBuffer>> {
+  let held: Uint8Array[] = [];
+  let room = PART_BYTES;
+  for await (let chunk of chunks) {
+    while (chunk.length >= room) {
+      yield concatenate([...held, chunk.subarray(0, room)]);
+      chunk = chunk.subarray(room);
+      held = [];
+      room = PART_BYTES;
+    }
+    held.push(chunk);
+    room -= chunk.length;
+  }
+  yield concatenate(held);
+}

@@ -1,0 +1,51 @@
+/**
+ * Temporary folders, and reading a source without a cluster, for the tests of storage and file formats.
+ *
+ * @module
+ */
+
+import type { SkippedRow, SourceOptions } from "../../bag/formats/format.ts";
+import { sourceOf } from "../../bag/formats/options.ts";
+import { planSplits, readSplit } from "../../bag/formats/read.ts";
+
+/** A temporary folder that is deleted when it is disposed. */
+export class Folder implements Disposable {
+  readonly path: string = Deno.makeTempDirSync({ prefix: "dask-files-" });
+
+  /** Writes a file, and returns its path. */
+  file(name: string, content: string | Uint8Array): string {
+    const path = `${this.path}/${name}`;
+    Deno.mkdirSync(path.slice(0, path.lastIndexOf("/")), { recursive: true });
+    Deno.writeFileSync(path, typeof content === "string" ? new TextEncoder().encode(content) : content);
+    return path;
+  }
+
+  [Symbol.dispose](): void {
+    Deno.removeSync(this.path, { recursive: true });
+  }
+}
+
+/** Reads every split of a source in order. Returns the rows of each, and a message for each skipped row. */
+export async function readSplits<F extends keyof SourceOptions>(
+  format: F,
+  path: string,
+  options?: SourceOptions[F],
+): Promise<{ splits: unknown[][]; skipped: string[] }> {
+  const splits: unknown[][] = [];
+  const skipped: SkippedRow[] = [];
+  for (const split of await planSplits(sourceOf(format, path, options))) {
+    splits.push(
+      (await Array.fromAsync(readSplit(structuredClone(split), (row) => skipped.push(row)))).flat(),
+    );
+  }
+  return { splits, skipped: await Promise.all(skipped.map((row) => row.describe())) };
+}
+
+/** Returns all rows of a source. */
+export async function readRows<F extends keyof SourceOptions>(
+  format: F,
+  path: string,
+  options?: SourceOptions[F],
+): Promise<unknown[]> {
+  return (await readSplits(format, path, options)).splits.flat();
+}
