@@ -120,6 +120,8 @@ export type { MapStreamOptions, ResultStream } from "./client/submit/result_stre
 export type { RetryPolicy } from "./client/submit/retry_policy.ts";
 export { span, type TaskSpan } from "./client/submit/span.ts";
 export type { TaskOptions } from "./client/submit/task_options.ts";
+export type { CacheOptions } from "./client/submit/cache_admin.ts";
+export type { CacheEntry } from "./runtime/cache/cache_folder.ts";
 export type { LimitOptions } from "./client/submit/limit_options.ts";
 export type { PermissionName, TaskPermissions } from "./protocol/messages/types/permissions.ts";
 export type {

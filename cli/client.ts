@@ -8,6 +8,7 @@ import { commandLine } from "./command_name.ts";
 import { UsageError } from "./flags.ts";
 import { printText, type RunningRole, VERSION } from "./run_as_process.ts";
 import type { Subcommand } from "./subcommand.ts";
+import { CACHE } from "./cache.ts";
 import { CHECK } from "./check_connection.ts";
 import { DASHBOARD } from "./dashboard.ts";
 import { DUMP } from "./dump.ts";
@@ -27,6 +28,7 @@ export const SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
   top: TOP,
   dashboard: DASHBOARD,
   dump: DUMP,
+  cache: CACHE,
 };
 
 /** Runs a client subcommand. Only commands that run until interrupted return a `RunningRole`. */

@@ -69,6 +69,8 @@ import type { PerformanceMetrics } from "./performance_metrics.ts";
 import type { ClusterPlugin, RegisterPluginOptions } from "./plugins.ts";
 import type { Profile } from "./profile.ts";
 import { Dataset } from "./shared/dataset.ts";
+import type { CacheEntry } from "../runtime/cache/cache_folder.ts";
+import { administerCache, type CacheOptions } from "./submit/cache_admin.ts";
 import { SharedEvent } from "./shared/event.ts";
 import { Metadata } from "./shared/metadata.ts";
 import { MultiLock } from "./shared/multi_lock.ts";
@@ -646,6 +648,26 @@ export class Client implements Submitter, AsyncDisposable {
   rebalance(futures: Iterable<Future<unknown>> | null = null, options?: RebalanceOptions): Promise<void> {
     const states = futures === null ? null : this.#ownStates("Client.rebalance", futures);
     return rebalance(this.#session, states, options);
+  }
+
+  /**
+   * Returns the entries of a cache (the option `cache` of {@linkcode Client.with}), sorted by key. A worker
+   * reads the folder, so this waits for a free thread. A folder that does not exist has no entries.
+   *
+   * @throws {TaskError} With code `"CACHE"`, if the worker can't read the folder.
+   */
+  async listCache(folder: string, options: CacheOptions = {}): Promise<CacheEntry[]> {
+    return await administerCache(this.#session, "list", folder, options) as CacheEntry[];
+  }
+
+  /**
+   * Deletes the entries that {@linkcode Client.listCache} returns, and returns their number. Other files in
+   * the folder stay. Results that are on the cluster stay too.
+   *
+   * @throws {TaskError} With code `"CACHE"`, if the worker can't change the folder.
+   */
+  async clearCache(folder: string, options: CacheOptions = {}): Promise<number> {
+    return await administerCache(this.#session, "clear", folder, options) as number;
   }
 
   // Queries about the cluster.

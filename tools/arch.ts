@@ -51,7 +51,7 @@ const rules: Rules = {
     { folder: "comm", imports: security },
     { folder: "security", imports: runtime },
     { folder: "storage", imports: internal },
-    { folder: "runtime", imports: protocol },
+    { folder: "runtime", imports: ["storage", ...protocol] },
     { folder: "protocol", imports: internal, pure: true },
     { folder: "internal/order", imports: ["internal"], pure: true },
     { folder: "internal/syntax", imports: [], pure: true },

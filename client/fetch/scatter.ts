@@ -221,6 +221,7 @@ export class Scatterer {
     const upload = () => isPython ? this.#onDask.store(hashed, name, store) : store(hashed);
     const future =
       await (hash ? this.#sharedUploads.store(orderOf(key, options), upload, deadline.signal) : store(key));
+    if (hash) stateOf(future).contentKey = key;
     if (sent !== given) this.#memory.giveBack(sent);
     return future;
   }

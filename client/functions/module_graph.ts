@@ -47,6 +47,8 @@ export interface ModuleGraph {
   readonly texts?: Readonly<Record<string, string>>;
   /** The lock file's entries for remote (HTTP) modules, if one is imported. */
   readonly web?: WebPins;
+  /** URLs of the imported files that this program can't read, and whose versions are therefore unknown. */
+  readonly unread?: readonly string[];
 }
 
 /** The specifiers that a file loads. */
@@ -105,6 +107,7 @@ export function readModuleGraph(
   const scopes: Record<string, Record<string, string>> = {};
   const scoped = readScopes();
   const fromWeb = new Map<string, string>();
+  const unknown = new Set<string>();
   const stack = [url];
   for (let at = stack.pop(); at !== undefined && files.size < FILES_MAX; at = stack.pop()) {
     if (files.has(at)) continue;
@@ -114,6 +117,7 @@ export function readModuleGraph(
       // Otherwise workers would keep the source that they loaded first.
       if (bytes.isAbsent && at !== url) files.set(at, ABSENT);
       else if (!isUploaded || at !== url) warnOfUnreadable(at, bytes);
+      unknown.add(at);
       continue;
     }
     unread.delete(at);
@@ -154,6 +158,7 @@ export function readModuleGraph(
     ...Object.keys(scopes).length > 0 && { scopes },
     ...texts && { texts },
     ...pins.length > 0 && { web: joined(pins) },
+    ...unknown.size > 0 && { unread: [...unknown] },
   };
 }
 

@@ -31,6 +31,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { Credentials } from "../../security/live/certificate_watcher.ts";
+import { LostEntries } from "../cache/lost_entries.ts";
 import { CancelledError, SchedulerClosed } from "../futures/errors.ts";
 import { taskError } from "../futures/task_error.ts";
 import {
@@ -249,6 +250,17 @@ export class Session implements FutureOwner {
       this.#noWorkerWarning.scheduleCheck(annotations.actor === true ? "Actors" : "Tasks");
     }
     return this.#driver.want({ op: "submit", fn, row, annotations, inputs, canceller });
+  }
+
+  /** See `SubmitHost.useCache`. */
+  useCache(): void {
+    this.refuseOnDask('does not support the option "cache": use this package\'s scheduler');
+    if (this.#driver.intercept !== undefined) return;
+    const retry = (keys: readonly Key[]) =>
+      this.ask(SCHEDULER_OPERATIONS.retry, { keys, client: this.id }, undefined, "retry");
+    const lost = new LostEntries(this.platform.clock, (keys) => inParts(keys, retry));
+    this.own(lost);
+    this.#driver.intercept = (report) => lost.intercept(report);
   }
 
   #checkLimitsAreEnforced(): void {

@@ -43,6 +43,11 @@ export interface KeyState extends KeyRefId {
   readonly blame: Blame | undefined;
   /** Why the task was cancelled. */
   readonly reason: string | undefined;
+  /**
+   * A hash of everything that determines the result, if there is one (`client/submit/content_keys.ts`). The
+   * code that requested the key sets it; the state machine does not use it.
+   */
+  contentKey: Key | undefined;
 }
 
 /** One reference to a key; only `client/state/` mutates it. Later references to the key can outlive it. */
@@ -57,6 +62,7 @@ export class KeyRef implements KeyState {
   /** Number of live Futures. */
   futures = 1;
   ends = 0;
+  contentKey: Key | undefined = undefined;
 
   constructor(record: KeyRecord, want: number, since: number, functionHash: FunctionHash | undefined) {
     assert(since >= record.since, "A key reference is older than its record");

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { wrongArgument } from "../../internal/errors.ts";
 import { showAs } from "../../internal/inspect.ts";
 import { BOOLEAN, FUNCTION } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
@@ -91,6 +92,8 @@ export interface DelayedCall {
    * The random key suffix of an impure task. It is set at the first submit, so later graphs reuse the key.
    */
   token: string | undefined;
+  /** Whether this is a fused chain with an impure step, whose key is a hash of a random token. */
+  readonly hasImpureStep?: boolean;
 }
 
 let newDelayed: <T>(name: string, plan: DelayedCall) => Delayed<T>;
@@ -200,6 +203,11 @@ export function delayed<P extends readonly unknown[], R>(
 ): DelayedFunction<P, Awaited<R>> {
   checkArgument("delayed", "fn", fn, FUNCTION);
   checkTaskOptions(options, "delayed");
+  if (typeof options.cache === "string") {
+    throw wrongArgument(
+      '"cache" of delayed can only be false, because a graph has one cache: use client.with({ cache }).compute()',
+    );
+  }
   const { name } = functionBody(fn as (...args: never[]) => unknown);
   const own = mergeOptions({}, options); // one object for all calls, so that they share a message
   return refuseAsTask((...given) => {

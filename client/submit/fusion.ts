@@ -128,6 +128,7 @@ class FusedCalls {
       args: [first.call.args, encodeSteps(steps, token)],
       options: this.#asPure(first.call.options),
       token: undefined,
+      hasImpureStep: token !== "",
     };
   }
 

@@ -10,6 +10,9 @@ import { wrongArgument } from "../../internal/errors.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
+import { cachedGraph } from "./cached_graph.ts";
+import type { CachedTask } from "../cache/cached_tasks.ts";
+import { absoluteFolder } from "../cache/location.ts";
 import { isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
@@ -63,6 +66,8 @@ export class GraphSubmission {
   readonly #signalled = new Set<KeyState>();
   /** The fused call for each chain, by the chain's last task. */
   #fused: ReadonlyMap<Delayed<unknown>, DelayedCall> | undefined = undefined;
+  /** How each task uses the cache, if there is one. */
+  #cached: ReadonlyMap<Delayed<unknown>, CachedTask> | undefined = undefined;
 
   /**
    * @param options Default options for all tasks.
@@ -82,12 +87,14 @@ export class GraphSubmission {
    * Submits the distinct tasks in `wanted`, and their dependencies. Returns Futures of `wanted` only:
    * intermediate results are freed after their last use.
    *
-   * @param fuse Whether each linear chain becomes one task.
+   * @param fuse Whether each linear chain becomes one task. Not with a cache, which stores each result.
    * @throws {TypeError} If a task can't be sent, or depends on itself. No task of the graph is kept then.
    */
   submit(wanted: Iterable<Delayed<unknown>>, fuse = false): ReadonlyMap<Delayed<unknown>, Future<unknown>> {
     const tasks = [...wanted];
-    if (fuse) this.#fused = fuseChains(this.#host, tasks, this.#options);
+    const { cache } = this.#options;
+    if (cache) this.#cached = cachedGraph(this.#host, tasks, this.#options, absoluteFolder(cache));
+    else if (fuse) this.#fused = fuseChains(this.#host, tasks, this.#options);
     const found = new Map<Delayed<unknown>, Future<unknown>>();
     try {
       for (const task of tasks) this.#submitWithInputs(task);
@@ -209,7 +216,8 @@ export class GraphSubmission {
       ? this.#submitterOf(options)
       : new TaskSubmitter(this.#host, { ...this.#optionsOf(options), key: name });
     const token = hasKey ? undefined : call.token ??= this.#host.platform.ids.token();
-    const state = submitter.submitPart(fn, args, token);
+    const state = submitter.submitPart(fn, args, token, this.#cached?.get(task));
+    if (call.hasImpureStep === true) state.contentKey = undefined;
     if (!state.ended) noteRun(state);
     if (options.signal !== undefined) this.#signalled.add(state);
     this.#states.set(task, state);

@@ -55,6 +55,7 @@ class Host implements SubmitHost {
     act();
   }
   checkOpen(): void {}
+  useCache(): void {}
   watch(): void {}
   abort(): void {}
 }

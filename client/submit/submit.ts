@@ -12,11 +12,15 @@ import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
 import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { CachedCall } from "../../protocol/messages/types/cached_tasks.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import type { AddressOf } from "../../protocol/values/clone/format.ts";
 import { toInline } from "../../protocol/values/payload_kinds.ts";
 import { Pickled, SerializationError } from "../../protocol/msgpack/serialized.ts";
 import { serializeArguments } from "../../protocol/values/serialize.ts";
+import { type CachedTask, cachedTask } from "../cache/cached_tasks.ts";
+import { contentKeyOf, warnNotCached } from "./content_keys.ts";
+import { absoluteFolder } from "../cache/location.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
 import type { Later } from "../functions/call_sites.ts";
 import { argumentsFor, functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
@@ -36,7 +40,7 @@ import type { SubmitSpans } from "./tracing.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
-import { KEY_PREFIX, keyOf, taskToken } from "./tokenize.ts";
+import { KEY_PREFIX, keyOf, scopedToken, taskToken } from "./tokenize.ts";
 import { UploadBackpressure, type UploadHost } from "./upload_backpressure.ts";
 import { checkIterables, zip } from "./zip.ts";
 
@@ -70,6 +74,10 @@ interface PreparedTask {
   readonly nbytes: number;
   /** This client's states of the task's inputs. */
   readonly inputs: readonly KeyState[];
+  /** See {@linkcode KeyState.contentKey}. */
+  readonly contentKey: Key | undefined;
+  /** The function that is sent in place of the task's own, if the task uses a cache. */
+  readonly wrapper?: FunctionBody;
 }
 
 /** The arguments of a task, with placeholders for its inputs. */
@@ -110,6 +118,12 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
     inputs: readonly KeyState[],
     signal?: AbortSignal,
   ): KeyState;
+  /**
+   * Prepares the client for tasks that use a cache.
+   *
+   * @throws {DistributedError} If the scheduler is Dask's.
+   */
+  useCache(): void;
   /** Releases key references for which no Future was created. */
   release(states: readonly KeyState[]): void;
   /** Registers a Future of a key that is on the cluster. */
@@ -123,6 +137,8 @@ export class TaskSubmitter {
   #host: SubmitHost;
   #key: string | undefined;
   #isPure: boolean | undefined;
+  /** Absolute path or URL of the cache, if results are stored. */
+  #cache: string | undefined;
   #hasOptions: boolean;
   #annotations: GraphAnnotations;
   /** The permissions as JSON, which are part of a pure task's token; empty if none were given. */
@@ -147,6 +163,8 @@ export class TaskSubmitter {
     this.#refusal = refusalBy(host);
     this.#key = options.key;
     this.#isPure = options.pure;
+    this.#cache = options.cache ? absoluteFolder(options.cache) : undefined;
+    if (this.#cache !== undefined) host.useCache();
     const annotations: GraphAnnotations = { ...annotationsOf(options), ...isActor && { actor: true } };
     this.#hasOptions = Object.keys(annotations).length > 0;
     this.#annotations = this.#hasOptions ? annotations : NO_ANNOTATIONS;
@@ -166,12 +184,22 @@ export class TaskSubmitter {
    *
    * @param token The key suffix if the task is impure. With a token, the `key` option is a prefix, as for
    * `map`; without one, it is the whole key.
+   * @param cached How the task uses the graph's cache, if it does.
    */
-  submitPart(fn: TaskFunction, args: LinkedArguments, token: string | undefined): KeyState { // hot: per task
+  // hot: per task
+  submitPart(
+    fn: TaskFunction,
+    args: LinkedArguments,
+    token: string | undefined,
+    cached?: CachedTask,
+  ): KeyState {
     this.#checkOpen();
     const body = functionBody(fn, this.#host.later);
     const isMapped = token !== undefined;
-    return this.#register(body, this.#prepare(body, args, isMapped, token), isMapped);
+    const task = cached === undefined
+      ? this.#prepare(body, args, isMapped, token)
+      : this.#prepareCached(body, args, isMapped, cached);
+    return this.#register(body, task, isMapped);
   }
 
   /** Creates another reference to the key of `future`. The caller wraps it in a Future. */
@@ -179,6 +207,7 @@ export class TaskSubmitter {
     const inputs = ownStates(this.#host, [future]);
     const inherited = inheritedSignal(inputs);
     const state = this.#host.desire(keyOfFuture(future), this.#cancellation?.signal ?? inherited);
+    state.contentKey = stateOf(future).contentKey;
     this.#obeySignals(state, inputs, inherited);
     return state;
   }
@@ -197,6 +226,11 @@ export class TaskSubmitter {
         'The option "permissions" is not supported for a Python function: it always has all permissions of its worker',
       );
     }
+    if (this.#cache !== undefined) {
+      throw wrongArgument(
+        'The option "cache" is not supported for a Python function: call it through with({ cache: false })',
+      );
+    }
     let count = 0;
     const { args, references, futures } = extractFutures(given, this.#refusal, () => resultAt(count++));
     const call = pickleCall(fn, args);
@@ -208,7 +242,8 @@ export class TaskSubmitter {
     const spec = pythonTask(key, call, futures.map(keyOfFuture));
     checkTaskSize(key, pickleOf(spec).byteLength, NO_ARGUMENTS, references, this.#host.limits);
     const inputs = ownStates(this.#host, futures);
-    return this.#send(fn, { row: [key, spec, references], nbytes: call.byteLength, inputs }, false);
+    const row: TaskRow = [key, spec, references];
+    return this.#send(fn, { row, nbytes: call.byteLength, inputs, contentKey: undefined }, false);
   }
 
   /** Submits a task for each row of arguments; see `Client.map`. */
@@ -282,10 +317,11 @@ export class TaskSubmitter {
   // hot: per task
   #prepare(
     fn: NamedFunctionBody,
-    { args, references, inputs }: LinkedArguments,
+    linked: LinkedArguments,
     isMapped: boolean,
     impureToken?: string,
   ): PreparedTask {
+    const { args, references, inputs } = linked;
     const actorsBefore = this.#actors;
     const serialized = serializeArguments(args, this.#sendActor);
     const hasActor = this.#actors > actorsBefore;
@@ -295,15 +331,56 @@ export class TaskSubmitter {
     this.#host.largeArguments.note(fn, nbytes);
     const isPureByDefault = isPure && this.#isPure === undefined && this.#key === undefined;
     if (isPureByDefault) warnOfImpurity(fn);
-    const name = this.#key ?? fn.name;
-    const key = this.#key !== undefined && !isMapped ? keyOf(this.#key) : keyOf(
+    const named = this.#chosenKey(isMapped);
+    const name = named === undefined ? this.#key ?? fn.name : fn.name;
+    const permissions = this.#permissionsText;
+    const key = named ?? keyOf(
       name,
       isPure
-        ? taskToken(fn.hash, packed, references, this.#permissionsText)
+        ? taskToken(fn.hash, packed, references, permissions)
         : impureToken ?? this.#host.platform.ids.token(),
     );
+    let contentKey: Key | undefined;
+    if (isPure && !hasActor && (named === undefined || this.#cache !== undefined)) {
+      const call = { fn, name, args: packed, references, inputs, permissions };
+      contentKey = contentKeyOf(call, named === undefined ? key : undefined);
+    }
+    if (this.#cache !== undefined && isPure) {
+      if (contentKey === undefined) warnNotCached(fn);
+      else return this.#prepareCached(fn, linked, isMapped, cachedTask(this.#cache, fn, contentKey));
+    }
     checkTaskSize(key, fn.body.byteLength, packed, references, this.#host.limits);
-    return { row: [key, argumentsToSend(packed, this.#host.sharesMemory), references], nbytes, inputs };
+    const row: TaskRow = [key, argumentsToSend(packed, this.#host.sharesMemory), references];
+    return { row, nbytes, inputs, contentKey };
+  }
+
+  /** Returns the whole key of a task, if the user chose it. */
+  #chosenKey(isMapped: boolean): Key | undefined { // hot: per task
+    return this.#key === undefined || isMapped ? undefined : keyOf(this.#key);
+  }
+
+  /** Prepares a task that uses a cache. Its wrapper takes one more argument. */
+  #prepareCached(
+    fn: NamedFunctionBody,
+    { args, references, inputs }: LinkedArguments,
+    isMapped: boolean,
+    cached: CachedTask,
+  ): PreparedTask {
+    const { wrapper, contentKey, scope } = cached;
+    if (this.#isPure === undefined) warnOfImpurity(fn);
+    const places = cached.isInGraph ? references.map(([, ...path]) => path) : [];
+    const packed = serializeArguments([...args, [cached.fn, cached.row, places] satisfies CachedCall]);
+    const named = this.#chosenKey(isMapped);
+    const key = named ?? keyOf(this.#key ?? fn.name, scopedToken(contentKey, scope));
+    checkTaskSize(key, wrapper.body.byteLength, packed, references, this.#host.limits);
+    return {
+      row: [key, argumentsToSend(packed, this.#host.sharesMemory), references],
+      nbytes: packed instanceof Uint8Array ? packed.byteLength : packed.nbytes,
+      inputs,
+      // The cluster may already have another task under a chosen key, so dependents can't rely on this one.
+      contentKey: named === undefined ? contentKey : undefined,
+      wrapper,
+    };
   }
 
   #send(fn: NamedFunctionBody, task: PreparedTask, isMapped: boolean): Future<unknown> { // hot: per task
@@ -311,14 +388,22 @@ export class TaskSubmitter {
   }
 
   // hot: per task
-  #register(fn: NamedFunctionBody, { row, inputs }: PreparedTask, isMapped: boolean): KeyState {
+  #register(fn: NamedFunctionBody, task: PreparedTask, isMapped: boolean): KeyState {
+    const { row, inputs, wrapper = fn } = task;
     const [key, args, references] = row;
     const isNamed = this.#key !== undefined && !isMapped;
     const hasOptions = isNamed || this.#hasOptions;
     const before = hasOptions || !this.#host.knownTasks.isEmpty ? this.#host.get(key) : undefined;
     const annotations = this.#host.spans?.mark(fn.name, this.#annotations) ?? this.#annotations;
     const inherited = inheritedSignal(inputs);
-    const state = this.#host.submit(fn, row, annotations, inputs, this.#cancellation?.signal ?? inherited);
+    const state = this.#host.submit(
+      wrapper,
+      row,
+      annotations,
+      inputs,
+      this.#cancellation?.signal ?? inherited,
+    );
+    state.contentKey = task.contentKey;
     if (hasOptions || before !== undefined) {
       const content = args instanceof Pickled ? pickleOf(args) : args;
       const token = isNamed ? taskToken(fn.hash, content, references) : undefined;

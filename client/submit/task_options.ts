@@ -15,6 +15,7 @@ import {
   permissionsFrom,
   type TaskPermissions,
 } from "../../protocol/messages/types/permissions.ts";
+import { CACHE_FOLDER } from "../cache/location.ts";
 import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy } from "./retry_policy.ts";
 import { SPAN, type TaskSpan } from "./span.ts";
 import { checkLimit, LIMIT_OPTIONS, limitOf, type LimitOptions } from "./limit_options.ts";
@@ -42,6 +43,12 @@ export interface TaskOptions extends LimitOptions {
    * the arguments.
    */
   pure?: boolean;
+  /**
+   * A folder or `s3:` URL that all workers reach. Results of pure tasks are stored there, and a later run
+   * computes only what is missing (`docs/cache.md`). A task that opens files by itself must take their
+   * version as an argument. With `false`, results are not stored. Default: false.
+   */
+  cache?: string | false;
   /**
    * Addresses, names or hosts of the workers that may run the tasks. Default: any. Write addresses and hosts
    * as `schedulerInfo` lists them: unlike in Dask, a host name is not resolved.
@@ -103,6 +110,7 @@ const RUN_TIMEOUT: Validator = {
 const OPTIONS: Validators<TaskOptions> = {
   key: KEY,
   pure: BOOLEAN,
+  cache: { ...CACHE_FOLDER, accepts: (value) => value === false || CACHE_FOLDER.accepts(value) },
   workers: PLACES,
   allowOtherWorkers: BOOLEAN,
   priority: FINITE,

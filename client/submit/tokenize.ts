@@ -43,6 +43,11 @@ export function taskToken(
     : tokenOf(fn + shapeOf(args), args.frames, rest);
 }
 
+/** Returns a token that differs for each pair of a key and a scope. */
+export function scopedToken(key: Key, scope: string): string {
+  return tokenOf(JSON.stringify([key, scope]), [], "");
+}
+
 /** Token of a scattered value. */
 export function valueToken(value: Serialized): string {
   return tokenOf(shapeOf(value), value.frames, "");

@@ -67,12 +67,21 @@ export function placeInputs<Input>(
 ): void {
   const valuesByInput = new Map<Input, Map<unknown, unknown>>();
   for (const [input, ...path] of references) { // hot: per input
-    const future = path.reduce<unknown>((container, name) => step(container, name, path), args);
+    const future = valueAt(args, path);
     let values = valuesByInput.get(input);
     if (values === undefined) valuesByInput.set(input, values = new Map());
     if (!values.has(future)) values.set(future, decode(input, values.size > 0));
     placeAt(args, path, values.get(future));
   }
+}
+
+/**
+ * Returns the value at `path` in `args`.
+ *
+ * @throws {RangeError} If the path does not exist in the arguments.
+ */
+export function valueAt(args: readonly unknown[], path: readonly (string | number)[]): unknown {
+  return path.reduce<unknown>((container, name) => step(container, name, path), args);
 }
 
 /**

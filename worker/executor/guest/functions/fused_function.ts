@@ -44,7 +44,7 @@ interface RunningTask {
  * Returns a function that throws if the running task must stop. This default is for test clusters; executor
  * threads replace it.
  */
-let findStopCheck = (): () => void => {
+export let findStopCheck = (): () => void => {
   const task = currentTask();
   return () => task.signal.throwIfAborted();
 };

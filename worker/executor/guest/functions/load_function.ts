@@ -22,10 +22,12 @@ import {
 import { decodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
 import { type ActorHost, THREAD } from "../actors/actor_host.ts";
 import { isStopPoints, type StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
+import type { CachedBody } from "../../../../protocol/messages/types/cached_tasks.ts";
+import type { CachedTasks } from "../cache/cached_function.ts";
 import { currentTask } from "../../current_task.ts";
 import { Reschedule } from "../../reschedule.ts";
 import { loadClosure, type Part } from "./closure_function.ts";
-import { fusedFunction } from "./fused_function.ts";
+import { findStopCheck, fusedFunction } from "./fused_function.ts";
 import { type Imported, importerOf } from "./import_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
 import { withSpecifiers } from "./resolved_specifiers.ts";
@@ -83,6 +85,10 @@ export function loadFunction(
       actorClasses.delete(String(dropped));
       place.drop(String(dropped));
     };
+  }
+  if (kind === "cached") return loadCached(fields, checks);
+  if (kind === "cache-admin") {
+    return async (action, folder, name) => (await importCache()).administer(action, folder, name);
   }
   const fn = loadUserFunction(body, fields, checks, hash);
   return classes instanceof Uint8Array ? withClasses(fn, programClasses(classes, checks)) : fn;
@@ -172,6 +178,28 @@ function loadFused(bodies: unknown, checks: CheckSnippets | undefined): TaskFunc
   );
   inputUses.set(fn, useOfChain(steps.map(inputUseOfFunction)));
   return fn;
+}
+
+/** Loads the code of caches on demand, because most threads never need it. */
+const importCache = () => import("../cache/cached_function.ts");
+
+function loadCached(fields: Fields, checks: CheckSnippets | undefined): TaskFunction {
+  const { folder, bodies, rows, skipped } = fields;
+  const hasBodies = Array.isArray(bodies) && bodies.every((body) => body instanceof Uint8Array);
+  if (typeof folder !== "string" || typeof skipped !== "string" || !hasBodies || !Array.isArray(rows)) {
+    throw new FunctionLoadError("Cannot load a cached function: its fields are damaged");
+  }
+  const body: CachedBody = { folder, bodies, rows, skipped };
+  const functions = bodies.map((one) => loadFunction(one, checks));
+  let tasks: CachedTasks | undefined;
+  const fn: TaskFunction = async (...args) => {
+    const [callNow, checkStop] = [callLater(), findStopCheck()];
+    const call = (index: number, own: unknown[]) => callNow(() => (functions[index] as TaskFunction)(...own));
+    tasks ??= new (await importCache()).CachedTasks(body);
+    return await tasks.run(args, { call, checkStop });
+  };
+  inputUses.set(fn, { ...useOfChain(functions.map(inputUseOfFunction)), sharing: "none" });
+  return withClasses(fn, functions[0] && classesOf(functions[0])); // all functions of a program have the same
 }
 
 function decodeBody(body: Uint8Array): Fields {

@@ -1,0 +1,59 @@
+/**
+ * Wraps the functions of tasks that use a cache. The client never reads the cache: the wrapper does that on
+ * the worker (`worker/executor/guest/cache/cached_function.ts`).
+ *
+ * @module
+ */
+
+import type { CachedBody, GraphRow } from "../../protocol/messages/types/cached_tasks.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { bodyHash } from "../functions/body_hash.ts";
+import type { NamedFunctionBody } from "../functions/function_source.ts";
+import type { FunctionBody } from "../state/stimulus.ts";
+
+/** How one task uses a cache. */
+export interface CachedTask {
+  /** The function that is sent in place of the task's own. */
+  readonly wrapper: FunctionBody;
+  /** Index of the task's own function in the wrapper. */
+  readonly fn: number;
+  readonly contentKey: Key;
+  readonly row: GraphRow;
+  /** Whether the task's inputs may be skipped. */
+  readonly isInGraph: boolean;
+  /**
+   * Hashed with the content key to make the task's key. Tasks share a key only if they use the same cache,
+   * and a task that may be skipped shares its key with no task of another graph.
+   */
+  readonly scope: string;
+}
+
+/** Serializes a wrapper. */
+export function wrapperOf(fields: CachedBody): FunctionBody {
+  const body = encodeMsgpack({ kind: "cached", name: "cached", ...fields });
+  return { hash: bodyHash(body), body };
+}
+
+/** The latest wrapper of each function. */
+const wrappers = new WeakMap<
+  NamedFunctionBody,
+  { readonly folder: string; readonly wrapper: FunctionBody }
+>();
+
+/** Returns how a task of `submit` or `map` uses the cache in `folder`. */
+export function cachedTask(folder: string, fn: NamedFunctionBody, contentKey: Key): CachedTask {
+  let known = wrappers.get(fn);
+  if (known?.folder !== folder) {
+    known = { folder, wrapper: wrapperOf({ folder, bodies: [fn.body], rows: [], skipped: "" }) };
+    wrappers.set(fn, known);
+  }
+  return {
+    wrapper: known.wrapper,
+    fn: 0,
+    contentKey,
+    row: [contentKey, null],
+    isInGraph: false,
+    scope: folder,
+  };
+}

@@ -1,0 +1,105 @@
+/**
+ * Content keys: keys that are a hash of everything that determines a result. Caches store results under them.
+ *
+ * For a pure task whose inputs are all pure, the content key is its ordinary key. A result has no content key
+ * if anything in its history is not hashed: an impure task, an actor, a key that the user chose, a module of
+ * unknown version, or a Future that was looked up by name.
+ *
+ * @module
+ */
+
+import { isRange } from "../../internal/modules/package_versions.ts";
+import { isRecord, type Key } from "../../protocol/messages/types/field_validators.ts";
+import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
+import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { NamedFunctionBody } from "../functions/function_source.ts";
+import { keyOf, taskToken } from "./tokenize.ts";
+
+const logger = getLogger("distributed.client");
+
+/** A call of a pure function. */
+export interface PureCall {
+  readonly fn: NamedFunctionBody;
+  /** The prefix of the key. */
+  readonly name: string;
+  /** The serialized arguments. */
+  readonly args: TaskArguments;
+  /** The inputs; only their paths are used. */
+  readonly references: readonly Reference[];
+  /** The content key of each input that has one, in the order of `references`. */
+  readonly inputs: readonly ({ readonly contentKey: Key | undefined } | undefined)[];
+  /** The task's permissions as JSON; empty if none were given. */
+  readonly permissions: string;
+}
+
+/**
+ * Returns the content key of a call's result; undefined if it has none.
+ *
+ * @param ordinary The call's ordinary key, if it is a hash. It usually saves hashing the arguments again.
+ */
+export function contentKeyOf(call: PureCall, ordinary?: Key): Key | undefined { // hot: per task
+  const { fn, name, args, references, inputs, permissions } = call;
+  if (inputs.length !== references.length || unversionedModuleOf(fn) !== undefined) return undefined;
+  if (ordinary !== undefined && references.every(([key], i) => key === inputs[i]?.contentKey)) {
+    return ordinary;
+  }
+  if (inputs.some((input) => input?.contentKey === undefined)) return undefined;
+  const byContent = references.map(([, ...path], i): Reference => [inputs[i]?.contentKey as Key, ...path]);
+  return keyOf(name, taskToken(fn.hash, args, byContent, permissions));
+}
+
+const warned = new WeakSet<NamedFunctionBody>();
+
+/** Warns once for each function that a pure task does not use its cache. */
+export function warnNotCached(fn: NamedFunctionBody): void {
+  if (warned.has(fn.code ?? fn)) return;
+  warned.add(fn.code ?? fn);
+  const module = unversionedModuleOf(fn);
+  logger.warning(
+    `Results of "${fn.name}" are not cached, because ` +
+      (module === undefined
+        ? "the cache could not tell when an input changes. Inputs must be scattered values or results of " +
+          'this client\'s pure tasks, with no "key" option, actor or Python function before them'
+        : `the version of "${module}" is unknown. Use remoteModule() with files that this program can read, ` +
+          "or a package with an exact version"),
+  );
+}
+
+const unversioned = new WeakMap<NamedFunctionBody, string | null>();
+
+/** Returns a module that a function imports, and that could change while the function's hash stays. */
+function unversionedModuleOf(fn: NamedFunctionBody): string | undefined { // hot: per task
+  let module = unversioned.get(fn);
+  if (module === undefined) unversioned.set(fn, module = unversionedIn(fn.body).next().value ?? null);
+  return module ?? undefined;
+}
+
+/** Matches an `import()` of a string literal. */
+const IMPORT = /\bimport\s*\(\s*["'`]([^"'`$\s]+)["'`]/g;
+
+/** Yields such modules from a function body, and from the bodies inside it (`docs/wire.md`). */
+function* unversionedIn(body: Uint8Array): Generator<string, undefined> {
+  const fields = decodeMsgpack(body) as Record<string, unknown>;
+  const { source, specifiers, links, bodies, classes } = fields;
+  const targets = [fields, ...listOf(specifiers).map((specifier) => listOf(specifier)[2])].filter(isRecord);
+  for (const { url, files, unread } of targets) {
+    if (typeof url === "string" && files === undefined && mayChange(url)) yield url;
+    yield* listOf(unread).map(String);
+  }
+  for (const [, name = ""] of typeof source === "string" ? source.matchAll(IMPORT) : []) {
+    if (mayChange(name)) yield name;
+  }
+  const ofClasses = classes instanceof Uint8Array ? listOf(decodeMsgpack(classes)).flat() : [];
+  for (const inner of [...listOf(links), ...listOf(bodies), ...ofClasses]) {
+    if (inner instanceof Uint8Array) yield* unversionedIn(inner);
+  }
+}
+
+function mayChange(specifier: string): boolean {
+  return /^(?:file:|\.{0,2}\/)/.test(specifier) || isRange(specifier);
+}
+
+function listOf(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : [];
+}

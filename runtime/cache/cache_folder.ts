@@ -1,0 +1,153 @@
+/**
+ * A cache of results: a folder, local or on S3, with one file for each key (`docs/cache.md`).
+ *
+ * @module
+ */
+
+import { DistributedError, messageOf } from "../../internal/errors.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { FileChangedError, type FileInfo, joinUrl, schemeOf, Storage } from "../../storage/storage.ts";
+import {
+  DamagedEntryError,
+  decodeEntry,
+  encodeEntry,
+  ENTRY_FILE,
+  entryFile,
+  safeName,
+} from "./entry_format.ts";
+
+/** A stored result. */
+export interface CacheEntry {
+  /** The function's name, a dash, and the hash of the function and its arguments. */
+  readonly key: string;
+  /** Size of the entry's file in bytes. */
+  readonly size: number;
+}
+
+/** The file that is rewritten whenever a running graph misses an entry that it relied on. */
+const GENERATION = "generation.dask";
+/** Matches the name of a temporary file that a killed writer has left. */
+const UNFINISHED = /^\..+\.dask\.[\w-]+\.tmp$/;
+/** Number of files that are deleted at a time. */
+const PARALLEL = 32;
+
+/** The entries in one folder. All methods throw a `DistributedError` with the code `"CACHE"` if I/O fails. */
+export class CacheFolder {
+  readonly #storage = new Storage();
+  readonly #folder: string;
+
+  /** @param folder An absolute path, or an `s3:` URL. */
+  constructor(folder: string) {
+    this.#folder = folder;
+  }
+
+  /** Whether there is an entry for a key. It may be damaged. */
+  async has(key: string): Promise<boolean> {
+    return await this.#stat(entryFile(key)) !== undefined;
+  }
+
+  /**
+   * Returns the result for a key; undefined if there is none.
+   *
+   * @param warn Is told of a damaged entry, which is deleted.
+   */
+  async read(key: string, warn: (message: string) => void): Promise<Serialized | undefined> {
+    const file = await this.#stat(entryFile(key));
+    if (file === undefined) return undefined;
+    try {
+      return decodeEntry(key, await this.#storage.readBytes(file));
+    } catch (error) {
+      if (error instanceof FileChangedError) return undefined; // deleted, or replaced by a second writer
+      if (!(error instanceof DamagedEntryError)) throw this.#failure("read", error);
+      warn(`The cache entry "${file.url}" is damaged (${error.message}), so its task is computed again`);
+      await this.#access("write", () => this.#storage.remove(file.url));
+      return undefined;
+    }
+  }
+
+  /** Stores a result atomically. If several writers store one key, the last one wins. */
+  write(key: string, result: Serialized): Promise<void> {
+    return this.#write(entryFile(key), encodeEntry(key, result));
+  }
+
+  /** Returns a string that differs after each call of {@linkcode nextGeneration}, in any process. */
+  async generation(): Promise<string> {
+    return (await this.#stat(GENERATION))?.version ?? "";
+  }
+
+  /** Tells all workers that entries which they have seen may be gone. */
+  nextGeneration(): Promise<void> {
+    return this.#write(GENERATION, [new TextEncoder().encode(crypto.randomUUID())]);
+  }
+
+  /** Returns the entries of all versions, sorted by key; with `name`, only those of that function. */
+  async list(name?: string): Promise<CacheEntry[]> {
+    return entriesIn(await this.#files(), name).map(({ key, size }) => ({ key, size }));
+  }
+
+  /**
+   * Deletes the entries that {@linkcode list} returns, and returns their number. Without `name`, it also
+   * deletes the cache's other files. It never deletes files that are not the cache's.
+   */
+  async clear(name?: string): Promise<number> {
+    const files = await this.#files();
+    const entries = entriesIn(files, name);
+    const others = files.filter((file) => nameOf(file) === GENERATION || UNFINISHED.test(nameOf(file)));
+    const urls = [...entries, ...name === undefined ? others : []].map(({ url }) => url);
+    for (let i = 0; i < urls.length; i += PARALLEL) {
+      const some = urls.slice(i, i + PARALLEL);
+      await this.#access("write", () => Promise.all(some.map((url) => this.#storage.remove(url))));
+    }
+    return entries.length;
+  }
+
+  /** Throws Deno's own error if this process lacks a permission for a local folder. It never prompts. */
+  checkPermission(name: "read" | "write"): void {
+    if (schemeOf(this.#folder) !== undefined || runtime.may({ name, path: this.#folder })) return;
+    const why = `Requires ${name} access to "${this.#folder}", run again with the --allow-${name} flag`;
+    throw this.#failure(name, runtime.notAllowed(why));
+  }
+
+  #stat(file: string): Promise<FileInfo | undefined> {
+    return this.#access("read", () => this.#storage.stat(joinUrl(this.#folder, file)));
+  }
+
+  #write(file: string, pieces: readonly Uint8Array[]): Promise<void> {
+    return this.#access("write", () => this.#storage.write(joinUrl(this.#folder, file), pieces));
+  }
+
+  #files(): Promise<FileInfo[]> {
+    return this.#access("read", () => Array.fromAsync(this.#storage.list(this.#folder, 1)));
+  }
+
+  async #access<T>(kind: "read" | "write", operation: () => Promise<T>): Promise<T> {
+    this.checkPermission(kind);
+    try {
+      return await operation();
+    } catch (error) {
+      throw this.#failure(kind, error);
+    }
+  }
+
+  #failure(kind: "read" | "write", cause: unknown): DistributedError {
+    const isFull = ["ENOSPC", "EDQUOT"].includes(String((cause as { code?: unknown } | null)?.code));
+    const advice = isFull ? ". Make room and run the job again: the stored results are kept" : "";
+    const message = `Cannot ${kind} the cache "${this.#folder}": ${messageOf(cause)}${advice}`;
+    return new DistributedError("CACHE", message, { cause });
+  }
+}
+
+function nameOf({ url }: FileInfo): string {
+  return url.replace(/^.*[/\\]/s, "");
+}
+
+function entriesIn(files: readonly FileInfo[], name: string | undefined): (FileInfo & CacheEntry)[] {
+  return files.flatMap((file) => {
+    const key = ENTRY_FILE.exec(nameOf(file))?.[1];
+    if (key === undefined) return [];
+    return name === undefined || key.slice(0, key.lastIndexOf("-")) === safeName(name)
+      ? { ...file, key }
+      : [];
+  }).sort((a, b) => a.key < b.key ? -1 : Number(a.key > b.key));
+}

@@ -1,0 +1,239 @@
+/** The option `cache`, on a real cluster: what is computed, what is skipped, and what must never be a hit. */
+
+import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { pathToFileURL } from "node:url";
+import {
+  type Client,
+  closure,
+  currentTask,
+  type Delayed,
+  delayed,
+  type Future,
+  LocalCluster,
+  remoteModule,
+  type Submitter,
+  TaskTimeoutError,
+} from "../../mod.ts";
+import { LogWatch } from "../support/logs.ts";
+
+/** Notes its run in the file `log`, and returns its label with its inputs. */
+function step(log: string, label: string, ...inputs: unknown[]): string {
+  Deno.writeTextFileSync(log, `${label}\n`, { append: true });
+  return inputs.length === 0 ? label : `${label}(${inputs.join()})`;
+}
+
+/** An empty cache, and the record of the tasks that ran. */
+class Fixture implements Disposable {
+  readonly root = Deno.makeTempDirSync();
+  readonly folder = `${this.root}/cache`;
+  readonly log = `${this.root}/log`;
+  readonly cached: Submitter;
+
+  constructor(readonly client: Client) {
+    this.cached = client.with({ cache: this.folder });
+    Deno.writeTextFileSync(this.log, "");
+  }
+
+  task(label: string, ...inputs: unknown[]): Delayed<string> {
+    return delayed(step)(this.log, label, ...inputs);
+  }
+
+  /** Returns the results and the labels of the tasks that ran, once the cluster has forgotten the tasks. */
+  async run(...futures: Future<unknown>[]): Promise<[results: unknown[], ran: string]> {
+    const results = await this.client.gather(futures);
+    for (const future of futures) future.release();
+    while (Object.values(await this.client.hasWhat()).flat().length > 0);
+    const ran = Deno.readTextFileSync(this.log).split("\n").sort().join("");
+    Deno.writeTextFileSync(this.log, "");
+    return [results, ran];
+  }
+
+  compute(...tasks: Delayed<unknown>[]): Promise<[results: unknown[], ran: string]> {
+    return this.run(...this.cached.compute(tasks));
+  }
+
+  /** Returns the path of the entry whose result is `text`. */
+  entryOf(text: string): string {
+    const paths = Array.from(Deno.readDirSync(this.folder), ({ name }) => `${this.folder}/${name}`);
+    const path = paths.find((path) =>
+      new TextDecoder().decode(Deno.readFileSync(path).slice(0, -32)).endsWith(text)
+    );
+    assert(path !== undefined, `no entry has ${text}`);
+    return path;
+  }
+
+  [Symbol.dispose](): void {
+    Deno.removeSync(this.root, { recursive: true });
+  }
+}
+
+Deno.test("The option cache", async (t) => {
+  using logs = new LogWatch();
+  await using cluster = await LocalCluster.start({
+    nWorkers: 2,
+    threadsPerWorker: 1,
+    silenceLogs: "warning",
+  });
+  await using client = await cluster.connectClient();
+  const test = (name: string, body: (f: Fixture) => Promise<void>) =>
+    t.step(name, async () => {
+      using fixture = new Fixture(client);
+      await body(fixture);
+    });
+
+  await test("computes only the missing tasks of map, and misses after a change", async (f) => {
+    const map = (...labels: string[]) => f.run(...f.cached.map(step, labels.map(() => f.log), labels));
+    assertEquals(await map("a", "b"), [["a", "b"], "ab"]);
+    assertEquals(await map("a", "b", "c"), [["a", "b", "c"], "c"]);
+    assertEquals(await f.compute(f.task("a")), [["a"], ""]);
+    const scaled = (by: number) => f.run(f.cached.submit(closure({ by }, (x: number) => x * by), 5));
+    assertEquals([await scaled(2), await scaled(3)], [[[10], ""], [[15], ""]]);
+    assertEquals(await f.run(f.cached.submit((x) => x + 1, 5), f.cached.submit((x) => x + 2, 5)), [
+      [6, 7],
+      "",
+    ]);
+  });
+
+  await test("stores a result that the cluster already has without a cache", async (f) => {
+    const plain = client.submit(step, f.log, "a");
+    await f.run(plain, f.cached.submit(step, f.log, "a"));
+    assertEquals((await client.listCache(f.folder)).map(({ key }) => key), [plain.key]);
+  });
+
+  await test("skips the inputs of stored results, but not those that others need", async (f) => {
+    const [a, b] = [f.task("a"), f.task("b")];
+    const d = f.task("d", f.task("c", a, b));
+    assertEquals(await f.compute(d), [["d(c(a,b))"], "abcd"]);
+    for (const text of ["a", "b", "c(a,b)"]) Deno.removeSync(f.entryOf(text));
+    assertEquals(await f.compute(d), [["d(c(a,b))"], ""]);
+    assertEquals(await f.compute(d, f.task("e", b)), [["d(c(a,b))", "e(b)"], "be"]);
+    assertEquals(await f.compute(d, a), [["d(c(a,b))", "a"], "a"]);
+  });
+
+  await test("skips tasks with cache: false, and does not store them", async (f) => {
+    const b = delayed(step, { cache: false })(f.log, "b", f.task("a"));
+    assertEquals(await f.compute(f.task("c", b)), [["c(b(a))"], "abc"]);
+    assertEquals(await f.compute(f.task("c", b)), [["c(b(a))"], ""]);
+    assertEquals(await f.compute(b), [["b(a)"], "b"]);
+  });
+
+  await test("computes a damaged entry again with a warning, also if its inputs were skipped", async (f) => {
+    const a = f.task("a");
+    const outputs = [f.task("c", [f.task("b", a)]), f.task("d", a)];
+    await f.compute(...outputs);
+    const [c, d] = [f.entryOf("c(b(a))"), f.entryOf("d(a)")];
+    for (const text of ["a", "b(a)"]) Deno.removeSync(f.entryOf(text));
+    Deno.writeFileSync(c, Deno.readFileSync(d)); // intact, but of another task
+    Deno.truncateSync(d, 60);
+    const futures = f.cached.compute(outputs);
+    const dependent = client.submit(step, f.log, "e", futures);
+    assertEquals(await f.run(dependent, ...futures), [["e(c(b(a)),d(a))", "c(b(a))", "d(a)"], "abcde"]);
+    await logs.line(/is damaged \(its checksum is wrong\)/);
+    await logs.line(/is damaged \(it was written under another name\)/);
+    assertEquals((await f.compute(...outputs))[1], "");
+  });
+
+  await test("computes the skipped inputs if an entry is deleted before it is read", async (f) => {
+    const gate = `${f.root}/gate`;
+    const wait = delayed(async (gate: string) => {
+      while (!await Deno.stat(gate).catch(() => false));
+      return "w";
+    }, { cache: false })(gate);
+    const b = f.task("b", f.task("a"), wait);
+    Deno.writeTextFileSync(gate, "");
+    await f.compute(b);
+    for (const path of [gate, f.entryOf("a")]) Deno.removeSync(path);
+    const futures = f.cached.compute([b, wait]);
+    while (Object.values(await client.hasWhat()).flat().length === 0); // until "a" was skipped
+    Deno.removeSync(f.entryOf("b(a,w)"));
+    Deno.writeTextFileSync(gate, "");
+    assertEquals(await f.run(...futures), [["b(a,w)", "w"], "ab"]);
+  });
+
+  await test("follows scattered values and pure tasks that have no cache", async (f) => {
+    const chain = async (value: string) => {
+      using scattered = await client.scatter(value);
+      using plain = client.submit(step, f.log, "a", scattered);
+      return f.cached.submit(step, f.log, "b", plain);
+    };
+    assertEquals(await f.run(await chain("x")), [["b(a(x))"], "ab"]);
+    assertEquals(await f.run(await chain("x")), [["b(a(x))"], "a"]);
+    assertEquals(await f.run(await chain("y")), [["b(a(y))"], "ab"]);
+  });
+
+  await test("never trusts a key that the user chose, or what follows from it", async (f) => {
+    for (const label of ["x", "y"]) {
+      const named = f.cached.with({ key: "input" }).submit(step, f.log, label);
+      const between = client.submit(step, f.log, "a", named);
+      const [results] = await f.run(f.cached.submit(step, f.log, "b", between), between, named);
+      assertEquals(results, [`b(a(${label}))`, `a(${label})`, label]);
+      const inGraph = delayed(step, { key: "input" })(f.log, label);
+      assertEquals(await f.compute(f.task("c", inGraph)), [[`c(${label})`], "c"]);
+    }
+    await logs.line(/Results of "step" are not cached, because the cache could not tell/);
+  });
+
+  await test("stores nothing that follows from an impure task or an actor", async (f) => {
+    const random = delayed(() => Math.random(), { pure: false })();
+    await f.compute(f.task("a", random));
+    const fused = client.compute(f.task("b", random), { fuse: true });
+    await f.run(f.cached.submit(step, f.log, "c", fused), fused);
+    {
+      await using actor = await f.cached.actor(() => ({ next: () => 1 }));
+      using future = f.cached.with({ pure: true }).submit((actor) => actor.next(), actor);
+      assertEquals(await future.result(), 1);
+    }
+    assertEquals(await client.listCache(f.folder), []);
+  });
+
+  await test("misses if a module that the function imports has changed", async (f) => {
+    Deno.writeTextFileSync(`${f.root}/main.js`, `export { get } from "./inner.js";`);
+    const url = pathToFileURL(`${f.root}/main.js`).href;
+    for (const value of [1, 2]) {
+      Deno.writeTextFileSync(`${f.root}/inner.js`, `export const get = () => ${value};`);
+      assertEquals(await f.run(f.cached.submit(remoteModule<{ get(): number }>(url).get)), [[value], ""]);
+    }
+    const unversioned = new Function(`return async () => typeof (await import("${url}")).get`)();
+    assertEquals(await f.run(f.cached.submit(unversioned)), [["function"], ""]);
+    await logs.line(/not cached, because the version of "file:.*main.js" is unknown/);
+    assertEquals((await client.listCache(f.folder)).length, 2);
+  });
+
+  await test("does not store what a task returns after it was told to stop", async (f) => {
+    using future = f.cached.with({ timeout: 500 }).submit(async () => {
+      const { signal } = currentTask();
+      await new Promise((resolve) => signal.aborted ? resolve(0) : signal.addEventListener("abort", resolve));
+      return "partial";
+    });
+    assert(await future.exception() instanceof TaskTimeoutError);
+    assertEquals(await client.listCache(f.folder), []);
+  });
+
+  await test("lists and clears its own files only", async (f) => {
+    await f.run(
+      f.cached.submit(step, f.log, "a"),
+      ...f.cached.with({ key: "my/name" }).map((x) => x, [1, 2]),
+    );
+    Deno.writeTextFileSync(`${f.folder}/notes.txt`, "");
+    Deno.writeTextFileSync(`${f.folder}/.step-1.1.1.dask.${crypto.randomUUID()}.tmp`, "DASKC");
+    assertEquals((await client.listCache(f.folder)).map(({ key }) => key.slice(0, -33)), [
+      "my_name",
+      "my_name",
+      "step",
+    ]);
+    assertEquals(await client.clearCache(f.folder, { name: "my/name" }), 2);
+    assertEquals(await client.clearCache(f.folder), 1);
+    assertEquals(Array.from(Deno.readDirSync(f.folder), ({ name }) => name), ["notes.txt"]);
+  });
+
+  await test("refuses what it can't do", async (f) => {
+    for (const cache of ["", "https://example.com/cache", "s3://key:secret@bucket/a", true as never]) {
+      assertThrows(() => client.with({ cache }), TypeError, "cache");
+    }
+    assertThrows(() => delayed(step, { cache: f.folder }), TypeError, "can only be false");
+    assertThrows(() => f.cached.python("math:sqrt")(4), TypeError, "not supported for a Python function");
+    using future = client.with({ cache: `${f.log}/below-a-file` }).submit(step, f.log, "a");
+    const error = await assertRejects(() => future.result(), Error, "Cannot write the cache");
+    assertEquals(Reflect.get(error, "code"), "CACHE");
+  });
+});

@@ -1,0 +1,62 @@
+/** Jobs that are killed halfway with their whole cluster, and then run again. */
+
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
+import { CacheFolder } from "../../runtime/cache/cache_folder.ts";
+import { runToEnd, type StartOptions, TestProcess } from "../support/processes.ts";
+
+const pathOf = (name: string) => fileURLToPath(new URL(name, import.meta.url));
+
+function program(cwd: string, flags: readonly string[], file: string, ...args: string[]): StartOptions {
+  const deno = ["run", "--no-prompt", "--no-check", "--config", pathOf("../../deno.json"), "-RN", ...flags];
+  return { command: [Deno.execPath(), ...deno, pathOf(file), ...args], cwd };
+}
+
+async function inFolder(test: (folder: string) => Promise<void>): Promise<void> {
+  const folder = await Deno.makeTempDir();
+  try {
+    await test(folder);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+
+for (const kind of ["map", "graph"]) {
+  Deno.test(`A cached job that is killed halfway runs no finished task again: ${kind}`, () =>
+    inFolder(async (folder) => {
+      const job = program(folder, ["-W"], "resumed_job.ts", kind);
+      await Deno.writeTextFile(`${folder}/hang`, "");
+      {
+        await using first = new TestProcess(job);
+        await first.line(/(?:ran \d[^]*){4}/, { stream: "stdout" });
+        while ((await new CacheFolder(`${folder}/cache`).list()).length < 4);
+        Deno.kill(first.pid, "SIGKILL");
+      }
+      await Deno.remove(`${folder}/hang`);
+      const { stdout, stderr } = await runToEnd(job);
+      assertEquals(
+        stdout.trim().split("\n").sort(),
+        ["ran 4", "ran 5", "ran 6", "ran 7", "total 140"],
+        stderr,
+      );
+    }));
+}
+
+Deno.test("A cached task that may not write names the flag, and does not run", () =>
+  inFolder(async (folder) => {
+    const { code, stdout, stderr } = await runToEnd(program(folder, [], "resumed_job.ts", "map"));
+    assertEquals([code, stdout], [1, ""]);
+    assert(/Cannot write the cache .* add --allow-write to your deno command/.test(stderr), stderr);
+  }));
+
+Deno.test("dask cache lists and clears a folder", () =>
+  inFolder(async (folder) => {
+    const dask = async (...args: string[]) =>
+      (await runToEnd(program(folder, ["-W"], "../../dask.ts", "cache", ...args, "."))).stdout;
+    for (const { name } of Deno.readDirSync(pathOf("testdata"))) {
+      await Deno.copyFile(pathOf(`testdata/${name}`), `${folder}/${name}`);
+    }
+    assertEquals(await dask("clear", "--name", "plain"), "Deleted 1 entry\n");
+    const listed = await dask("list");
+    for (const text of ["columns-0123456789abcdef", "6 entries, "]) assertStringIncludes(listed, text);
+  }));
