@@ -17,6 +17,11 @@ export const BENCHMARKS = {
   ),
   graphs: program("bench/graphs/main.ts", "Task graphs of many shapes, compared with Dask"),
   idioms: program("bench/idioms/main.ts", "Concurrent calls, locks, tables and spilling, compared with Dask"),
+  bag: program(
+    "bench/bag/main.ts",
+    "Bags on large files, compared with Dask's Bag and DataFrame, and DuckDB",
+  ),
+  "bag-large": program("bench/bag/large.ts", "A shuffle that is larger than memory, with a killed worker"),
   network: program("bench/network/main.ts", "A client with high latency to its cluster, compared with Dask"),
   scaling: program(
     "bench/scaling.ts",

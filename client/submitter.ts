@@ -143,6 +143,12 @@ const PYTHON: Validator = { ...text(1, 1e6), wanted: 'a name such as "math:sqrt"
 
 const DELAYED: Validator = { wanted: "a delayed task from delayed(fn)(…)", accepts: isDelayed };
 
+/** Returns a submitter that lacks some options of `submitter`, and the values that it had for them. */
+export let withoutOptions: (
+  submitter: Submitter,
+  names: readonly (keyof TaskOptions)[],
+) => [rest: Submitter, removed: TaskOptions];
+
 /** Implements {@linkcode Submitter} on a session. */
 export class SessionSubmitter implements Submitter {
   readonly #session: Session;
@@ -156,6 +162,17 @@ export class SessionSubmitter implements Submitter {
     this.#scatterer = scatterer;
     this.#tasks = new TaskSubmitter(session, options);
     this.#options = mergeOptions({}, options);
+  }
+
+  static {
+    withoutOptions = (submitter, names) => {
+      const own = submitter.with() as SessionSubmitter;
+      const only = (isNamed: boolean): TaskOptions =>
+        Object.fromEntries(
+          Object.entries(own.#options).filter(([name]) => names.some((one) => one === name) === isNamed),
+        );
+      return [new SessionSubmitter(own.#session, own.#scatterer, only(false)), only(true)];
+    };
   }
 
   with(options: TaskOptions = {}): Submitter {

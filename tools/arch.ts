@@ -32,9 +32,11 @@ const deploy = ["deploy", ...client];
 /** The layer table of `docs/architecture.md`, from the top down. */
 const rules: Rules = {
   layers: [
-    { folder: ".", imports: ["cli", "testing", ...deploy] },
+    { folder: ".", imports: ["bag", "bag/formats", "cli", "testing", ...deploy] },
     { folder: "cli", imports: deploy },
     { folder: "testing", imports: deploy },
+    { folder: "bag", imports: ["bag/tasks", "bag/formats", ...client] },
+    { folder: "bag/tasks", imports: ["bag/formats", "worker/executor", ...protocol] },
     { folder: "bag/formats", imports: ["storage", ...protocol] },
     { folder: "deploy", imports: client },
     { folder: "client", imports: ["client/state", "launcher", ...comm] },

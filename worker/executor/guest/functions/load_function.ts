@@ -29,6 +29,7 @@ import { Reschedule } from "../../reschedule.ts";
 import { loadClosure, type Part } from "./closure_function.ts";
 import { findStopCheck, fusedFunction } from "./fused_function.ts";
 import { type Imported, importerOf } from "./import_function.ts";
+import { importBagFunction } from "./bag_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
 import { withSpecifiers } from "./resolved_specifiers.ts";
 import { ProgramClasses } from "./task_classes.ts";
@@ -260,6 +261,7 @@ const classesByHash = new Map<string, TaskFunction>();
 async function loadPart(body: Uint8Array, checks: CheckSnippets | undefined): Promise<Part> {
   const fields = decodeBody(body);
   if (fields["kind"] === "module") return await importerOf(fields)();
+  if (fields["kind"] === "bag") return await importBagFunction(fields);
   if (fields["kind"] === "closure") return await loadClosure(fields, (part) => loadPart(part, checks));
   const hash = hashOf(body);
   const { fields: resolved, check } = await withSpecifiers(fields);

@@ -1,0 +1,51 @@
+/**
+ * Bags: collections of rows that may be larger than memory, read from files and processed on a cluster.
+ *
+ * ```ts
+ * import { Client } from "jsr:@dask/distributed";
+ * import { from } from "jsr:@dask/distributed/bag";
+ *
+ * await using client = await Client.connect();
+ * const lengths = await from(client, ["one", "two", "three"])
+ *   .reduceBy((word) => word.length, (count) => count + 1, 0, (a, b) => a + b)
+ *   .topK(1, ([, count]) => count);
+ * console.log(lengths); // [ [ 3, 2 ] ]
+ * ```
+ *
+ * @module
+ */
+
+export {
+  Bag,
+  type IterateOptions,
+  type JoinOptions,
+  type PersistedBag,
+  type Rows,
+  type Score,
+  type ShuffleOptions,
+} from "./bag/bag.ts";
+export type {
+  Columns,
+  ColumnType,
+  ColumnValues,
+  ReadCsvOptions,
+  ReadOptions,
+  ReadParquetOptions,
+  ReadTextOptions,
+  RowOf,
+  WriteCsvOptions,
+  WriteParquetOptions,
+  WriteTextOptions,
+} from "./bag/formats/format.ts";
+export type { JobOptions, SkippedRows } from "./bag/job.ts";
+export type { Written } from "./bag/results.ts";
+export {
+  from,
+  type FromOptions,
+  type Paths,
+  readCsv,
+  readNdjson,
+  readParquet,
+  readText,
+} from "./bag/sources.ts";
+export type { S3Options, StorageOptions } from "./storage/backend.ts";

@@ -1,0 +1,398 @@
+/**
+ * `Bag`: a lazy collection of rows in partitions, after Dask's (`dask.bag.Bag`). This module checks the
+ * user's arguments, and says which stages each operation makes.
+ *
+ * @module
+ */
+
+import type { AnyFunction } from "../client/functions/function_source.ts";
+import { valueBody } from "../client/functions/function_values.ts";
+import type { Submitter } from "../client/submitter.ts";
+import { wrongArgument } from "../internal/errors.ts";
+import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
+import { FUNCTION, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
+import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
+import type { Sink, WriteCsvOptions, WriteParquetOptions, WriteTextOptions } from "./formats/format.ts";
+import { sinkOf } from "./formats/options.ts";
+import { Job, JOB_OPTIONS, type JobOptions } from "./job.ts";
+import { partitionRows, persistedPieces, writeParts, type Written } from "./results.ts";
+import { aggregated, passes, repartitioned, shuffled, type Stage, stageOf, withStep } from "./stages.ts";
+import type { Scored } from "./tasks/aggregates.ts";
+import type { Aggregate, Fold, Keying, Output, Piece, Start, UserFunction } from "./tasks/pass.ts";
+import { fromBytes, toBytes } from "./tasks/pieces.ts";
+
+/** What the function of `flatMap` or `mapPartitions` returns. */
+export type Rows<T> = Iterable<T> | AsyncIterable<T> | PromiseLike<Iterable<T> | AsyncIterable<T>>;
+
+/** What `topK` can rank by. */
+export type Score = number | bigint | string | Date;
+
+/** Options of the operations by key. */
+export interface ShuffleOptions {
+  /** Number of partitions of the result. Default: as many as the input has; for `join`, both inputs. */
+  partitions?: number;
+}
+
+/** Options of {@linkcode Bag.join}. */
+export interface JoinOptions extends ShuffleOptions {
+  /** With `"left"`, a row without a match is paired with `undefined`. Default: `"inner"`, which drops it. */
+  how?: "inner" | "left";
+}
+
+/** Options of {@linkcode Bag.values}. */
+export interface IterateOptions extends Omit<JobOptions, "progress"> {
+  /** Maximum number of partitions that are computed ahead of the loop. Default: 8. */
+  prefetch?: number;
+}
+
+/** A Bag whose rows are stored on the workers; see {@linkcode Bag.persist}. */
+export interface PersistedBag<T> extends Bag<T>, Disposable {
+  /** Frees the rows, as `using` does. This Bag, and those made from it, can't be run afterwards. */
+  release(): void;
+}
+
+/** Validator for a number of partitions. */
+export const PARTITIONS: Validator = whole(1, 1_000_000);
+
+const SHUFFLE_OPTIONS: Validators<ShuffleOptions> = { partitions: PARTITIONS };
+const JOIN_OPTIONS: Validators<JoinOptions> = { ...SHUFFLE_OPTIONS, how: oneOf("inner", "left") };
+const { progress: _, ...QUIET_OPTIONS } = JOB_OPTIONS;
+const ITERATE_OPTIONS: Validators<IterateOptions> = { ...QUIET_OPTIONS, prefetch: whole(1) };
+
+/** Maximum number of partitions that `take` searches at once. */
+const TAKE_AHEAD = 256;
+
+/** Builds the last stage of a Bag for one job. */
+type Plan = (job: Job) => Stage | Promise<Stage>;
+
+/** Creates a Bag. */
+export let newBag: <T>(submitter: Submitter, plan: Plan) => Bag<T>;
+
+/**
+ * Rows in partitions, which workers process in parallel. Make one with `from`, `readText`, `readNdjson`,
+ * `readCsv` or `readParquet`.
+ *
+ * Methods that return a Bag only describe work. The others run a job, which rejects at the first error, and
+ * each job reads the files again. Functions are sent as for `Client.submit`; one that can't be sent throws a
+ * `FunctionSourceError` where it is given. `docs/bag.md` defines equal keys and the order of rows.
+ *
+ * ```ts
+ * import { Client } from "jsr:@dask/distributed";
+ * import { from } from "jsr:@dask/distributed/bag";
+ *
+ * await using client = await Client.connect();
+ * const words = from(client, ["to be or", "not to be"]).flatMap((line) => line.split(" "));
+ * console.log(await words.distinct().count()); // 4
+ * ```
+ */
+export class Bag<out T> implements AsyncIterable<T> {
+  readonly #submitter: Submitter;
+  readonly #plan: Plan;
+
+  private constructor(submitter: Submitter, plan: Plan) {
+    this.#submitter = submitter;
+    this.#plan = plan;
+  }
+
+  static {
+    newBag = <R>(submitter: Submitter, plan: Plan) => new Bag<R>(submitter, plan);
+  }
+
+  /** Replaces each row by `fn(row)`. In a partition, an asynchronous `fn` runs for one row at a time. */
+  map<U>(fn: (row: T) => U): Bag<Awaited<U>> {
+    return this.#step("map", fn);
+  }
+
+  /** Keeps the rows that are of the type that `fn` tests for. */
+  filter<U extends T>(fn: (row: T) => row is U): Bag<U>;
+  /** Keeps the rows for which `fn` returns, or resolves to, a truthy value. */
+  filter(fn: (row: T) => unknown): Bag<T>;
+  filter(fn: (row: T) => unknown): Bag<T> {
+    return this.#step("filter", fn);
+  }
+
+  /** Replaces each row by the rows that `fn` returns. Returning a string is an error. */
+  flatMap<U>(fn: (row: T) => Rows<U>): Bag<U> {
+    return this.#step("flatMap", fn);
+  }
+
+  /** Replaces the rows of each partition, which may be none, by the rows that `fn` returns. */
+  mapPartitions<U>(fn: (rows: T[], index: number) => Rows<U>): Bag<U> {
+    return this.#step("mapPartitions", fn);
+  }
+
+  /**
+   * Reduces the rows of each key to a total. It moves only totals, so it is much cheaper than `groupBy`.
+   *
+   * @param fold Adds a row to a total. It may modify and return the total.
+   * @param initial The total of no rows. Each key gets its own copy in each partition, so combining it with
+   * a total must change nothing.
+   * @param combine Merges the totals of earlier and later rows. It must be associative.
+   */
+  reduceBy<K, A>(
+    key: (row: T) => K,
+    fold: (total: A, row: T) => A,
+    initial: A,
+    combine: (earlier: A, later: A) => A,
+    options: ShuffleOptions = {},
+  ): Bag<[K, A]> {
+    const what = "Bag.reduceBy";
+    const keying = { key: sendable(what, "key", key), reduce: foldOf(what, fold, initial) };
+    const start = { kind: "totals", combine: sendable(what, "combine", combine) } as const;
+    return this.#shuffle("reduceBy", keying, start, options);
+  }
+
+  /** Collects the rows of each key, in their order. Each group must fit into the memory of a worker. */
+  groupBy<K>(key: (row: T) => K, options: ShuffleOptions = {}): Bag<[K, T[]]> {
+    return this.#shuffle(
+      "groupBy",
+      { key: sendable("Bag.groupBy", "key", key) },
+      { kind: "groups" },
+      options,
+    );
+  }
+
+  /** Keeps the first row of each key. Without `key`, each row is its own key. */
+  distinct(key?: (row: T) => unknown, options: ShuffleOptions = {}): Bag<T> {
+    const keyOf = key === undefined ? undefined : sendable("Bag.distinct", "key", key);
+    return this.#shuffle("distinct", { key: keyOf, reduce: "first" }, { kind: "firsts" }, options);
+  }
+
+  /**
+   * Pairs each row with each row of `right` that has an equal key. Make the smaller Bag the right one: its
+   * rows are held in memory, a partition at a time, while this Bag's rows stream by. If it has one partition,
+   * and `partitions` is not given, it is sent to all workers, and this Bag is not shuffled.
+   */
+  join<U, K>(
+    right: Bag<U>,
+    key: (row: T) => K,
+    rightKey: (row: U) => K,
+    options?: JoinOptions & { how?: "inner" },
+  ): Bag<[T, U]>;
+  /** Overload for a left join, which also keeps the rows without a match. */
+  join<U, K>(
+    right: Bag<U>,
+    key: (row: T) => K,
+    rightKey: (row: U) => K,
+    options: JoinOptions,
+  ): Bag<[T, U | undefined]>;
+  join(
+    right: Bag<unknown>,
+    key: AnyFunction,
+    rightKey: AnyFunction,
+    options: JoinOptions = {},
+  ): Bag<unknown> {
+    checkArgument("Bag.join", "right", right, BAG);
+    const ofLeft = { key: sendable("Bag.join", "key", key) };
+    const ofRight = { key: sendable("Bag.join", "rightKey", rightKey) };
+    checkOptions("Bag.join", options, JOIN_OPTIONS);
+    const { partitions, how } = options;
+    const keepsUnmatched = how === "left";
+    return this.#then(async (job, stage) => {
+      const other = await right.#plan(job);
+      if (other.partitions.length === 1 && partitions === undefined) {
+        const table = passes<Piece>(job, other, "join", { kind: "table", ...ofRight });
+        return {
+          ...withStep(stage, { kind: "lookUp", ...ofLeft, keepsUnmatched }),
+          partitions: stage.partitions.map((one) => ({ ...one, tables: [...one.tables ?? [], ...table] })),
+        };
+      }
+      const count = partitions ?? stage.partitions.length + other.partitions.length;
+      const rights = shuffled(job, other, "join", ofRight, count);
+      const both = shuffled(job, stage, "join", ofLeft, count).map((pieces, i) => ({
+        pieces,
+        right: rights[i] ?? [],
+      }));
+      return stageOf("join", both, { kind: "pairs", keepsUnmatched });
+    });
+  }
+
+  /** Merges or divides partitions until there are `count`. The rows keep their order. */
+  repartition(count: number): Bag<T> {
+    checkArgument("Bag.repartition", "count", count, PARTITIONS);
+    return this.#then((job, stage) => repartitioned(job, stage, count));
+  }
+
+  /**
+   * Computes the rows, and keeps them on the workers for further jobs. They are spilled to disk like any
+   * result, and computed again if their worker is lost.
+   */
+  async persist(options: JobOptions = {}): Promise<PersistedBag<T>> {
+    const { futures, splits } = await this.#run("Bag.persist", options, async (job, stage) => ({
+      futures: await persistedPieces(job, stage),
+      splits: job.splits,
+    }));
+    let isReleased = false;
+    const release = () => {
+      isReleased = true;
+      for (const future of futures) future.release();
+    };
+    const bag = new Bag<T>(this.#submitter, (job) => {
+      if (isReleased) throw wrongArgument("Cannot run a Bag whose persisted rows have been released");
+      for (const [id, split] of splits) job.splits.set(id, split);
+      return stageOf("persisted", futures.map((future) => ({ pieces: [future] })));
+    });
+    return Object.assign(bag, { release, [Symbol.dispose]: release });
+  }
+
+  /** Reduces all rows to a total. The arguments are those of {@linkcode Bag.reduceBy}. */
+  async reduce<A>(
+    fold: (total: A, row: T) => A,
+    initial: A,
+    combine: (earlier: A, later: A) => A,
+    options: JobOptions = {},
+  ): Promise<A> {
+    const end = {
+      ...foldOf("Bag.reduce", fold, initial),
+      combine: sendable("Bag.reduce", "combine", combine),
+    };
+    return await this.#aggregate({ kind: "reduce", ...end }, options) as A;
+  }
+
+  /** Returns the number of rows. */
+  async count(options: JobOptions = {}): Promise<number> {
+    return await this.#aggregate({ kind: "count" }, options) as number;
+  }
+
+  /** Returns the `count` highest rows, from the highest down. */
+  topK<S extends Score>(this: Bag<S>, count: number): Promise<S[]>;
+  /**
+   * Returns the `count` rows with the highest scores, from the highest down. Of rows with equal scores, the
+   * earlier comes first. A score of `NaN` or `null` fails the job.
+   */
+  topK(count: number, score: (row: T) => Score, options?: JobOptions): Promise<T[]>;
+  async topK(count: number, by?: (row: T) => Score, options: JobOptions = {}): Promise<unknown[]> {
+    checkArgument("Bag.topK", "count", count, whole(0));
+    const score = by === undefined ? undefined : sendable("Bag.topK", "score", by);
+    const top = await this.#aggregate({ kind: "topK", count, score }, options) as Scored[];
+    return top.map(([, row]) => row);
+  }
+
+  /** Returns the first `count` rows, or all if there are fewer. It reads few partitions beyond them. */
+  async take(count: number, options: Omit<JobOptions, "progress"> = {}): Promise<T[]> {
+    checkArgument("Bag.take", "count", count, whole(0));
+    checkOptions("Bag.take", options, QUIET_OPTIONS);
+    if (count === 0) return [];
+    return await this.#run("Bag.take", options, async (job, stage) => {
+      const taken: T[] = [];
+      for await (const rows of partitionRows(job, stage, count, TAKE_AHEAD)) {
+        for (const row of rows) if (taken.push(row as T) === count) return taken;
+      }
+      return taken;
+    });
+  }
+
+  /** Returns all rows. They must fit into this program's memory. */
+  async toArray(options: JobOptions = {}): Promise<T[]> {
+    return await this.#run("Bag.toArray", options, async (job, stage) => {
+      const outputs = await job.run(
+        passes<Output<T[]>>(job, stage, "rows", { kind: "rows", limit: Infinity }),
+      );
+      return outputs.flatMap((output) => job.valueOf(output));
+    });
+  }
+
+  /** Yields the rows, and fetches one partition at a time. Leaving the loop cancels the job. */
+  async *values(options: IterateOptions = {}): AsyncGenerator<T, undefined> {
+    checkOptions("Bag.values", options, ITERATE_OPTIONS);
+    using job = new Job(this.#submitter, options);
+    for await (const rows of partitionRows(job, await this.#plan(job), Infinity, options.prefetch ?? 8)) {
+      yield* rows as T[];
+    }
+    await job.reportSkipped();
+  }
+
+  /** Same as {@linkcode Bag.values}, for `for await`. */
+  [Symbol.asyncIterator](): AsyncGenerator<T, undefined> {
+    return this.values();
+  }
+
+  /**
+   * Writes a file of JSON lines for each partition that has rows, into a folder that all workers reach. Each
+   * file appears atomically. At the end, the parts of earlier jobs in that folder are deleted.
+   */
+  async writeNdjson(folder: string, options: WriteTextOptions & JobOptions = {}): Promise<Written> {
+    return await this.#write("Bag.writeNdjson", options, (own) => sinkOf("ndjson", folder, own));
+  }
+
+  /** Like {@linkcode Bag.writeNdjson}, but writes CSV files. Rows must be objects. */
+  async writeCsv(
+    this: Bag<object>,
+    folder: string,
+    options: WriteCsvOptions & JobOptions = {},
+  ): Promise<Written> {
+    return await this.#write("Bag.writeCsv", options, (own) => sinkOf("csv", folder, own));
+  }
+
+  /** Like {@linkcode Bag.writeNdjson}, but writes Parquet files. Rows must be objects. */
+  async writeParquet(
+    this: Bag<object>,
+    folder: string,
+    options: WriteParquetOptions & JobOptions = {},
+  ): Promise<Written> {
+    return await this.#write("Bag.writeParquet", options, (own) => sinkOf("parquet", folder, own));
+  }
+
+  /** Returns a Bag whose last stage is made from this one's. */
+  #then<U>(next: (job: Job, stage: Stage) => Stage | Promise<Stage>): Bag<U> {
+    return new Bag(this.#submitter, async (job) => await next(job, await this.#plan(job)));
+  }
+
+  #step<U>(kind: "map" | "filter" | "flatMap" | "mapPartitions", given: AnyFunction): Bag<U> {
+    const fn = sendable(`Bag.${kind}`, "fn", given);
+    return this.#then((_, stage) => withStep(stage, { kind, fn }));
+  }
+
+  #shuffle<U>(name: string, keying: Keying, start: Start, options: ShuffleOptions): Bag<U> {
+    checkOptions(`Bag.${name}`, options, SHUFFLE_OPTIONS);
+    const { partitions } = options;
+    return this.#then((job, stage) => {
+      const all = shuffled(job, stage, name, keying, partitions ?? stage.partitions.length);
+      return stageOf(name, all.map((pieces) => ({ pieces })), start);
+    });
+  }
+
+  #aggregate(end: Aggregate, options: JobOptions): Promise<unknown> {
+    return this.#run(`Bag.${end.kind}`, options, async (job, stage) => {
+      const [output] = await job.run([aggregated(job, stage, end)]);
+      return job.valueOf(output as Output);
+    });
+  }
+
+  #write<O extends JobOptions>(what: string, options: O, toSink: (own: O) => Sink): Promise<Written> {
+    checkArgument(what, "options", options, RECORD);
+    const only = (isOfJob: boolean) =>
+      Object.fromEntries(Object.entries(options).filter(([name]) => name in JOB_OPTIONS === isOfJob)) as O;
+    const sink = toSink(only(false));
+    return this.#run(what, only(true), (job, stage) => writeParts(job, stage, sink));
+  }
+
+  async #run<R>(what: string, options: JobOptions, run: (job: Job, stage: Stage) => Promise<R>): Promise<R> {
+    checkOptions(what, options, JOB_OPTIONS);
+    using job = new Job(this.#submitter, options);
+    const result = await run(job, await this.#plan(job));
+    await job.reportSkipped();
+    return result;
+  }
+}
+
+adviseAgainstSending(Bag.prototype, "a Bag is not a value; join it, or pass the result of its toArray()");
+
+const BAG: Validator = {
+  wanted: "a Bag, such as from(client, rows)",
+  accepts: (value) => value instanceof Bag,
+};
+
+/**
+ * Checks a user's function now, while the user's file is on the stack: an imported function is found through
+ * that file's imports. The result is remembered for the job.
+ */
+function sendable(what: string, name: string, fn: AnyFunction): UserFunction {
+  checkArgument(what, name, fn, FUNCTION);
+  valueBody(fn, sendable);
+  return fn as UserFunction;
+}
+
+function foldOf(what: string, fold: AnyFunction, initial: unknown): Fold {
+  return { fold: sendable(what, "fold", fold), initial: fromBytes(toBytes(initial, "initial")) };
+}

@@ -1,0 +1,117 @@
+/**
+ * The functions that make a Bag from values or files.
+ *
+ * @module
+ */
+
+import { Client } from "../client/client.ts";
+import { SessionSubmitter, type Submitter, withoutOptions } from "../client/submitter.ts";
+import { wrongArgument } from "../internal/errors.ts";
+import { checkArgument, checkOptions, listFrom, type Validators } from "../internal/options/options.ts";
+import type { Validator } from "../internal/options/validators.ts";
+import { type Bag, newBag, PARTITIONS } from "./bag.ts";
+import type {
+  Columns,
+  ReadCsvOptions,
+  ReadParquetOptions,
+  ReadTextOptions,
+  RowOf,
+  Source,
+} from "./formats/format.ts";
+import { sourceOf } from "./formats/options.ts";
+import { runsOf, stageOf } from "./stages.ts";
+import { chunksOfRows, pieceOf } from "./tasks/pieces.ts";
+
+/** Files: a path, glob, folder or URL (`https:`, `s3:`), or several. Workers must be able to read them. */
+export type Paths = string | readonly string[];
+
+/** Options of {@linkcode from}. */
+export interface FromOptions {
+  /** Number of partitions. Default: one for each item, but at most 32. */
+  partitions?: number;
+}
+
+const FROM_OPTIONS: Validators<FromOptions> = { partitions: PARTITIONS };
+const DEFAULT_PARTITIONS_MAX = 32;
+
+/**
+ * Returns a Bag of copies of `items`. They travel through the scheduler with each job, so read large data
+ * from files instead.
+ *
+ * @param client A client, or the result of `client.with(options)`.
+ * @throws {SerializationError} If an item can't be serialized.
+ */
+export function from<T>(client: Submitter, items: Iterable<T>, options: FromOptions = {}): Bag<T> {
+  const submitter = submitterOf("from", client);
+  checkOptions("from", options, FROM_OPTIONS);
+  const rows = listFrom("from", "an array or another iterable of items", items);
+  const { partitions = Math.min(Math.max(rows.length, 1), DEFAULT_PARTITIONS_MAX) } = options;
+  const stage = stageOf(
+    "from",
+    runsOf(rows, partitions).map((run) => ({ pieces: [pieceOf(chunksOfRows(run))] })),
+  );
+  return newBag(submitter, () => stage);
+}
+
+/** Returns a Bag of the lines of text files, without their line breaks. */
+export function readText(client: Submitter, paths: Paths, options: ReadTextOptions = {}): Bag<string> {
+  return read("readText", client, sourceOf("text", paths, options));
+}
+
+/** Returns a Bag of the values in files with one JSON value per line. `T` is not checked against them. */
+export function readNdjson<T = unknown>(
+  client: Submitter,
+  paths: Paths,
+  options: ReadTextOptions = {},
+): Bag<T> {
+  return read("readNdjson", client, sourceOf("ndjson", paths, options));
+}
+
+/** Returns a Bag of the records of CSV files, with the named columns in their types. */
+export function readCsv<const C extends Columns>(
+  client: Submitter,
+  paths: Paths,
+  options: ReadCsvOptions<C> & { readonly columns: C },
+): Bag<RowOf<C>>;
+/** Returns a Bag of the records of CSV files, with all fields as strings. */
+export function readCsv(
+  client: Submitter,
+  paths: Paths,
+  options?: ReadCsvOptions & { readonly columns?: undefined },
+): Bag<Record<string, string>>;
+export function readCsv(client: Submitter, paths: Paths, options: ReadCsvOptions = {}): Bag<unknown> {
+  return read("readCsv", client, sourceOf("csv", paths, options));
+}
+
+/** Returns a Bag of the rows of Parquet files. Only the named columns are read. */
+export function readParquet<const C extends Columns>(
+  client: Submitter,
+  paths: Paths,
+  options: ReadParquetOptions<C> & { readonly columns: C },
+): Bag<RowOf<C>>;
+/** Returns a Bag of the rows of Parquet files, with all columns. `T` is not checked against them. */
+export function readParquet<T = Record<string, unknown>>(
+  client: Submitter,
+  paths: Paths,
+  options?: ReadParquetOptions & { readonly columns?: undefined },
+): Bag<T>;
+export function readParquet(client: Submitter, paths: Paths, options: ReadParquetOptions = {}): Bag<unknown> {
+  return read("readParquet", client, sourceOf("parquet", paths, options));
+}
+
+function read<T>(name: string, client: Submitter, source: Source): Bag<T> {
+  return newBag(submitterOf(name, client), async (job) => stageOf(name, await job.partitionsOf(source)));
+}
+
+const CLIENT: Validator = {
+  wanted: "a Client, or the result of client.with(options)",
+  accepts: (value) => value instanceof Client || value instanceof SessionSubmitter,
+};
+
+function submitterOf(what: string, client: Submitter): Submitter {
+  checkArgument(what, "client", client, CLIENT);
+  if (withoutOptions(client, ["key"])[1].key !== undefined) {
+    throw wrongArgument(`${what} does not support the task option "key", because a Bag has many tasks`);
+  }
+  return client;
+}

@@ -1,0 +1,177 @@
+/**
+ * Builds the graphs of Bags. A *stage* is a set of partitions with the steps that are pending on them. Steps
+ * only accumulate; tasks are made when an end consumes the stage, one for each partition.
+ *
+ * @module
+ */
+
+import type { Future } from "../client/futures/future.ts";
+import { type Delayed, delayed } from "../client/submit/delayed.ts";
+import type { TaskOptions } from "../client/submit/task_options.ts";
+import type { Job } from "./job.ts";
+import { taskFunction } from "./task_functions.ts";
+import type { Aggregate, End, Keying, Output, Partition, Piece, Start, Step } from "./tasks/pass.ts";
+
+/** A piece, or the task or Future that gives it. */
+export type LaterPiece = Piece | Delayed<Piece> | Future<Piece>;
+
+/** Partitions, with the work that is pending on each. */
+export interface Stage {
+  /** The operation that made the partitions, for the names of tasks. */
+  readonly name: string;
+  readonly start: Start;
+  readonly steps: readonly Step[];
+  /** At least one. */
+  readonly partitions: readonly Partition<LaterPiece>[];
+}
+
+/** Maximum number of inputs of a task, and of pieces in its result, in shuffles and reductions. */
+const BRANCHES_MAX = 16;
+
+/** Returns a stage without steps. */
+export function stageOf(
+  name: string,
+  partitions: readonly Partition<LaterPiece>[],
+  start: Start = { kind: "rows" },
+): Stage {
+  return { name, start, steps: [], partitions: partitions.length > 0 ? partitions : [{}] };
+}
+
+/** Returns `stage` with one more step. */
+export function withStep(stage: Stage, step: Step): Stage {
+  return { ...stage, steps: [...stage.steps, step] };
+}
+
+/** Makes the task of the partition at `index`. */
+export type PassFunction<R> = (partition: Partition<LaterPiece>, index: number) => Delayed<R>;
+
+/**
+ * Returns the function that makes the tasks of a stage.
+ *
+ * @param name The operation that the end belongs to.
+ */
+export function passFunction<R>(
+  job: Job,
+  { name: first, start, steps }: Stage,
+  name: string,
+  end: End,
+  options: TaskOptions = {},
+): PassFunction<R> {
+  const run = taskFunction("runPass", {
+    name: `${first}_${name}`,
+    shared: { start, steps, end },
+    options: { ...job.passOptions, ...options },
+  });
+  return (partition, index) => run({ ...partition, index }) as Delayed<R>;
+}
+
+/** Returns a task for each partition of a stage. */
+export function passes<R>(
+  job: Job,
+  stage: Stage,
+  name: string,
+  end: End,
+  options?: TaskOptions,
+): Delayed<R>[] {
+  return stage.partitions.map(passFunction<R>(job, stage, name, end, options));
+}
+
+/** Reduces a stage to one output, as a tree that keeps the order of the partitions. */
+export function aggregated(job: Job, stage: Stage, end: Aggregate): Delayed<Output> {
+  const merge = taskFunction("merge", { name: `${end.kind}_merge`, shared: end });
+  let level = passes<Output>(job, stage, end.kind, end);
+  while (level.length > 1) {
+    level = runsOf(level, Math.ceil(level.length / BRANCHES_MAX)).map((run) => merge(run));
+  }
+  return level[0] as Delayed<Output>;
+}
+
+/** Returns a stage with `count` partitions, and the same rows in the same order. */
+export function repartitioned(job: Job, stage: Stage, count: number): Stage {
+  const { length } = stage.partitions;
+  if (count === length) return stage;
+  let runs: LaterPiece[][];
+  if (count < length) runs = runsOf(passes<Piece>(job, stage, "repartition", { kind: "piece" }), count);
+  else {
+    const slice = passFunction<Piece[]>(job, stage, "repartition", { kind: "slices" });
+    const bounds = boundsOf(0, count, length);
+    runs = stage.partitions.flatMap((partition, index) => {
+      const slices = widthAt(bounds, index);
+      const pieces = slice({ ...partition, slices } as Partition<LaterPiece>, index);
+      return Array.from({ length: slices }, (_, i) => [pick(pieces, i)]);
+    });
+  }
+  return stageOf("repartition", runs.map((pieces) => ({ pieces })));
+}
+
+/**
+ * Sends each row to the one of `count` partitions that its key belongs to. Returns the pieces of each
+ * partition, with the rows in their original order.
+ *
+ * A task for each pair of an old and a new partition would be quadratic. So the shuffle goes in rounds, as in
+ * Dask's Bag (`groupby_tasks` in dask/bag/core.py). Each round divides a range of new partitions into at most
+ * {@linkcode BRANCHES_MAX} narrower ranges, and concatenates as many consecutive pieces of each. A task then
+ * holds about as much as an old or a new partition.
+ */
+export function shuffled(
+  job: Job,
+  stage: Stage,
+  name: string,
+  keying: Keying,
+  count: number,
+): LaterPiece[][] {
+  const regroup = taskFunction("regroup", { name: "shuffle", shared: undefined });
+  const { length } = stage.partitions;
+  const rounds = Math.max(1, roundsFor(length), roundsFor(count));
+  const [fanIn, fanOut] = [rootOf(length, rounds), rootOf(count, rounds)];
+  const divide = (low: number, high: number) => boundsOf(low, high, Math.min(fanOut, high - low));
+
+  /** Finishes the shuffle of the results `divided`, whose pieces are for the ranges between `bounds`. */
+  const finish = (
+    divided: readonly Delayed<Piece[]>[],
+    bounds: readonly number[],
+    left: number,
+  ): LaterPiece[][] =>
+    bounds.slice(1).flatMap((high, i) => {
+      const pieces = divided.map((result) => pick(result, i));
+      if (left === 0) return [pieces];
+      const narrower = divide(bounds[i] as number, high);
+      const runs = runsOf(pieces, Math.ceil(pieces.length / fanIn));
+      return finish(runs.map((run) => regroup({ pieces: run, bounds: narrower })), narrower, left - 1);
+    });
+
+  const bounds = divide(0, count);
+  return finish(passes(job, stage, name, { kind: "shuffle", ...keying, bounds }), bounds, rounds - 1);
+}
+
+/** Sent as source with a numeric index, so that workers don't copy the other pieces (`docs/tuning.md`). */
+const pick = delayed(function takePiece(pieces: Piece[], index: number) {
+  return pieces[+index] as Piece;
+});
+
+/** Returns the number of rounds in which {@linkcode BRANCHES_MAX} branches reach `count`. */
+function roundsFor(count: number): number {
+  return count <= 1 ? 0 : 1 + roundsFor(Math.ceil(count / BRANCHES_MAX));
+}
+
+/** Returns the smallest whole number whose power of `exponent` is at least `count`. */
+function rootOf(count: number, exponent: number): number {
+  let root = 1;
+  while (root ** exponent < count) root++;
+  return root;
+}
+
+/** Returns the `count + 1` bounds that divide a range evenly. */
+function boundsOf(low: number, high: number, count: number): number[] {
+  return Array.from({ length: count + 1 }, (_, i) => low + Math.ceil(i * (high - low) / count));
+}
+
+function widthAt(bounds: readonly number[], index: number): number {
+  return (bounds[index + 1] as number) - (bounds[index] as number);
+}
+
+/** Divides `items` evenly into `count` consecutive runs. */
+export function runsOf<T>(items: readonly T[], count: number): T[][] {
+  const bounds = boundsOf(0, items.length, count);
+  return bounds.slice(1).map((end, i) => items.slice(bounds[i], end));
+}

@@ -1,0 +1,40 @@
+/**
+ * Makes the functions of `tasks/tasks.ts` into delayed functions. Their code is not sent: each worker has it
+ * in its own copy of the package. What a group of tasks shares, including the user's functions, is sent once,
+ * as the values of a closure.
+ *
+ * @module
+ */
+
+import { bodyHash } from "../client/functions/body_hash.ts";
+import { type AnyFunction, ownBody, placeholderFor } from "../client/functions/function_source.ts";
+import { closure } from "../client/submit/closure.ts";
+import { type Delayed, delayed, type Later } from "../client/submit/delayed.ts";
+import type { TaskOptions } from "../client/submit/task_options.ts";
+import { VERSION } from "../internal/versions.ts";
+import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
+import type * as tasks from "./tasks/tasks.ts";
+
+type Tasks = typeof tasks;
+
+/** What {@linkcode taskFunction} needs besides the function. */
+export interface TaskGroup<Shared> {
+  /** Prefix of the tasks' keys, which progress bars and the dashboard show. */
+  readonly name: string;
+  /** The function's first argument. */
+  readonly shared: Shared;
+  readonly options?: TaskOptions;
+}
+
+/** Returns a function whose calls are delayed calls of an export of `tasks/tasks.ts`. */
+export function taskFunction<Name extends keyof Tasks>(
+  exported: Name,
+  { name, shared, options }: TaskGroup<Parameters<Tasks[Name]>[0]>,
+): (input: Later<Parameters<Tasks[Name]>[1]>) => Delayed<Awaited<ReturnType<Tasks[Name]>>> {
+  const body = encodeMsgpack({ kind: "bag", name: exported, export: exported, version: VERSION });
+  const run = placeholderFor({ hash: bodyHash(body), body, name: exported }) as (...args: unknown[]) => never;
+  const call = Object.defineProperty((input: unknown) => run(shared, input), "name", { value: name });
+  // A placeholder, so that the values are serialized once, and not for each task.
+  const fixed: AnyFunction = placeholderFor(ownBody(closure({ run, shared }, call), taskFunction));
+  return delayed(fixed as typeof call, options);
+}

@@ -1,0 +1,91 @@
+/**
+ * The ends of passes that reduce a Bag to one value: the result of a partition, and the merge of results.
+ *
+ * @module
+ */
+
+import { wrongArgument } from "../../internal/errors.ts";
+import { described } from "../../internal/options/options.ts";
+import type { Aggregate, Batches } from "./pass.ts";
+import { BATCH_ROWS, fromBytes, toBytes } from "./pieces.ts";
+
+/** A row with the value that `topK` ranks it by. */
+export type Scored = readonly [score: number | bigint | string, row: unknown];
+
+/** Reduces the rows of one partition. */
+export async function aggregate(end: Aggregate, batches: Batches): Promise<unknown> {
+  switch (end.kind) {
+    case "count": {
+      let count = 0;
+      for await (const batch of batches) count += batch.length;
+      return count;
+    }
+    case "reduce": {
+      const { fold } = end;
+      let total = copierOf(end.initial)();
+      for await (const batch of batches) for (let i = 0; i < batch.length; i++) total = fold(total, batch[i]);
+      return total;
+    }
+    case "topK":
+      return await topOf(batches, end);
+  }
+}
+
+/** Merges the results of consecutive partitions. */
+export function mergeAggregates(end: Aggregate, results: readonly unknown[]): unknown {
+  switch (end.kind) {
+    case "count":
+      return (results as number[]).reduce((a, b) => a + b);
+    case "reduce":
+      return results.reduce((a, b) => end.combine(a, b));
+    case "topK":
+      return highest((results as Scored[][]).flat(), end.count);
+  }
+}
+
+/** Returns a function that returns a new copy of `value` at each call. */
+export function copierOf(value: unknown): () => unknown {
+  if (typeof value !== "object" || value === null) return () => value;
+  const bytes = toBytes(value, "initial");
+  return () => fromBytes(bytes);
+}
+
+async function topOf(batches: Batches, { count, score }: Aggregate & { kind: "topK" }): Promise<Scored[]> {
+  let candidates: Scored[] = [];
+  /** The score that `count` earlier rows have reached. */
+  let threshold: Scored[0] | undefined;
+  for await (const batch of batches) {
+    for (const row of batch) {
+      const value = checkScore(score === undefined ? row : score(row));
+      if (threshold !== undefined && compare(value, threshold) <= 0) continue;
+      if (candidates.push([value, row]) < 2 * count + BATCH_ROWS) continue;
+      candidates = highest(candidates, count);
+      threshold = candidates.at(-1)?.[0];
+    }
+  }
+  return highest(candidates, count);
+}
+
+/** The sort is stable, so the earlier of two rows with equal scores comes first. */
+function highest(candidates: Scored[], count: number): Scored[] {
+  return candidates.sort(([a], [b]) => compare(b, a)).slice(0, count);
+}
+
+function compare(a: Scored[0], b: Scored[0]): number {
+  if ((typeof a === "string") !== (typeof b === "string")) {
+    throw wrongArgument(
+      `Bag.topK can't compare ${described(a)} with ${described(b)}: use scores of one type`,
+    );
+  }
+  return a < b ? -1 : a > b ? 1 : 0;
+}
+
+function checkScore(given: unknown): Scored[0] {
+  const score = given instanceof Date ? given.getTime() : given;
+  if (typeof score === "string" || typeof score === "bigint") return score;
+  if (typeof score === "number" && !Number.isNaN(score)) return score;
+  throw wrongArgument(
+    `Bag.topK can't rank a row by ${described(score)}: a score must be a number, bigint, string or date. ` +
+      "Filter such rows out first",
+  );
+}

@@ -1,0 +1,129 @@
+/**
+ * The ends of passes: they consume the rows, and make the task's result.
+ *
+ * @module
+ */
+
+import { aggregate, copierOf } from "./aggregates.ts";
+import { KeyIndex, partitionOf } from "./keys.ts";
+import type { Batches, End, Fold, Keying, Output, UserFunction } from "./pass.ts";
+import { checkCancelled, type PassContext } from "./pass_context.ts";
+import { BATCH_ROWS, type Chunk, chunkOf, chunksOfRows, packPieces, pieceOf } from "./pieces.ts";
+import { collect } from "./steps.ts";
+
+/** Reads `batches`, and returns the result that {@linkcode End} describes. */
+export async function endRows(end: End, batches: Batches, context: PassContext): Promise<unknown> {
+  const { skipped, input: { index, slices = 1 } } = context;
+  const output = (value: unknown): Output => ({ value, skipped });
+  const withSkipped = (chunks: Chunk[]) =>
+    Object.keys(skipped).length === 0 ? chunks : [chunkOf({ rows: [], skipped }), ...chunks];
+  switch (end.kind) {
+    case "count":
+    case "reduce":
+    case "topK":
+      return output(await aggregate(end, batches));
+    case "rows":
+      return output(await collect(batches, end.limit));
+    case "write": {
+      const { writePart } = await import("../formats/write.ts");
+      return output(await writePart(end.sink, index, checked(batches)));
+    }
+    case "piece": {
+      const chunks: Chunk[][] = [];
+      for await (const rows of batches) chunks.push(chunksOfRows(rows));
+      return pieceOf(withSkipped(chunks.flat()));
+    }
+    case "slices": {
+      const rows = await collect(batches);
+      const bound = (i: number) => Math.ceil(i * rows.length / slices);
+      return Array.from({ length: slices }, (_, i) => {
+        const chunks = chunksOfRows(rows.slice(bound(i), bound(i + 1)));
+        return pieceOf(i === 0 ? withSkipped(chunks) : chunks);
+      });
+    }
+    case "table":
+      return pieceOf(withSkipped(await chunksByKey(batches, end, 1)));
+    case "shuffle":
+      return packPieces(withSkipped(await chunksByKey(batches, end, end.bounds.at(-1) ?? 1)), end.bounds);
+  }
+}
+
+/** Passes batches on until the task is cancelled. */
+export async function* checked(batches: Batches): AsyncGenerator<unknown[]> {
+  for await (const batch of batches) {
+    checkCancelled();
+    yield batch;
+  }
+}
+
+/** Serializes rows with their keys, for the `count` partitions that the keys belong to. */
+async function chunksByKey(batches: Batches, keying: Keying, count: number): Promise<Chunk[]> {
+  const { key = (row) => row, reduce } = keying;
+  const buckets = new Buckets(count);
+  if (reduce === undefined) {
+    for await (const batch of batches) for (const row of batch) buckets.add(key(row), row);
+  } else {
+    const index = new KeyIndex();
+    const values =
+      await (reduce === "first" ? firsts(batches, key, index) : folds(batches, key, index, reduce));
+    values.forEach((value, number) => buckets.add(index.keys[number], value));
+  }
+  return buckets.finish();
+}
+
+/** Returns the first row of each key. */
+async function firsts(batches: Batches, key: UserFunction, index: KeyIndex): Promise<unknown[]> {
+  const rows: unknown[] = [];
+  for await (const batch of batches) {
+    for (const row of batch) if (index.add(key(row)) === rows.length) rows.push(row);
+  }
+  return rows;
+}
+
+/** Returns the fold of each key's rows. */
+async function folds(
+  batches: Batches,
+  key: UserFunction,
+  index: KeyIndex,
+  { fold, initial }: Fold,
+): Promise<unknown[]> {
+  const newTotal = copierOf(initial);
+  const totals: unknown[] = [];
+  for await (const batch of batches) {
+    for (let i = 0; i < batch.length; i++) {
+      const number = index.add(key(batch[i]));
+      totals[number] = fold(number < totals.length ? totals[number] : newTotal(), batch[i]);
+    }
+  }
+  return totals;
+}
+
+/** Collects rows by the partition of their key, and serializes each batch as soon as it is full. */
+class Buckets {
+  readonly #count: number;
+  readonly #open: ({ keys: unknown[]; rows: unknown[] } | undefined)[];
+  readonly #chunks: Chunk[] = [];
+
+  constructor(count: number) {
+    this.#count = count;
+    this.#open = Array.from({ length: count });
+  }
+
+  add(key: unknown, row: unknown): void { // hot: per row
+    const target = partitionOf(key, this.#count);
+    const batch = this.#open[target] ??= { keys: [], rows: [] };
+    batch.keys.push(key);
+    if (batch.rows.push(row) >= BATCH_ROWS) this.#flush(target);
+  }
+
+  finish(): Chunk[] {
+    for (let target = 0; target < this.#count; target++) this.#flush(target);
+    return this.#chunks;
+  }
+
+  #flush(target: number): void {
+    const batch = this.#open[target];
+    if (batch !== undefined) this.#chunks.push(chunkOf(batch, target));
+    this.#open[target] = undefined;
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * The contract between a Bag and its tasks. A *pass* is what one task does with one partition: it gets rows
+ * from a start, streams them through steps, and consumes them in an end. The tasks of all partitions share
+ * the pass, which is sent as the values of a closure, and differ in their {@linkcode PassInput}.
+ *
+ * @module
+ */
+
+import type { Sink, Split } from "../formats/format.ts";
+
+/** A function of the user. */
+export type UserFunction = (...args: unknown[]) => unknown;
+
+/** Rows in batches. */
+export type Batches = AsyncIterable<unknown[]> | Iterable<unknown[]>;
+
+/** Serialized rows, as tasks pass them on; see `pieces.ts`. */
+export type Piece = Uint8Array;
+
+/** Number of bad rows that were skipped, by the id of their split. */
+export type Skipped = Readonly<Record<string, number>>;
+
+/** How a pass makes rows from its input. All kinds but `rows` read the pieces of a shuffle. */
+export type Start =
+  | { readonly kind: "rows" }
+  | { readonly kind: "groups" }
+  | { readonly kind: "totals"; readonly combine: UserFunction }
+  | { readonly kind: "firsts" }
+  | { readonly kind: "pairs"; readonly keepsUnmatched: boolean };
+
+/** An operation within a partition. `lookUp` joins the rows with the next of the input's `tables`. */
+export type Step =
+  | { readonly kind: "map" | "filter" | "flatMap" | "mapPartitions"; readonly fn: UserFunction }
+  | { readonly kind: "lookUp"; readonly key: UserFunction; readonly keepsUnmatched: boolean };
+
+/** A reduction of rows. Each use starts from a new copy of `initial`. */
+export interface Fold {
+  readonly fold: UserFunction;
+  readonly initial: unknown;
+}
+
+/** An end whose results can be merged into one. */
+export type Aggregate =
+  | { readonly kind: "count" }
+  | Fold & { readonly kind: "reduce"; readonly combine: UserFunction }
+  | { readonly kind: "topK"; readonly count: number; readonly score: UserFunction | undefined };
+
+/** The start of a shuffle: assigns each row to a partition by its key. */
+export interface Keying {
+  /** Default: each row is its own key. */
+  readonly key: UserFunction | undefined;
+  /** What to send of each key's rows: their fold, or the first. Default: all of them. */
+  readonly reduce?: Fold | "first";
+}
+
+/** What a pass does with its rows, and so the type of its result. */
+export type End =
+  | Aggregate // an Output
+  | { readonly kind: "rows"; readonly limit: number } // an Output of an array
+  | { readonly kind: "write"; readonly sink: Sink } // an Output of a Part
+  | { readonly kind: "piece" } // a Piece
+  | { readonly kind: "slices" } // consecutive rows in each of `input.slices` pieces
+  | Keying & { readonly kind: "table" } // a Piece with keys
+  | Keying & { readonly kind: "shuffle"; readonly bounds: readonly number[] }; // see `packPieces`
+
+/** The work of a task. */
+export interface Pass {
+  readonly start: Start;
+  readonly steps: readonly Step[];
+  readonly end: End;
+}
+
+/** The data of a partition. In the client, `P` is the task or Future that will give a piece. */
+export interface Partition<P = Piece> {
+  /** The part of a file that has the rows. */
+  readonly file?: { readonly id: string; readonly split: Split };
+  /** Otherwise, the rows. */
+  readonly pieces?: readonly P[];
+  /** For the start `pairs`: the rows of the right side. */
+  readonly right?: readonly P[];
+  /** The right side of each `lookUp` step. */
+  readonly tables?: readonly P[];
+}
+
+/** The argument of a task. */
+export interface PassInput<P = Piece> extends Partition<P> {
+  /** Position of the partition in its Bag. */
+  readonly index: number;
+  /** For the end `slices`: their number. */
+  readonly slices?: number;
+}
+
+/** A result for the client. */
+export interface Output<V = unknown> {
+  readonly value: V;
+  readonly skipped: Skipped;
+}

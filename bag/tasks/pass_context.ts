@@ -1,0 +1,35 @@
+/**
+ * What the parts of one running pass share.
+ *
+ * @module
+ */
+
+import { currentTask } from "../../worker/executor/current_task.ts";
+import type { PassInput, Piece } from "./pass.ts";
+import { type Batch, chunksIn, fromBytes } from "./pieces.ts";
+
+/** The state of a running pass. */
+export class PassContext {
+  /** Bad rows so far, by split. Counts of one split replace each other, so none is counted twice. */
+  readonly skipped: Record<string, number> = {};
+  readonly input: PassInput;
+
+  constructor(input: PassInput) {
+    this.input = input;
+  }
+
+  /** Decodes the batches in `pieces`, one at a time. */
+  *read(pieces: readonly Piece[] = []): Generator<Required<Omit<Batch, "skipped">>> {
+    for (const { bytes } of chunksIn(pieces)) {
+      checkCancelled();
+      const { rows, keys = [], skipped } = fromBytes(bytes) as Batch;
+      Object.assign(this.skipped, skipped);
+      yield { rows, keys };
+    }
+  }
+}
+
+/** Throws if the running task was cancelled or has timed out. Workers can't stop a module's loops. */
+export function checkCancelled(): void {
+  currentTask().signal.throwIfAborted();
+}

@@ -1,0 +1,99 @@
+/**
+ * The starts of passes: they make batches of rows from a file, from pieces, or from the end of a shuffle.
+ *
+ * @module
+ */
+
+import { KeyIndex } from "./keys.ts";
+import type { Batches, Partition, Piece, Start, UserFunction } from "./pass.ts";
+import type { PassContext } from "./pass_context.ts";
+import { BATCH_ROWS, inBatches } from "./pieces.ts";
+
+/** Returns the rows of a pass's input. */
+export function startRows(start: Start, context: PassContext): Batches {
+  const { file, pieces, right } = context.input;
+  switch (start.kind) {
+    case "rows":
+      return file === undefined ? context.read(pieces).map(({ rows }) => rows) : readFile(file, context);
+    case "groups": {
+      const { index, values } = groupsIn(pieces, context);
+      return inBatches(values.map((rows, number) => [index.keys[number], rows]));
+    }
+    case "totals": {
+      const { index, values } = mergeByKey(pieces, context, start.combine);
+      return inBatches(values.map((total, number) => [index.keys[number], total]));
+    }
+    case "firsts":
+      return inBatches(mergeByKey(pieces, context, (first) => first).values);
+    case "pairs": {
+      const table = groupsIn(right, context);
+      return context.read(pieces).flatMap(({ keys, rows }) => pairs(keys, rows, table, start.keepsUnmatched));
+    }
+  }
+}
+
+async function* readFile(
+  { id, split }: Required<Partition>["file"],
+  { skipped }: PassContext,
+): AsyncGenerator<unknown[]> {
+  const { readSplit } = await import("../formats/read.ts");
+  let count = 0;
+  yield* readSplit(split, () => void (skipped[id] = ++count));
+}
+
+/** A value for each key, at the key's number. */
+export interface ByKey<V> {
+  readonly index: KeyIndex;
+  readonly values: V[];
+}
+
+/** Collects the rows of each key. */
+export function groupsIn(pieces: readonly Piece[] | undefined, context: PassContext): ByKey<unknown[]> {
+  const index = new KeyIndex();
+  const values: unknown[][] = [];
+  for (const { keys, rows } of context.read(pieces)) {
+    for (let i = 0; i < rows.length; i++) {
+      const group = values[index.add(keys[i])];
+      if (group === undefined) values.push([rows[i]]);
+      else group.push(rows[i]);
+    }
+  }
+  return { index, values };
+}
+
+/** Merges the rows of each key into one, from left to right. */
+function mergeByKey(
+  pieces: readonly Piece[] | undefined,
+  context: PassContext,
+  merge: UserFunction,
+): ByKey<unknown> {
+  const index = new KeyIndex();
+  const values: unknown[] = [];
+  for (const { keys, rows } of context.read(pieces)) {
+    for (let i = 0; i < rows.length; i++) {
+      const number = index.add(keys[i]);
+      values[number] = number < values.length ? merge(values[number], rows[i]) : rows[i];
+    }
+  }
+  return { index, values };
+}
+
+/** Pairs each row with the rows of `table` that have its key. */
+export function* pairs(
+  keys: readonly unknown[],
+  rows: readonly unknown[],
+  table: ByKey<unknown[]>,
+  keepsUnmatched: boolean,
+): Generator<unknown[]> {
+  const unmatched = keepsUnmatched ? [undefined] : [];
+  let batch: unknown[] = [];
+  for (let i = 0; i < rows.length; i++) {
+    const number = table.index.find(keys[i]);
+    for (const match of number === undefined ? unmatched : table.values[number] as unknown[]) {
+      if (batch.push([rows[i], match]) < BATCH_ROWS) continue;
+      yield batch;
+      batch = [];
+    }
+  }
+  yield batch;
+}

@@ -1,0 +1,126 @@
+/**
+ * Compares Bags with Dask Bag, Dask DataFrame and DuckDB, on two cores each, and checks that their results
+ * are equal. Each measurement follows a run on a file of 5 % of the size. Prints a table, and writes it to
+ * `docs/performance.md`.
+ *
+ * `deno task bench bag [--rounds N] [--rows N] [--only JOB] [--no-peers] [--no-write]`
+ *
+ * @module
+ */
+
+import { assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
+import { wholeNumber } from "../../cli/flags.ts";
+import { Client } from "../../mod.ts";
+import { toolFlags } from "../../tools/flags.ts";
+import { cacheFolder, pythonWithDask } from "../../tools/interop.ts";
+import { printLine, run } from "../../tools/run.ts";
+import { makeCertificates, printedBy, securityOf, startCluster } from "../clusters.ts";
+import { describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";
+import { writeSales } from "./data.ts";
+import { JOBS, type Totals } from "./jobs.ts";
+
+const DUCKDB = "2.0.1";
+const PEERS = ["bag", "dataframe", "duckdb"] as const;
+
+/** Each job with its description, its file's extension, and the systems that it is compared with. */
+const TABLE = [
+  ["ndjson", "`reduceBy`, NDJSON", "ndjson", ["bag", "duckdb"]],
+  ["csv", "`reduceBy`, 2 of 5 columns of CSV", "csv", ["dataframe", "duckdb"]],
+  ["groupBy", "`groupBy`, NDJSON", "ndjson", ["bag", "duckdb"]],
+  ["join", "`join` with 1,000 rows, NDJSON", "ndjson", ["bag", "duckdb"]],
+  ["parquet", "`reduceBy`, 2 of 5 columns of Parquet", "parquet", ["dataframe", "duckdb"]],
+] as const;
+
+/** A system does not repeat a job once its rounds have taken this long. */
+const SECONDS_MAX = 15;
+
+interface Measured {
+  readonly seconds: number;
+  readonly totals: Totals;
+}
+
+/** Installs DuckDB for `python` into the user's cache, and returns the folder for `PYTHONPATH`. */
+async function installDuckDb(python: string): Promise<string> {
+  const folder = `${cacheFolder()}/dask-distributed/duckdb-${DUCKDB}`;
+  if (await Deno.stat(`${folder}/duckdb`).catch(() => undefined)) return folder;
+  const install = ["install", "--only-binary=:all:", "--target", folder, `duckdb==${DUCKDB}`];
+  const { code, output } = await run([python, "-m", "pip", ...install], { quiet: true });
+  if (code !== 0) throw new Error(`pip cannot install DuckDB:\n${output}`);
+  return folder;
+}
+
+const { text, on } = toolFlags(Deno.args, {
+  rounds: { type: "string", value: "N", help: `Rounds of each job, for at most ${SECONDS_MAX} s [3]` },
+  rows: { type: "string", value: "N", help: "Rows in each file [4000000]" },
+  only: { type: "string", value: "JOB", help: `One of ${Object.keys(JOBS).join(", ")}; writes nothing` },
+  peers: { type: "boolean", help: "Measure the other systems too; otherwise writes nothing [on]" },
+  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+});
+const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
+const rows = wholeNumber("rows", text["rows"] ?? "4000000", 1000, 1e9);
+const hasPeers = on["peers"] !== false;
+
+await using certificates = await makeCertificates();
+const python = await pythonWithDask();
+const env = { PYTHONPATH: await installDuckDb(python) };
+const [small, large] = [`${certificates.folder}/warm-up`, `${certificates.folder}/sales`];
+for (const [stem, count] of [[small, Math.ceil(rows / 20)], [large, rows]] as const) {
+  await writeSales(stem, "ndjson", count);
+  await writeSales(stem, "csv", count);
+  const program = fileURLToPath(new URL("jobs.py", import.meta.url));
+  await printedBy({ command: [python, program, "parquet", stem], env });
+}
+
+const common = { protocol: "tls", certificates, python, nannies: true } as const;
+await using theirs = hasPeers ? await startCluster({ kind: "python", ...common }) : undefined;
+await using ours = await startCluster({ kind: "deno", ...common });
+await using client = await Client.connect(ours.address, { security: securityOf(certificates, "tls") });
+
+async function onOurs(job: keyof typeof JOBS): Promise<Measured> {
+  const impure = client.with({ pure: false }); // so that no round reuses a result
+  await JOBS[job](impure, small);
+  const start = performance.now();
+  const totals = await JOBS[job](impure, large);
+  return { seconds: (performance.now() - start) / 1000, totals };
+}
+
+/** Returns the median time, and the totals. */
+async function repeated(measure: () => Promise<Measured>): Promise<Measured> {
+  const times: number[] = [];
+  for (;;) {
+    const { seconds, totals } = await measure();
+    if (times.push(seconds) === rounds || times.reduce((a, b) => a + b) > SECONDS_MAX) {
+      return { seconds: quantile(times), totals };
+    }
+  }
+}
+
+const lines = ["| job | this package | Dask Bag | Dask DataFrame | DuckDB |", "|---|--:|--:|--:|--:|"];
+for (const [job, title, extension, peers] of TABLE) {
+  if (text["only"] !== undefined && text["only"] !== job) continue;
+  const here = await repeated(() => onOurs(job));
+  const megabytes = Math.round((await Deno.stat(`${large}.${extension}`)).size / 1e6);
+  const cells = [`${title}, ${megabytes} MB`, `${here.seconds.toFixed(2)} s`];
+  for (const peer of PEERS) {
+    if (theirs === undefined || !peers.some((one) => one === peer)) {
+      cells.push("");
+      continue;
+    }
+    const command = [...theirs.clientCommand("bag/jobs.py"), peer, job, small, large] as const;
+    const { seconds, totals } = await repeated(() => printedBy<Measured>({ command, env }));
+    assertEquals(new Map(here.totals), new Map(totals), `${job} on ${peer}`);
+    cells.push(`${seconds.toFixed(2)} s (${(seconds / here.seconds).toFixed(2)}×)`);
+  }
+  lines.push(`| ${cells.join(" | ")} |`);
+  printLine(lines.at(-1) ?? "");
+}
+if (text["only"] === undefined && hasPeers && on["write"] !== false) {
+  const facts = `DuckDB ${DUCKDB}. Rows: ${rows.toLocaleString("en")}. Rounds: up to ${rounds}.`;
+  await replaceSection(
+    PAGE,
+    "bag",
+    [`${await describeEnvironment(python)} ${facts}`, "", ...lines].join("\n"),
+  );
+  printLine("\nwritten to docs/performance.md");
+}

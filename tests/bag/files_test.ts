@@ -1,0 +1,98 @@
+/** Bags of files, on one TLS cluster of processes whose workers have only net and read permissions. */
+
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { from, readCsv, readNdjson, readParquet, readText, type SkippedRows } from "../../bag.ts";
+import { Client, closure, FunctionLoadError } from "../../mod.ts";
+import { ProcessCluster } from "../support/clusters/process_cluster.ts";
+import { startRole, type TestProcess } from "../support/processes.ts";
+
+const range = (length: number) => Array.from({ length }, (_, i) => i);
+const columns = { id: "number", name: "string" } as const;
+const rows = range(500).map((id) => ({ id, name: `name ${id % 7}` }));
+
+async function temporaryFolder(stack: AsyncDisposableStack): Promise<string> {
+  const folder = await Deno.makeTempDir({ prefix: "dask-bag-" });
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  return folder;
+}
+
+Deno.test("A Bag reads back the parts that it has written, and replaces only those of other jobs", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = await temporaryFolder(stack);
+  const client = stack.use(await Client.connect());
+  await from(client, rows, { partitions: 5 }).writeCsv(`${folder}/csv`);
+  const written = await from(client, rows, { partitions: 2 }).writeCsv(`${folder}/csv`, { delimiter: ";" });
+  assertEquals([written.rows, written.files.length], [500, 2]);
+  const again = readCsv(client, `${folder}/csv`, { columns });
+  await assertRejects(() => again.writeCsv(`${folder}/csv`), TypeError, "which this Bag reads");
+  await again.writeParquet(`${folder}/parquet`);
+  await readParquet(client, `${folder}/parquet`, { columns }).writeNdjson(`${folder}/json`, {
+    progress: false,
+  });
+  assertEquals(await readNdjson(client, `${folder}/json`).toArray(), rows);
+});
+
+Deno.test("Bags of files on a cluster of processes", async (t) => {
+  await using stack = new AsyncDisposableStack();
+  const folder = await temporaryFolder(stack);
+  const cluster = stack.use(await ProcessCluster.start(2));
+  const { client } = cluster;
+  const path = `${folder}/rows.ndjson`;
+  await Deno.writeTextFile(path, rows.map((row) => `${JSON.stringify(row)}\n`).join(""));
+
+  await t.step("each job sees the files as they are then", async () => {
+    const lines = readText(client, `${folder}/*.txt`);
+    await Deno.writeTextFile(`${folder}/a.txt`, "a\n");
+    assertEquals(await lines.toArray(), ["a"]);
+    await Deno.writeTextFile(`${folder}/a.txt`, "a1\na2\n");
+    await Deno.writeTextFile(`${folder}/b.txt`, "");
+    assertEquals(await lines.toArray(), ["a1", "a2"]);
+    assertEquals(await readText(client, `${folder}/b.txt`).count(), 0);
+  });
+
+  await t.step("a skipped row is counted once, through shuffles, joins and persist", async () => {
+    await Deno.writeTextFile(
+      `${folder}/bad.ndjson`,
+      range(100).map((i) => i % 10 === 3 ? "{\n" : `${i}\n`).join(""),
+    );
+    for (const blockSize of [50, 1000]) {
+      const bag = readNdjson<number>(client, `${folder}/bad.ndjson`, { badRows: "skip", blockSize });
+      using kept = await bag.persist();
+      for (const one of [bag, bag.distinct().repartition(7), bag.join(bag, (x) => x, (x) => x), kept]) {
+        const reports: SkippedRows[] = [];
+        assertEquals(await one.count({ onSkipped: (report) => reports.push(report) }), 90);
+        assertEquals(reports.map(({ count }) => count), [10]);
+        assertStringIncludes(reports[0]?.first ?? "", "line 4");
+      }
+    }
+  });
+
+  await t.step("groupBy is right if a worker is killed while it holds pieces", async () => {
+    const victim = cluster.workers[0] as TestProcess;
+    const { pid } = victim;
+    const groups = readNdjson<typeof rows[0]>(client, path, { blockSize: 700 })
+      .groupBy(({ id }) => id % 100)
+      .map(closure({ pid }, async (group) => {
+        if (Deno.pid !== pid) return group;
+        // deno-lint-ignore no-console
+        console.warn("ready to be killed");
+        return await new Promise<never>(() => {});
+      }))
+      .toArray();
+    await victim.line(/ready to be killed/);
+    victim.kill("SIGKILL");
+    assertEquals(new Map(await groups), Map.groupBy(rows, ({ id }) => id % 100));
+  });
+
+  await t.step("task processes run a Bag if they may read the package, and otherwise say so", async () => {
+    await Deno.writeTextFile(`${folder}/a.csv`, "id,name\n1,a\n");
+    const flags = ["--name=sandbox", "--nthreads=1", "--no-nanny", "--executor=processes"];
+    const args = [cluster.address, ...cluster.certificates.flags("worker"), ...flags];
+    await using worker = startRole("worker.ts", args, ["--allow-run", "--allow-env"]);
+    await worker.line(/Registered to:/);
+    const there = client.with({ workers: ["sandbox"] });
+    assertEquals(await readCsv(there, `${folder}/a.csv`, { columns }).toArray(), [{ id: 1, name: "a" }]);
+    const confined = from(there.with({ permissions: "none" }), [1]);
+    await assertRejects(() => confined.count(), FunctionLoadError, "Cannot run a Bag on this worker");
+  });
+});
