@@ -55,6 +55,8 @@ const RATIONING = ["rate", "concurrency", "limitName", "resources"] as const;
 export class Job implements Disposable {
   /** The options of tasks that run the user's functions, in addition to those of all tasks. */
   readonly passOptions: TaskOptions;
+  /** Whether the job has the option `cache`. */
+  readonly isCached: boolean;
   /** The splits that the job's rows come from, by id, in the order of their files. */
   readonly splits: Map<string, Split> = new Map();
   readonly #submitter: Submitter;
@@ -65,6 +67,7 @@ export class Job implements Disposable {
 
   constructor(submitter: Submitter, options: JobOptions) {
     [this.#submitter, this.passOptions] = withoutOptions(submitter, RATIONING);
+    this.isCached = Boolean(withoutOptions(submitter, ["cache"])[1].cache);
     this.#options = options;
   }
 

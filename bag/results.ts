@@ -5,14 +5,14 @@
  */
 
 import type { Future } from "../client/futures/future.ts";
-import { delayed, isDelayed } from "../client/submit/delayed.ts";
+import { type Delayed, delayed, isDelayed } from "../client/submit/delayed.ts";
 import { delayedIn } from "../client/submit/graph.ts";
 import { replaceHandles } from "../client/submit/nested_futures.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { displayUrl, joinUrl } from "../storage/storage.ts";
 import type { Part, Sink } from "./formats/format.ts";
 import type { Job } from "./job.ts";
-import { type LaterPiece, passes, passFunction, type Stage } from "./stages.ts";
+import { type LaterPiece, NOT_STORED, passes, passFunction, type Stage } from "./stages.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { Output, Partition, Piece } from "./tasks/pass.ts";
 
@@ -57,7 +57,7 @@ export async function* partitionRows(
 
 const sizeOf = delayed(function persist(piece: Piece) {
   return piece.length;
-});
+}, NOT_STORED);
 
 /** Computes the partitions of a stage, and returns their Futures, which the caller must release. */
 export async function persistedPieces(job: Job, stage: Stage): Promise<Future<Piece>[]> {
@@ -65,6 +65,19 @@ export async function persistedPieces(job: Job, stage: Stage): Promise<Future<Pi
   await job.run(futures.map((future) => sizeOf(future)));
   job.disown(futures);
   return futures;
+}
+
+/**
+ * Returns a task for each part. They are impure, because the files may have been deleted since the last job.
+ * So with a cache, the user's functions run in tasks of their own, whose rows are stored.
+ */
+function writeTasks(job: Job, stage: Stage, sink: Sink): Delayed<Output<Part>>[] {
+  const [end, options] = [{ kind: "write", sink }, { pure: false }] as const;
+  if (!job.isCached) return passes(job, stage, "write", end, options);
+  const shared = { start: { kind: "rows" }, steps: [], end } as const;
+  const write = taskFunction("runPass", { name: "write", shared, options });
+  return passes<Piece>(job, stage, "rows", { kind: "piece" })
+    .map((piece, index) => write({ pieces: [piece], index }) as Delayed<Output<Part>>);
 }
 
 /** Writes a part for each partition, and then deletes the other parts in the folder. */
@@ -77,7 +90,7 @@ export async function writeParts(job: Job, stage: Stage, sink: Sink): Promise<Wr
     );
   }
   const options = { pure: false };
-  const outputs = await job.run(passes<Output<Part>>(job, stage, "write", { kind: "write", sink }, options));
+  const outputs = await job.run(writeTasks(job, stage, sink));
   const parts = outputs.map((output) => job.valueOf(output));
   await job.runQuietly(taskFunction("cleanFolder", { name: "removeOldParts", shared: sink, options })(parts));
   return {

@@ -29,9 +29,9 @@ export interface CachedTask {
   readonly scope: string;
 }
 
-/** Serializes a wrapper. */
-export function wrapperOf(fields: CachedBody): FunctionBody {
-  const body = encodeMsgpack({ kind: "cached", name: "cached", ...fields });
+/** Serializes a wrapper. Workers show `name` in logs and profiles. */
+export function wrapperOf(name: string, fields: CachedBody): FunctionBody {
+  const body = encodeMsgpack({ kind: "cached", name, ...fields });
   return { hash: bodyHash(body), body };
 }
 
@@ -45,7 +45,7 @@ const wrappers = new WeakMap<
 export function cachedTask(folder: string, fn: NamedFunctionBody, contentKey: Key): CachedTask {
   let known = wrappers.get(fn);
   if (known?.folder !== folder) {
-    known = { folder, wrapper: wrapperOf({ folder, bodies: [fn.body], rows: [], skipped: "" }) };
+    known = { folder, wrapper: wrapperOf(fn.name, { folder, bodies: [fn.body], rows: [], skipped: "" }) };
     wrappers.set(fn, known);
   }
   return {

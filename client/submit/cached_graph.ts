@@ -49,7 +49,7 @@ export function cachedGraph(
     return [isStored ? contentKey : null, dependents && [...dependents]] as const;
   });
   const skipped = `skipped-${host.platform.ids.token()}`;
-  const wrapper = wrapperOf({ folder, bodies: graph.bodies, rows, skipped });
+  const wrapper = wrapperOf("cached graph", { folder, bodies: graph.bodies, rows, skipped });
   return new Map(Array.from(graph.byTask, ([task, { index, contentKey, fn, isStored, dependents }]) => {
     const scope = dependents !== null ? skipped : isStored ? folder : "";
     const row = rows[index] as CachedTask["row"];

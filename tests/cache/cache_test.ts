@@ -14,6 +14,7 @@ import {
   type Submitter,
   TaskTimeoutError,
 } from "../../mod.ts";
+import { readText } from "../../bag.ts";
 import { LogWatch } from "../support/logs.ts";
 
 /** Notes its run in the file `log`, and returns its label with its inputs. */
@@ -199,6 +200,20 @@ Deno.test("The option cache", async (t) => {
     assertEquals((await client.listCache(f.folder)).length, 2);
   });
 
+  await test("gives up if workers keep skipping inputs for an entry that others can't find", async (f) => {
+    const b = f.task("b", f.task("a"));
+    await f.compute(b);
+    const entry = f.entryOf("b(a)");
+    const intact = Deno.readFileSync(entry);
+    // The entry exists whenever "a" looks for it, and is damaged whenever "b" reads it.
+    const damage = () => Deno.writeFileSync(entry, intact.subarray(1));
+    damage();
+    using future = f.cached.compute(b);
+    const restoring = setInterval(damage, 5);
+    const error = await future.exception().finally(() => clearInterval(restoring));
+    assertEquals(Reflect.get(error ?? {}, "code"), "CACHE_ENTRY_LOST");
+  });
+
   await test("does not store what a task returns after it was told to stop", async (f) => {
     using future = f.cached.with({ timeout: 500 }).submit(async () => {
       const { signal } = currentTask();
@@ -207,6 +222,37 @@ Deno.test("The option cache", async (t) => {
     });
     assert(await future.exception() instanceof TaskTimeoutError);
     assertEquals(await client.listCache(f.folder), []);
+  });
+
+  await test("reads only the changed files of a Bag again, and always writes its parts", async (f) => {
+    const { log, root } = f;
+    for (const name of ["a", "b"]) Deno.writeTextFileSync(`${root}/${name}.txt`, `${name}\n`);
+    const bag = readText(f.cached, `${root}/*.txt`).map(closure({ log, step }, (line) => step(log, line)));
+    const write = async () => {
+      const { files } = await bag.writeNdjson(`${root}/out`);
+      const rows = files.map((file) => JSON.parse(Deno.readTextFileSync(file)));
+      Deno.removeSync(`${root}/out`, { recursive: true });
+      return [rows, (await f.run())[1]];
+    };
+    assertEquals(await write(), [["a", "b"], "ab"]);
+    assertEquals(await write(), [["a", "b"], ""]);
+    Deno.writeTextFileSync(`${root}/b.txt`, "c\n"); // the same size
+    Deno.utimeSync(`${root}/b.txt`, 1000, 1000);
+    assertEquals(await write(), [["a", "c"], "c"]);
+    for (const ran of ["ac", ""]) {
+      assertEquals((await Array.fromAsync(bag.distinct())).sort(), ["a", "c"]);
+      assertEquals((await f.run())[1], ran);
+    }
+  });
+
+  await test("misses for a web page whose server reports no version", async (f) => {
+    let text = "";
+    await using server = Deno.serve(
+      { hostname: "127.0.0.1", port: 0, onListen() {} },
+      () => new Response(text),
+    );
+    const bag = readText(f.cached, `http://127.0.0.1:${server.addr.port}/a.txt`);
+    for (text of ["a", "b"]) assertEquals(await bag.toArray(), [text]);
   });
 
   await test("lists and clears its own files only", async (f) => {

@@ -21,7 +21,7 @@ async function inFolder(test: (folder: string) => Promise<void>): Promise<void> 
   }
 }
 
-for (const kind of ["map", "graph"]) {
+for (const kind of ["map", "graph", "bag"]) {
   Deno.test(`A cached job that is killed halfway runs no finished task again: ${kind}`, () =>
     inFolder(async (folder) => {
       const job = program(folder, ["-W"], "resumed_job.ts", kind);

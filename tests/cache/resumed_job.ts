@@ -3,6 +3,7 @@
  * 0 to 7, with a relative cache. Each task prints its number, and hangs from 4 on if the file `hang` exists.
  */
 
+import { from } from "../../bag.ts";
 import { delayed, LocalCluster } from "../../mod.ts";
 
 async function square(n: number): Promise<number> {
@@ -21,5 +22,9 @@ const sum = (values: number[]) => values.reduce((a, b) => a + b);
 const JOBS: Readonly<Record<string, () => Promise<number>>> = {
   map: async () => sum(await client.gather(cached.map(square, numbers))),
   graph: () => cached.compute(delayed(sum)(numbers.map((n) => delayed(square)(n)))).result(),
+  bag: async () => {
+    const squares = from(cached, numbers).map(square);
+    return sum(await squares.groupBy((n) => n % 3).flatMap(([, group]) => group).toArray());
+  },
 };
 Deno.stdout.writeSync(new TextEncoder().encode(`total ${await JOBS[Deno.args[0] ?? ""]?.()}\n`));

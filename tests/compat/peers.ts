@@ -1,6 +1,6 @@
 /** A client and a worker of the baseline version work with the current scheduler and workers, over TLS. */
 
-import { assertEquals, assertThrows } from "@std/assert";
+import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { SCENARIOS } from "./client_program.ts";
 import { RUNNABLE_BASELINE, Version } from "./versions.ts";
@@ -29,6 +29,17 @@ Deno.test(`clients and workers of ${RUNNABLE_BASELINE.name} work in a current cl
     return stack.use(version.start(version.entry("./worker"), args));
   });
   await Promise.all(workers.map((worker) => worker.line(/Registered to:/)));
+
+  await t.step("an old worker refuses a cached task", async () => {
+    const security = {
+      tlsCaFile: `${certs}/ca.pem`,
+      tlsClientCert: `${certs}/client.pem`,
+      tlsClientKey: `${certs}/client.key`,
+    };
+    await using client = await Client.connect(address, { security });
+    using future = client.with({ cache: `${certs}/cache`, workers: ["old"] }).submit(() => 1);
+    await assertRejects(() => future.result(), Error, 'Cannot load a function of kind "cached"');
+  });
 
   for (const client of [old, current]) {
     for (const scenario of Object.keys(SCENARIOS)) {

@@ -4,7 +4,14 @@
  * @module
  */
 
-import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertInstanceOf,
+  assertMatch,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
 import {
   asCompleted,
   CancelledError,
@@ -414,10 +421,15 @@ Deno.test("Client.callStack lists running functions on Dask's own scheduler", as
   assertMatch(String(own?.[running.key]), /^gated, attempt 1/);
 });
 
-Deno.test("Client refuses consoleLines and links, which Dask's own scheduler does not support", async () => {
+Deno.test("Client refuses consoleLines, links and caches, which Dask's own scheduler does not support", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _ = scheduler;
   await using client = await Client.connect(address);
+  assertThrows(
+    () => client.with({ cache: "cache" }),
+    DistributedError,
+    'does not support the option "cache"',
+  );
   await assertRejects(() => client.consoleLines(), DistributedError, "getWorkerLogs");
   await assertRejects(
     () => client.links(client.schedulerAddress),

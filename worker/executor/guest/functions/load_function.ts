@@ -195,7 +195,10 @@ function loadCached(fields: Fields, checks: CheckSnippets | undefined): TaskFunc
   let tasks: CachedTasks | undefined;
   const fn: TaskFunction = async (...args) => {
     const [callNow, checkStop] = [callLater(), findStopCheck()];
-    const call = (index: number, own: unknown[]) => callNow(() => (functions[index] as TaskFunction)(...own));
+    const call = (index: number, own: unknown[]) => {
+      const inner = functions[index] as TaskFunction;
+      return callNow(() => inner(...own));
+    };
     tasks ??= new (await importCache()).CachedTasks(body);
     return await tasks.run(args, { call, checkStop });
   };
