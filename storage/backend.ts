@@ -4,6 +4,8 @@
  * @module
  */
 
+import { DistributedError } from "../internal/errors.ts";
+
 /** One version of a file. It is plain data, so it can be a task's argument. */
 export interface FileInfo {
   /** An absolute local path, or an `https:`, `http:` or `s3:` URL. */
@@ -53,14 +55,20 @@ export interface Backend {
 }
 
 /** A file was changed or deleted between `stat` and the end of `read`. */
-export class FileChangedError extends Error {
-  override readonly name = "FileChangedError";
-
+export class FileChangedError extends DistributedError {
   constructor(url: string) {
     super(
+      "FILE_CHANGED",
       `${displayUrl(url)} was changed or deleted while the job was reading it, or differs between workers. ` +
         "Run the job again when the file is complete, on storage that all workers share.",
     );
+  }
+}
+
+/** A server refused a request or can't be reached, or no file matches a path. */
+export class StorageError extends DistributedError {
+  constructor(message: string) {
+    super("STORAGE", message);
   }
 }
 

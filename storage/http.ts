@@ -4,7 +4,8 @@
  * @module
  */
 
-import { type Backend, displayUrl } from "./backend.ts";
+import { wrongArgument } from "../internal/errors.ts";
+import { type Backend, displayUrl, StorageError } from "./backend.ts";
 import { type RangeServer, readRange, type Reply, retrying, send } from "./requests.ts";
 
 /** Begins the version of a file for which the server reports none. The rest is unique, so no cache hits. */
@@ -15,7 +16,9 @@ const server: RangeServer = {
   isSameVersion: (reply, { version }) => version.startsWith(UNKNOWN) || versionOf(reply) === version,
   async refusal(reply, url) {
     await reply.discard();
-    return new Error(`Cannot read ${displayUrl(url)}: the server answered with status ${reply.status}.`);
+    return new StorageError(
+      `Cannot read ${displayUrl(url)}: the server answered with status ${reply.status}.`,
+    );
   },
 };
 
@@ -43,5 +46,5 @@ function versionOf({ headers }: Reply): string | undefined {
 }
 
 function refuse(verb: string, url: string): never {
-  throw new TypeError(`Cannot ${verb} ${displayUrl(url)} on a web server. Use a path or an s3: URL.`);
+  throw wrongArgument(`Cannot ${verb} ${displayUrl(url)} on a web server. Use a path or an s3: URL.`);
 }

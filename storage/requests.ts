@@ -7,7 +7,7 @@
 import { systemClock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";
 import { runtime } from "../internal/js_runtime_compat.ts";
-import { displayUrl, FileChangedError, type FileInfo } from "./backend.ts";
+import { displayUrl, FileChangedError, type FileInfo, StorageError } from "./backend.ts";
 
 /** Pauses before the retries of a request, in milliseconds. Each is shortened at random by up to half. */
 const PAUSES_MS = [50, 200, 800, 3200, 6400];
@@ -27,7 +27,9 @@ class Retries {
     if (!(error instanceof TransientError)) throw error;
     const pause = PAUSES_MS[this.#failures++];
     if (pause === undefined) {
-      throw new Error(`Cannot reach ${displayUrl(url)} in ${this.#failures} attempts: ${error.message}`);
+      throw new StorageError(
+        `Cannot reach ${displayUrl(url)} in ${this.#failures} attempts: ${error.message}`,
+      );
     }
     await systemClock.sleep(pause * (1 - Math.random() / 2));
   }

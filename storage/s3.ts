@@ -6,8 +6,16 @@
  */
 
 import { AwsV4Signer } from "aws4fetch";
+import { wrongArgument } from "../internal/errors.ts";
 import { runtime } from "../internal/js_runtime_compat.ts";
-import { type Backend, type Chunks, concatenate, type FileInfo, type S3Options } from "./backend.ts";
+import {
+  type Backend,
+  type Chunks,
+  concatenate,
+  type FileInfo,
+  type S3Options,
+  StorageError,
+} from "./backend.ts";
 import { type RangeServer, readRange, type Reply, retrying, send, TransientError } from "./requests.ts";
 
 /** Size of the parts of an upload. S3 allows 10,000 parts, so an object can have 78 GiB. */
@@ -67,7 +75,7 @@ export class S3 implements Backend, RangeServer {
       };
       const { text } = await this.#call("GET", `s3://${bucket}`, { query });
       if (!text.includes("</ListBucketResult>")) {
-        throw new Error(
+        throw new StorageError(
           `Cannot list ${folder}: the server's answer is not an S3 listing. Check the endpoint.`,
         );
       }
@@ -80,7 +88,9 @@ export class S3 implements Backend, RangeServer {
       }
       const isTruncated = element(text, "IsTruncated") === "true";
       token = isTruncated ? element(text, "NextContinuationToken") : undefined;
-      if (isTruncated && !token) throw new Error(`Cannot list ${folder}: the server lacks ListObjectsV2.`);
+      if (isTruncated && !token) {
+        throw new StorageError(`Cannot list ${folder}: the server lacks ListObjectsV2.`);
+      }
     } while (token !== undefined);
   }
 
@@ -137,7 +147,7 @@ export class S3 implements Backend, RangeServer {
         " The request was anonymous: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY on the workers, " +
         "and let them read these variables (--allow-env).";
     }
-    return new Error(
+    return new StorageError(
       `S3 refused a request for ${url}: status ${reply.status}${code ? `, ${code}` : ""}.${advice}`,
     );
   }
@@ -183,8 +193,8 @@ export class S3 implements Backend, RangeServer {
 function parse(url: string): { bucket: string; key: string } {
   const [, bucket, key = ""] = /^s3:\/\/([\w.-]+)(?:\/(.*))?$/is.exec(url) ?? [];
   // The URL is not quoted, because people put credentials before the bucket.
-  if (bucket === undefined) throw new TypeError("An S3 URL must have the form s3://bucket/key.");
-  if (/(^|\/)\.\.?(\/|$)/.test(key)) throw new TypeError(`${url} can't be requested: it has a . or .. part.`);
+  if (bucket === undefined) throw wrongArgument("An S3 URL must have the form s3://bucket/key.");
+  if (/(^|\/)\.\.?(\/|$)/.test(key)) throw wrongArgument(`${url} can't be requested: it has a . or .. part.`);
   return { bucket, key };
 }
 

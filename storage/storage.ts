@@ -6,6 +6,7 @@
 
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { wrongArgument } from "../internal/errors.ts";
 import {
   type Backend,
   type Chunks,
@@ -16,7 +17,7 @@ import {
 } from "./backend.ts";
 import { local } from "./local.ts";
 
-export { concatenate, displayUrl, FileChangedError } from "./backend.ts";
+export { concatenate, displayUrl, FileChangedError, StorageError } from "./backend.ts";
 export type { Chunks, FileInfo, S3Options, StorageOptions } from "./backend.ts";
 
 /** Returns the scheme of a URL in lower case, or `undefined` for a path. */
@@ -90,6 +91,6 @@ export class Storage {
     if (scheme === undefined || scheme === "file") return local;
     if (scheme === "https" || scheme === "http") return (await import("./http.ts")).http;
     if (scheme === "s3") return this.#s3 ??= new (await import("./s3.ts")).S3(this.#options.s3);
-    throw new TypeError(`Cannot open ${displayUrl(url)}: use a path, or an https:, http: or s3: URL.`);
+    throw wrongArgument(`Cannot open ${displayUrl(url)}: use a path, or an https:, http: or s3: URL.`);
   }
 }

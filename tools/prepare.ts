@@ -1,11 +1,14 @@
 /**
  * Installs what the tests of `.ci/run` need besides Deno, so that no test is skipped: Python with Dask, and
  * programs from the system's package manager. These programs cannot be pinned, because the distribution's
- * archive keeps only its current versions. `promtool` goes into `dask-distributed/bin` in the user's cache.
+ * archive keeps only its current versions. `promtool` goes into `dask-distributed/bin` in the user's cache,
+ * and a pinned `rclone` beside it.
  *
  * @module
  */
 
+import { dirname } from "node:path";
+import { RCLONE, RCLONE_VERSION } from "../tests/support/s3_server.ts";
 import { SSHD } from "../tests/support/ssh_server.ts";
 import { findChromium } from "./chromium.ts";
 import { extractProgram, installPackage } from "./debian.ts";
@@ -31,5 +34,21 @@ async function systemPrograms(): Promise<void> {
   await extractProgram("promtool", ["promtool", "prometheus"], bin);
 }
 
-await Promise.all([systemPrograms(), pythonWithDask(), pythonWithDask("requirements-oldest.txt")]);
+/** Installs the S3 server of the tests from conda-forge. Without `micromamba`, those tests are skipped. */
+async function s3Server(): Promise<void> {
+  if (await works(RCLONE, "version")) return;
+  const folder = dirname(dirname(RCLONE));
+  const channel = ["--override-channels", "--channel", "conda-forge"];
+  if (
+    await works("micromamba", "create", "--yes", "--prefix", folder, ...channel, `rclone=${RCLONE_VERSION}`)
+  ) return;
+  printLine("rclone could not be installed; is micromamba on the PATH?");
+}
+
+await Promise.all([
+  systemPrograms(),
+  s3Server(),
+  pythonWithDask(),
+  pythonWithDask("requirements-oldest.txt"),
+]);
 printLine(closingLine({ ...none, passed: 1 }));

@@ -30,6 +30,7 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.12"
+      - uses: mamba-org/setup-micromamba@v2
       # As root: the script installs packages, and some tests create namespaces and mounts.
       - run: sudo env "PATH=$PATH" bash .ci/run
 

@@ -5,7 +5,7 @@
  */
 
 import { pipeline, Readable, type Transform } from "node:stream";
-import { createGunzip, createGzip, createZstdCompress, createZstdDecompress } from "node:zlib";
+import { constants, createGunzip, createGzip, createZstdCompress, createZstdDecompress } from "node:zlib";
 import { concatenate } from "../../storage/storage.ts";
 
 /** A compression of whole files. */
@@ -26,7 +26,8 @@ export function compressionOf(head: Uint8Array): Compression | undefined {
 
 /** Compresses a stream. */
 export function compress(chunks: AsyncIterable<Uint8Array>, kind: Compression): AsyncGenerator<Uint8Array> {
-  return through(chunks, kind === "gzip" ? createGzip(OPTIONS) : createZstdCompress(OPTIONS));
+  if (kind === "gzip") return through(chunks, createGzip(OPTIONS));
+  return through(chunks, createZstdCompress({ ...OPTIONS, params: { [constants.ZSTD_c_checksumFlag]: 1 } }));
 }
 
 /**

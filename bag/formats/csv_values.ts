@@ -38,7 +38,7 @@ export function converterOf(type: ColumnType, decimal: Decimal | undefined, deli
   const { base, isNullable } = parseType(type);
   if (base === "string") return isNullable ? (field) => field === "" ? null : field : (field) => field;
   const parse = {
-    number: (text: string) => toNumber(text, decimal, delimiter),
+    number: (text: string) => toNumber(text.replace("−", "-"), decimal, delimiter),
     bigint: toBigint,
     boolean: toBoolean,
     date: toDate,

@@ -14,7 +14,7 @@ import {
 } from "hyparquet";
 import { messageOf } from "../../internal/errors.ts";
 import { lz4DecompressInto } from "../../protocol/framing/lz4.ts";
-import type { FileInfo, Storage } from "../../storage/storage.ts";
+import { concatenate, type FileInfo, type Storage } from "../../storage/storage.ts";
 import { BadValue, locateColumns, parseType, rowTemplate } from "./columns.ts";
 import type { ColumnType } from "./format.ts";
 import { BadFileError, describeFault, quoted, type Reader, SKIP_ADVICE } from "./reader.ts";
@@ -29,7 +29,10 @@ const compressors: Compressors = {
   ZSTD: (input) => new Uint8Array(zstdDecompressSync(input)),
   LZ4_RAW(input, size) {
     const output = new Uint8Array(size);
-    lz4DecompressInto(input, output);
+    // Dask's LZ4 blocks begin with their size, and Parquet's don't.
+    const header = new Uint8Array(4);
+    new DataView(header.buffer).setUint32(0, size, true);
+    lz4DecompressInto(concatenate([header, input]), output);
     return output;
   },
 };

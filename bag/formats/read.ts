@@ -5,7 +5,7 @@
  */
 
 import { findFiles } from "../../storage/glob.ts";
-import { absoluteUrl, displayUrl, type FileInfo, Storage } from "../../storage/storage.ts";
+import { absoluteUrl, displayUrl, type FileInfo, Storage, StorageError } from "../../storage/storage.ts";
 import type { SkippedRow, Source, Split } from "./format.ts";
 import type { Reader } from "./reader.ts";
 
@@ -32,7 +32,7 @@ export async function planSplits({ format, paths, options }: Source): Promise<Sp
   const matches = await mapConcurrently(paths, async (path) => {
     const files = await findFiles(storage, path);
     if (files.length > 0) return files;
-    throw new Error(
+    throw new StorageError(
       `No file matches ${
         displayUrl(absoluteUrl(path))
       }. Workers open the files, so the path must exist there.`,

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { DistributedError } from "../../internal/errors.ts";
 import { printableLines } from "../../internal/escape_for_display.ts";
 import { displayUrl, type FileInfo, type Storage } from "../../storage/storage.ts";
 import type { ReadCsvOptions, SkippedRow, Split } from "./format.ts";
@@ -27,12 +28,10 @@ export interface Reader {
 }
 
 /** A file, or a row in it, can't be read. The message names the file, the place and the cause. */
-export class BadFileError extends Error {
-  override readonly name = "BadFileError";
-
+export class BadFileError extends DistributedError {
   /** @param place For example `"line 7"`. */
   constructor(file: FileInfo, place: string | undefined, reason: string, options?: ErrorOptions) {
-    super(describeFault(file, place, reason), options);
+    super("BAD_FILE", describeFault(file, place, reason), options);
   }
 }
 

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { wrongArgument } from "../../internal/errors.ts";
 import { absoluteUrl, displayUrl, joinUrl, Storage } from "../../storage/storage.ts";
 import { compress } from "./compression.ts";
 import type { Part, Sink } from "./format.ts";
@@ -52,7 +53,7 @@ export async function writePart(
     return { url, rows };
   } catch (error) {
     if (!(error instanceof BadRowError)) throw error;
-    throw new TypeError(`Cannot write ${displayUrl(url)}: ${error.message}`, { cause: error });
+    throw wrongArgument(`Cannot write ${displayUrl(url)}: ${error.message}`, { cause: error });
   } finally {
     await filled.return();
   }

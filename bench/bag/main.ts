@@ -12,15 +12,15 @@ import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../../cli/flags.ts";
 import { Client } from "../../mod.ts";
+import { DUCKDB, installDuckDb } from "../../tools/duckdb.ts";
 import { toolFlags } from "../../tools/flags.ts";
-import { cacheFolder, pythonWithDask } from "../../tools/interop.ts";
-import { printLine, run } from "../../tools/run.ts";
+import { pythonWithDask } from "../../tools/interop.ts";
+import { printLine } from "../../tools/run.ts";
 import { makeCertificates, printedBy, securityOf, startCluster } from "../clusters.ts";
 import { describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";
 import { writeSales } from "./data.ts";
 import { JOBS, type Totals } from "./jobs.ts";
 
-const DUCKDB = "2.0.1";
 const PEERS = ["bag", "dataframe", "duckdb"] as const;
 
 /** Each job with its description, its file's extension, and the systems that it is compared with. */
@@ -38,16 +38,6 @@ const SECONDS_MAX = 15;
 interface Measured {
   readonly seconds: number;
   readonly totals: Totals;
-}
-
-/** Installs DuckDB for `python` into the user's cache, and returns the folder for `PYTHONPATH`. */
-async function installDuckDb(python: string): Promise<string> {
-  const folder = `${cacheFolder()}/dask-distributed/duckdb-${DUCKDB}`;
-  if (await Deno.stat(`${folder}/duckdb`).catch(() => undefined)) return folder;
-  const install = ["install", "--only-binary=:all:", "--target", folder, `duckdb==${DUCKDB}`];
-  const { code, output } = await run([python, "-m", "pip", ...install], { quiet: true });
-  if (code !== 0) throw new Error(`pip cannot install DuckDB:\n${output}`);
-  return folder;
 }
 
 const { text, on } = toolFlags(Deno.args, {

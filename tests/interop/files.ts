@@ -1,0 +1,47 @@
+/**
+ * Exchanges files with pyarrow and DuckDB. Run by `deno task test interop`.
+ *
+ * @module
+ */
+
+import { assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
+import { sinkOf } from "../../bag/formats/options.ts";
+import { writePart } from "../../bag/formats/write.ts";
+import { installDuckDb } from "../../tools/duckdb.ts";
+import { Folder, readRows } from "../support/files.ts";
+import { runToEnd } from "../support/processes.ts";
+import { pythonProgram } from "../support/python.ts";
+
+const ROWS = [
+  {
+    text: 'a "b",\n😀',
+    number: -0.1,
+    big: 2n ** 60n + 1n,
+    flag: true,
+    time: new Date("2024-02-29T10:00:00.123Z"),
+  },
+  { text: "plain", number: null, big: null, flag: null, time: null },
+  { text: " x; y ", number: 1e21, big: -7n, flag: false, time: new Date(-1500) },
+];
+
+Deno.test("pyarrow and DuckDB read the files that writePart writes, and readParquet reads theirs", async () => {
+  using folder = new Folder();
+  await writePart(sinkOf("parquet", folder.path), 0, [ROWS]);
+  for (const format of ["csv", "ndjson"] as const) {
+    for (const compression of [undefined, "gzip", "zstd"] as const) {
+      await writePart(sinkOf(format, folder.path, { compression }), 0, [ROWS]);
+    }
+  }
+  const script = fileURLToPath(new URL("files.py", import.meta.url));
+  const env = { PYTHONPATH: await installDuckDb(pythonProgram()) };
+  const { code, stdout, stderr } = await runToEnd({ command: [pythonProgram(), script, folder.path], env });
+  assertEquals(code, 0, stderr);
+  const results = Object.entries(JSON.parse(stdout));
+  const expected = ROWS.map((
+    { text, number, big, flag, time },
+  ) => [text, number, big?.toString() ?? null, flag, time?.getTime() ?? null]);
+  assertEquals(results.length, 14);
+  for (const [name, rows] of results) assertEquals(rows, expected, name);
+  assertEquals(await readRows("parquet", `${folder.path}/other-*`), new Array(7).fill(ROWS).flat());
+});
