@@ -9,7 +9,9 @@
  * @module
  */
 
+import { createRequire, isBuiltin } from "node:module";
 import { posix } from "node:path";
+import { pathToFileURL } from "node:url";
 import {
   checkoutPackages,
   type RegistryPackage,
@@ -18,10 +20,14 @@ import {
 import { declarationsOf, javaScriptOf, parseSpecifier, reachable, textOf } from "./npm.ts";
 import { root } from "./package.ts";
 
-/** The npm packages that are copied into `dist/vendor/`, each with its self-contained ES module. */
+/** The npm packages that are copied into `dist/vendor/`, each with its main ES module. */
 const NPM_MODULES: Readonly<Record<string, string>> = {
   "acorn": "dist/acorn.mjs",
+  "aws4fetch": "dist/aws4fetch.esm.mjs",
+  "hyparquet": "src/node.js",
+  "hyparquet-writer": "src/node.js",
   "js-yaml": "dist/js-yaml.mjs",
+  "udsv": "dist/uDSV.mjs",
 };
 
 /** Returns the files of `dist/` by their paths. */
@@ -32,13 +38,16 @@ async function distFiles(): Promise<Map<string, string>> {
   const dist = new Map([["deno.json", JSON.stringify({ version: own.version })]]);
   /** The specifiers of the packages that are imported. It grows while the packages are added. */
   const needed = new Set<string>();
+  /** URLs of the packages that npm packages import, by name and version. Importing them changes the lock. */
+  const mainModules = new Map<string, string>();
 
   /** Returns the path in `dist/` of the module that a `jsr:` or `npm:` specifier names. */
   const locate = (specifier: string): string => {
-    const { name = "", path = "" } = parseSpecifier(specifier) ?? {};
-    const module = NPM_MODULES[name] ?? packages.find((one) => one.name === name)?.exports[`.${path}`];
-    if (module === undefined) throw new Error(`Cannot bundle "${specifier}": add it to NPM_MODULES`);
-    return posix.join("vendor", name, module);
+    const { name = "", version, path = "" } = parseSpecifier(specifier) ?? {};
+    const standIn = packages.find((one) => one.name === name)?.exports[`.${path}`];
+    if (standIn !== undefined) return posix.join("vendor", name, standIn);
+    if (!(name in NPM_MODULES)) throw new Error(`Cannot bundle "${specifier}": add it to NPM_MODULES`);
+    return posix.join("vendor", `${name}@${version}`, path || `${NPM_MODULES[name]}`);
   };
   const addModule = (path: string, text: string): void => {
     const source = replaceSpecifiers(text, (specifier) => {
@@ -55,6 +64,30 @@ async function distFiles(): Promise<Map<string, string>> {
       addModule(folder + path, textOf(files, path));
     }
   };
+  /** Copies a module of an npm package, and those that it imports. */
+  const addNpmModule = async (specifier: string): Promise<void> => {
+    const { name, version } = parseSpecifier(specifier) ?? {};
+    const folder = `vendor/${name}@${version}`;
+    const main = mainModules.get(`${name}@${version}`) ?? await mainModuleOf(specifier);
+    // All these packages have their main module in a folder below their root.
+    const read = (path: string) => Deno.readTextFile(new URL(`../${posix.relative(folder, path)}`, main));
+    const { dependencies = {} } = JSON.parse(await read(`${folder}/package.json`));
+    dist.set(`${folder}/LICENSE`, await read(`${folder}/LICENSE`));
+    const paths = new Set([locate(specifier)]);
+    for (const path of paths) {
+      const source = replaceSpecifiers(await read(path), (imported) => {
+        if (isBuiltin(imported)) return imported.replace(/^(node:)?/, "node:");
+        if (imported.startsWith(".")) return void paths.add(posix.join(posix.dirname(path), imported));
+        const [other = ""] = imported.split("/");
+        const id = `${other}@${dependencies[other]}`;
+        mainModules.set(id, pathToFileURL(createRequire(main).resolve(other)).href);
+        const pinned = `npm:${id}${imported.slice(other.length)}`;
+        needed.add(pinned);
+        return `./${posix.relative(posix.dirname(path), locate(pinned))}`;
+      });
+      dist.set(path, source);
+    }
+  };
 
   addPackage("", own);
   const command = await Deno.readTextFile(new URL("tools/npm_command.ts", root));
@@ -63,11 +96,7 @@ async function distFiles(): Promise<Map<string, string>> {
     const { name = "" } = parseSpecifier(specifier) ?? {};
     const standIn = packages.find((one) => one.name === name);
     if (standIn !== undefined) addPackage(`vendor/${name}/`, standIn);
-    else {
-      for (const file of [NPM_MODULES[name], "LICENSE"]) {
-        dist.set(`vendor/${name}/${file}`, await npmFile(specifier, `${file}`));
-      }
-    }
+    else await addNpmModule(specifier);
   }
   return dist;
 }
@@ -76,11 +105,10 @@ function compiledName(path: string): string {
   return path.replace(/\.ts$/, ".js");
 }
 
-/** Returns a file of the npm package that `specifier` names, from Deno's cache. */
-async function npmFile(specifier: string, file: string): Promise<string> {
+/** Returns the URL of an npm package's main module, in Deno's cache. */
+async function mainModuleOf(specifier: string): Promise<string> {
   await import(specifier); // downloads the package, if it is not in the cache
-  // Both packages have their main module in a folder below their root.
-  return await Deno.readTextFile(new URL(`../${file}`, import.meta.resolve(specifier)));
+  return import.meta.resolve(specifier);
 }
 
 if (import.meta.main) {

@@ -86,6 +86,22 @@ Deno.test("Client.connect without an address runs tasks with npm's Deno, from No
   }
 });
 
+Deno.test("A Bag of the npm package reads CSV, and writes and reads Parquet, from Node", async () => {
+  await Deno.writeTextFile(`${fromGit}/sales.csv`, "city,amount\nOslo,1\nOslo,2\n");
+  await Deno.writeTextFile(
+    `${fromGit}/bag.js`,
+    `import { Client } from "@dask/distributed";
+    import { readCsv, readParquet } from "@dask/distributed/bag";
+    await using client = await Client.connect();
+    await readCsv(client, "sales.csv", { columns: { city: "string", amount: "number" } }).writeParquet("out");
+    const sum = (a, b) => a + b;
+    const totals = readParquet(client, "out").reduceBy((row) => row.city, (n, row) => n + row.amount, 0, sum);
+    console.log(JSON.stringify(await totals.toArray()));`,
+  );
+  const { stdout, stderr } = await runToEnd({ command: [node, "bag.js"], cwd: fromGit, env });
+  assertEquals(stdout, `[["Oslo",3]]\n`, stderr);
+});
+
 Deno.test("The dask command of the npm package starts a cluster with a sandbox, and stops at SIGTERM", async () => {
   const dask = `${fromTarball}/node_modules/.bin/dask`;
   const place = { cwd: fromTarball, env };
