@@ -136,11 +136,13 @@ Deno.test("The option cache", async (t) => {
 
   await test("computes the skipped inputs if an entry is deleted before it is read", async (f) => {
     const gate = `${f.root}/gate`;
+    // "a" always runs in one thread, which has seen the entry and must forget it.
+    const [one = "", other = ""] = Object.keys(await client.nthreads());
     const wait = delayed(async (gate: string) => {
       while (!await Deno.stat(gate).catch(() => false));
       return "w";
-    }, { cache: false })(gate);
-    const b = f.task("b", f.task("a"), wait);
+    }, { cache: false, workers: [other] })(gate);
+    const b = f.task("b", delayed(step, { workers: [one] })(f.log, "a"), wait);
     Deno.writeTextFileSync(gate, "");
     await f.compute(b);
     for (const path of [gate, f.entryOf("a")]) Deno.removeSync(path);

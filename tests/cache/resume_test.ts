@@ -4,6 +4,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { CacheFolder } from "../../runtime/cache/cache_folder.ts";
 import { runToEnd, type StartOptions, TestProcess } from "../support/processes.ts";
+import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/s3_server.ts";
 
 const pathOf = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 
@@ -41,6 +42,26 @@ for (const kind of ["map", "graph", "bag"]) {
       );
     }));
 }
+
+Deno.test(
+  "A cache on S3 is filled, used and cleared",
+  { ignore: !HAS_S3_SERVER },
+  () =>
+    inFolder(async (folder) => {
+      await Deno.mkdir(`${folder}/bucket`);
+      await using server = await startS3Server(folder);
+      const env = { ...S3_CREDENTIALS, AWS_ENDPOINT_URL: server.endpoint };
+      const run = async (file: string, ...args: string[]) => {
+        const options = program(folder, ["--allow-env=AWS_*"], file, ...args, "s3://bucket/cache");
+        const { code, stdout, stderr } = await runToEnd({ ...options, env });
+        assertEquals(code, 0, stderr);
+        return stdout;
+      };
+      assertEquals((await run("resumed_job.ts", "graph")).match(/ran/g)?.length, 8);
+      assertEquals(await run("../../dask.ts", "cache", "clear", "--name", "square"), "Deleted 8 entries\n");
+      assertEquals(await run("resumed_job.ts", "graph"), "total 140\n");
+    }),
+);
 
 Deno.test("A cached task that may not write names the flag, and does not run", () =>
   inFolder(async (folder) => {

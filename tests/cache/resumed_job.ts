@@ -1,6 +1,6 @@
 /**
- * A program with its own cluster, for `resume_test.ts`: `resumed_job.ts KIND`. It sums the squares of
- * 0 to 7, with a relative cache. Each task prints its number, and hangs from 4 on if the file `hang` exists.
+ * A program with its own cluster, for `resume_test.ts`: `resumed_job.ts KIND [CACHE]`. It sums the squares of
+ * 0 to 7. Each task prints its number, and hangs from 4 on if the file `hang` exists.
  */
 
 import { from } from "../../bag.ts";
@@ -15,7 +15,7 @@ async function square(n: number): Promise<number> {
 
 await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, tasksPerThread: 8 });
 await using client = await cluster.connectClient();
-const cached = client.with({ cache: "cache" });
+const cached = client.with({ cache: Deno.args[1] ?? "cache" });
 const numbers = [0, 1, 2, 3, 4, 5, 6, 7];
 const sum = (values: number[]) => values.reduce((a, b) => a + b);
 
