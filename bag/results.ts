@@ -9,7 +9,7 @@ import { type Delayed, delayed, isDelayed } from "../client/submit/delayed.ts";
 import { delayedIn } from "../client/submit/graph.ts";
 import { replaceHandles } from "../client/submit/nested_futures.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { displayUrl, joinUrl } from "../storage/storage.ts";
+import { absoluteUrl, displayUrl, joinUrl } from "../storage/storage.ts";
 import type { Part, Sink } from "./formats/format.ts";
 import type { Job } from "./job.ts";
 import { type LaterPiece, NOT_STORED, passes, passFunction, type Stage } from "./stages.ts";
@@ -82,7 +82,8 @@ function writeTasks(job: Job, stage: Stage, sink: Sink): Delayed<Output<Part>>[]
 
 /** Writes a part for each partition, and then deletes the other parts in the folder. */
 export async function writeParts(job: Job, stage: Stage, sink: Sink): Promise<Written> {
-  const input = job.splits.values().find(({ file }) => file.url.startsWith(joinUrl(sink.folder, "part-")));
+  const prefix = joinUrl(absoluteUrl(sink.folder), "part-");
+  const input = job.splits.values().find(({ file }) => file.url.startsWith(prefix));
   if (input !== undefined) {
     throw wrongArgument(
       `Cannot write to ${displayUrl(sink.folder)}: that would replace ${displayUrl(input.file.url)}, which ` +

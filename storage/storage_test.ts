@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
+import { gzipSync } from "node:zlib";
 import { Folder, readRows } from "../tests/support/files.ts";
 import { findFiles } from "./glob.ts";
 import { FileChangedError, type FileInfo, Storage, StorageError } from "./storage.ts";
@@ -71,4 +72,18 @@ Deno.test("Storage reads from web servers with and without ranges, and retries",
   const changed = await assertRejects(() => storage.readBytes(file), FileChangedError);
   const refused = await assertRejects(() => stat(`${base}/private?token=secret`), StorageError, "403");
   assert(!`${changed.message} ${refused.message}`.includes("secret"));
+});
+
+Deno.test("Storage reads a file that is stored with Content-Encoding: gzip", async () => {
+  const stored = new Uint8Array(gzipSync("a line\n".repeat(1000)));
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, (request) => {
+    const [, first, last] = /(\d+)-(\d+)/.exec(request.headers.get("range") ?? "") ?? [];
+    const range = `bytes ${first}-${last}/${stored.length}`;
+    const headers = { "etag": '"1"', "content-range": range, "content-encoding": "gzip" };
+    return new Response(stored.subarray(Number(first), Number(last) + 1), { status: 206, headers });
+  });
+  assertEquals(
+    await readRows("text", `http://127.0.0.1:${server.addr.port}/a`),
+    new Array(1000).fill("a line"),
+  );
 });

@@ -18,29 +18,34 @@ export function parseType(type: ColumnType): { base: keyof ColumnValues; isNulla
   return { base: type.replace("?", "") as keyof ColumnValues, isNullable: type.endsWith("?") };
 }
 
-/** Returns the indexes of the names that equal `wanted`, or else those that differ in case or spacing. */
-export function matchingNames(names: readonly string[], wanted: string): number[] {
-  const indexes = (isMatch: (name: string) => boolean) =>
-    names.flatMap((name, i) => isMatch(name) ? [i] : []);
-  const exact = indexes((name) => name === wanted);
-  const loose = simplified(wanted);
-  return exact.length > 0 ? exact : indexes((name) => simplified(name) === loose);
+/**
+ * Returns a search in a file's `names`. It gives the indexes of the names that equal `wanted`, or else of
+ * those that differ from it only in case or spacing.
+ */
+export function nameSearch(names: readonly string[]): (wanted: string) => number[] {
+  const similar = Map.groupBy(names.keys(), (index) => simplified(names[index] as string));
+  return (wanted) => {
+    const loose = similar.get(simplified(wanted)) ?? [];
+    const exact = loose.filter((index) => names[index] === wanted);
+    return exact.length > 0 ? exact : loose;
+  };
 }
 
 /** Returns the index of each wanted column among a file's `names`, or the reason why one has none. */
 export function locateColumns(names: readonly string[], wanted: readonly string[]): number[] | string {
-  const indexes: number[] = [];
+  const search = nameSearch(names);
+  const indexes = new Set<number>();
   for (const name of wanted) {
-    const [index, second] = matchingNames(names, name);
-    if (index === undefined || second !== undefined || indexes.includes(index)) {
+    const [index, second] = search(name);
+    if (index === undefined || second !== undefined || indexes.has(index)) {
       const all = names.slice(0, 30).map(quoted).join(", ") + (names.length > 30 ? ", …" : "");
       return `the file has ${second === undefined ? "no" : "more than one"} column ${
         quoted(name)
       }. It has ${all}.`;
     }
-    indexes.push(index);
+    indexes.add(index);
   }
-  return indexes;
+  return [...indexes];
 }
 
 /** Returns an object to copy for each row. Its properties exist, so even `__proto__` can be assigned. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { BadValue, locateColumns, matchingNames, parseType } from "./columns.ts";
+import { BadValue, locateColumns, nameSearch, parseType } from "./columns.ts";
 import { CsvSyntax, type Dialect } from "./csv_syntax.ts";
 import { converterOf, type Decimal, decimalOf } from "./csv_values.ts";
 import type { ColumnType } from "./format.ts";
@@ -115,7 +115,8 @@ function chooseReading(head: Head, first: number, delimiters: readonly string[])
     let closest: { reading: Reading; score: number } | undefined;
     for (let line = first; line < first + TITLE_LINES; line++) {
       const complete = readingsAt(line).filter((reading) => {
-        const found = wanted.filter((name) => matchingNames(reading.names, name).length > 0).length;
+        const search = nameSearch(reading.names);
+        const found = wanted.filter((name) => search(name).length > 0).length;
         const score = found + (line === first ? 1 - 1 / reading.names.length : 0);
         if (closest === undefined || score > closest.score) closest = { reading, score };
         return found === wanted.length;

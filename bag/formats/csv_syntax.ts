@@ -28,12 +28,12 @@ export class CsvSyntax {
 
   constructor(dialect: Dialect) {
     const delimiter = `\\x${dialect.delimiter.charCodeAt(0).toString(16).padStart(2, "0")}`;
-    const padding = dialect.isPadded ? " *" : "";
+    const padding = dialect.isPadded ? " *(?! )" : ""; // the lookahead prevents quadratic backtracking
     this.#dialect = dialect;
     this.#delimiter = delimiter;
     this.#opening = new RegExp(`${padding}"`, "y");
     this.#nextOpeningOrEnd = new RegExp(`${delimiter}${padding}"|${dialect.newline}`, "g");
-    const field = `${padding}(?:(${QUOTED})${padding}|(?!${padding}")([^${delimiter}\\r\\n]*))`;
+    const field = `${padding}(?:(${QUOTED})${padding}|(?!")([^${delimiter}\\r\\n]*))`;
     this.#field = new RegExp(`${field}(?:(${delimiter})|\\r*\\n?$)`, "y");
     this.#blank = new RegExp(`^[${delimiter}\\s]*$`);
   }

@@ -1,6 +1,7 @@
 /** Bags of files, on one TLS cluster of processes whose workers have only net and read permissions. */
 
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { relative } from "node:path";
 import { from, readCsv, readNdjson, readParquet, readText, type SkippedRows } from "../../bag.ts";
 import { Client, closure, FunctionLoadError } from "../../mod.ts";
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
@@ -24,7 +25,9 @@ Deno.test("A Bag reads back the parts that it has written, and replaces only tho
   const written = await from(client, rows, { partitions: 2 }).writeCsv(`${folder}/csv`, { delimiter: ";" });
   assertEquals([written.rows, written.files.length], [500, 2]);
   const again = readCsv(client, `${folder}/csv`, { columns });
-  await assertRejects(() => again.writeCsv(`${folder}/csv`), TypeError, "which this Bag reads");
+  for (const same of [`${folder}/csv`, relative(".", `${folder}/csv`)]) {
+    await assertRejects(() => again.writeCsv(same), TypeError, "which this Bag reads");
+  }
   await again.writeParquet(`${folder}/parquet`);
   await readParquet(client, `${folder}/parquet`, { columns }).writeNdjson(`${folder}/json`, {
     progress: false,
