@@ -45,7 +45,7 @@ export type RowOf<C extends Columns> = {
 
 /** Options of all readers. */
 export interface ReadOptions extends StorageOptions {
-  /** Bytes of a file per partition. Default: about 1/16 of all files, between 4 MiB and 64 MiB. */
+  /** Bytes of a file per partition. Default: about 1/16 of all files, between 4 MiB and 32 MiB. */
   readonly blockSize?: number | undefined;
   /** Whether a row that can't be read fails the job, or is skipped and counted. Default: `"error"`. */
   readonly badRows?: "error" | "skip" | undefined;

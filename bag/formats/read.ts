@@ -68,7 +68,7 @@ export async function* readSplit(
 /** A power of two, so that adding a file rarely changes the other files' splits, and with them their keys. */
 function defaultBlockSize(files: readonly FileInfo[]): number {
   const total = files.reduce((sum, { size }) => sum + size, 0);
-  return Math.min(64 * MIB, Math.max(4 * MIB, 2 ** Math.round(Math.log2(total / 16))));
+  return Math.min(32 * MIB, Math.max(4 * MIB, 2 ** Math.round(Math.log2(total / 16))));
 }
 
 async function mapConcurrently<T, R>(items: readonly T[], operation: (item: T) => Promise<R>): Promise<R[]> {
