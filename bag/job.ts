@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Future } from "../client/futures/future.ts";
+import { type Future, markAwaited } from "../client/futures/future.ts";
 import { progress, progressOf } from "../client/futures/progress.ts";
 import type { ProgressReport } from "../client/futures/progress_report.ts";
 import type { Delayed } from "../client/submit/delayed.ts";
@@ -14,9 +14,11 @@ import type { Validators } from "../internal/options/options.ts";
 import { FUNCTION, SIGNAL } from "../internal/options/validators.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { bodyHash } from "../client/functions/body_hash.ts";
+import { displayUrl } from "../storage/storage.ts";
 import type { Source, Split } from "./formats/format.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { Output, Partition } from "./tasks/pass.ts";
+import { toBytes } from "./tasks/pieces.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -76,16 +78,16 @@ export class Job implements Disposable {
     const planned = this.#planned.get(source) ?? this.#plan(source);
     this.#planned.set(source, planned);
     return (await planned).map((split) => {
-      const { format, file, start, end, options: { columns } } = split;
-      const id = bodyHash(new TextEncoder().encode(JSON.stringify([format, file, start, end, columns])));
+      const bytes = toBytes(split, "split");
+      const id = `${displayUrl(split.file.url)} from byte ${split.start} (${bodyHash(bytes).slice(0, 16)})`;
       this.splits.set(id, split);
-      return { file: { id, split } };
+      return { file: { id, split: bytes } };
     });
   }
 
   #plan(source: Source): Promise<Split[]> {
     const plan = taskFunction("plan", { name: "listFiles", shared: undefined, options: { pure: false } });
-    return this.runQuietly(plan(source));
+    return this.runQuietly(plan(toBytes(source, "source")));
   }
 
   /** Submits tasks as one graph. The job owns the Futures. */
@@ -139,7 +141,7 @@ export class Job implements Disposable {
     const [, split] = this.splits.entries().find(([id]) => this.#skipped.has(id)) ?? [];
     if (split === undefined) return;
     const describe = taskFunction("describeSkipped", { name: "describeBadRow", shared: undefined });
-    const first = await this.runQuietly(describe(split)) ?? "";
+    const first = await this.runQuietly(describe(toBytes(split, "split"))) ?? "";
     const count = this.#skipped.values().reduce((a, b) => a + b);
     const { onSkipped } = this.#options;
     if (onSkipped !== undefined) onSkipped({ count, first });
@@ -147,6 +149,7 @@ export class Job implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    markAwaited([...this.#futures]); // the user gets the first error, and needs no log of the others
     for (const future of this.#futures) future.release();
     this.#futures.clear();
   }

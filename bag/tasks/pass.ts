@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Sink, Split } from "../formats/format.ts";
+import type { Sink } from "../formats/format.ts";
 
 /** A function of the user. */
 export type UserFunction = (...args: unknown[]) => unknown;
@@ -16,6 +16,12 @@ export type Batches = AsyncIterable<unknown[]> | Iterable<unknown[]>;
 
 /** Serialized rows, as tasks pass them on; see `pieces.ts`. */
 export type Piece = Uint8Array;
+
+/**
+ * A source or split, serialized by `toBytes`. Workers log the arguments of failed tasks, but not bytes, and
+ * a URL may have a token in its query.
+ */
+export type Hidden = Uint8Array;
 
 /** Number of bad rows that were skipped, by the id of their split. */
 export type Skipped = Readonly<Record<string, number>>;
@@ -73,7 +79,7 @@ export interface Pass {
 /** The data of a partition. In the client, `P` is the task or Future that will give a piece. */
 export interface Partition<P = Piece> {
   /** The part of a file that has the rows. */
-  readonly file?: { readonly id: string; readonly split: Split };
+  readonly file?: { readonly id: string; readonly split: Hidden };
   /** Otherwise, the rows. */
   readonly pieces?: readonly P[];
   /** For the start `pairs`: the rows of the right side. */

@@ -4,10 +4,11 @@
  * @module
  */
 
+import type { Split } from "../formats/format.ts";
 import { KeyIndex } from "./keys.ts";
 import type { Batches, Partition, Piece, Start, UserFunction } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
-import { BATCH_ROWS, inBatches } from "./pieces.ts";
+import { BATCH_ROWS, fromBytes, inBatches } from "./pieces.ts";
 
 /** Returns the rows of a pass's input. */
 export function startRows(start: Start, context: PassContext): Batches {
@@ -38,7 +39,7 @@ async function* readFile(
 ): AsyncGenerator<unknown[]> {
   const { readSplit } = await import("../formats/read.ts");
   let count = 0;
-  yield* readSplit(split, () => void (skipped[id] = ++count));
+  yield* readSplit(fromBytes(split) as Split, () => void (skipped[id] = ++count));
 }
 
 /** A value for each key, at the key's number. */

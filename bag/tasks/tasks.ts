@@ -9,16 +9,16 @@
 import type { Part, Sink, SkippedRow, Source, Split } from "../formats/format.ts";
 import { mergeAggregates } from "./aggregates.ts";
 import { checked, endRows } from "./ends.ts";
-import type { Aggregate, Output, Pass, PassInput, Piece } from "./pass.ts";
+import type { Aggregate, Hidden, Output, Pass, PassInput, Piece } from "./pass.ts";
 import { PassContext } from "./pass_context.ts";
-import { chunksIn, packPieces } from "./pieces.ts";
+import { chunksIn, fromBytes, packPieces } from "./pieces.ts";
 import { startRows } from "./starts.ts";
 import { applySteps } from "./steps.ts";
 
 /** Lists the splits of a source's files. */
-export async function plan(_: undefined, source: Source): Promise<Split[]> {
+export async function plan(_: undefined, source: Hidden): Promise<Split[]> {
   const { planSplits } = await import("../formats/read.ts");
-  return await planSplits(source);
+  return await planSplits(fromBytes(source) as Source);
 }
 
 /** Runs a pass over one partition. */
@@ -50,9 +50,10 @@ export async function cleanFolder(sink: Sink, parts: readonly Part[]): Promise<v
 }
 
 /** Returns file, line and reason of the first bad row of a split. */
-export async function describeSkipped(_: undefined, split: Split): Promise<string | undefined> {
+export async function describeSkipped(_: undefined, split: Hidden): Promise<string | undefined> {
   const { readSplit } = await import("../formats/read.ts");
   let first: SkippedRow | undefined;
-  for await (const _ of checked(readSplit(split, (row) => void (first ??= row)))) if (first) break;
+  const batches = readSplit(fromBytes(split) as Split, (row) => void (first ??= row));
+  for await (const _ of checked(batches)) if (first !== undefined) break;
   return await first?.describe();
 }

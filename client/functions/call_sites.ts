@@ -44,8 +44,8 @@ const DIGITS = 16;
 const FRAME =
   /at (?:(async )?(?:(eval) \(|([^()]*) \()?)task:([^\s/()]*)\/([0-9a-f]{16})(?:, <anonymous>)?:(\d+):(\d+)\)?/;
 const MODULE = /^(?:file|https?):/;
-/** URL prefixes of this package's client and worker code, whose frames are not call sites. */
-const OWN = ["client/", "worker/"].map((folder) => new URL(folder, PACKAGE).href);
+/** URL prefixes of this package's Bag, client and worker code, whose frames are not call sites. */
+const OWN = ["bag/", "client/", "worker/"].map((folder) => new URL(folder, PACKAGE).href);
 /** `OWN` as file paths, because V8 names some files by their paths. */
 const OWN_PATHS = OWN.filter((url) => url.startsWith("file:")).map((url) => fileURLToPath(url));
 const TYPESCRIPT = /\.[cm]?ts$/;

@@ -70,6 +70,18 @@ Deno.test("Bags of files on a cluster of processes", async (t) => {
     }
   });
 
+  await t.step("the log of a failed task names its file, without the query of the URL", async () => {
+    await using server = Deno.serve(
+      { hostname: "127.0.0.1", port: 0, onListen() {} },
+      () => new Response("a"),
+    );
+    const url = `http://127.0.0.1:${server.addr.port}/a.txt`;
+    const lines = readText(client.with({ workers: ["w1"] }), `${url}?token=hidden`);
+    await assertRejects(() => lines.map((line) => JSON.parse(line)).count(), SyntaxError);
+    const [logged] = await (cluster.workers[1] as TestProcess).line(/Arguments: .*\n/);
+    assertEquals([logged.includes(url), logged.includes("token")], [true, false], logged);
+  });
+
   await t.step("groupBy is right if a worker is killed while it holds pieces", async () => {
     const victim = cluster.workers[0] as TestProcess;
     const { pid } = victim;

@@ -1,6 +1,6 @@
 // Bags on the in-memory cluster: every operation against plain arrays, options, and failures.
 
-import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { type Bag, from } from "../bag.ts";
 import { type Client, closure, currentTask, FunctionSourceError, type ProgressReport } from "../mod.ts";
@@ -164,7 +164,8 @@ test("Bag functions may be closures, with Futures, or imported", async (client) 
     .map(withTax)
     .map(closure({ offset }, async (x) => x + await offset.result()));
   assertEquals(await bag.toArray(), [103, 104.5]);
-  assertThrows(() => bag.filter((x) => x > limit), FunctionSourceError, "closure({ limit }");
+  const refusal = assertThrows(() => bag.filter((x) => x > limit), FunctionSourceError, "closure({ limit }");
+  assertStringIncludes(refusal.message, import.meta.url);
 });
 
 test("Bag.take computes few partitions, and for await does not repeat a shuffle", async (client) => {
