@@ -36,7 +36,7 @@ Deno.test("Closures and imported functions run on workers", async (t) => {
     async () => {
       assertEquals(await client.gather([client.submit(double, 5), client.submit(triple, 5)]), [10, 15]);
       const { message } = assertThrows(() => client.submit(times(4), 5), FunctionSourceError);
-      assertStringIncludes(message, 'remoteModule<typeof import("../support/fixtures/pricing.ts")>');
+      assertStringIncludes(message, "closure({ ");
     },
   );
 
@@ -133,4 +133,23 @@ Deno.test("closure refuses what would not work as it does locally", () => {
   const data = { weak: new WeakMap() };
   assertThrows(() => closure({ data }, () => data), SerializationError, '"closure.data.weak"');
   assertThrows(() => closure([] as never, () => 1), TypeError, "must be a plain object");
+});
+
+Deno.test("closure refuses a class with properties that its source lacks", () => {
+  class Declared {
+    static rate = 1;
+  }
+  closure({ Declared }, () => Declared.rate);
+  const Assigned = Object.assign(class {}, { rate: 5 });
+  assertThrows(() => closure({ Assigned }, () => Assigned.rate), FunctionSourceError, "it has properties");
+  class Mixed {}
+  Object.assign(Mixed.prototype, { rate: 5 });
+  assertThrows(() => closure({ Mixed }, () => new Mixed()), FunctionSourceError, "it has properties");
+});
+
+Deno.test("The refusal of a function among the values of a closure names the user's file", () => {
+  const other = 1;
+  const helper = () => other;
+  const { message } = assertThrows(() => closure({ helper }, () => helper()), FunctionSourceError);
+  assertStringIncludes(message, `Submitted at ${import.meta.url}:`);
 });
