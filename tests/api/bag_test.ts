@@ -2,9 +2,9 @@
 
 import { assert, assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { type Bag, from } from "../bag.ts";
-import { type Client, closure, currentTask, FunctionSourceError, type ProgressReport } from "../mod.ts";
-import { TestCluster } from "../testing.ts";
+import { type Bag, from } from "../../bag.ts";
+import { type Client, closure, currentTask, FunctionSourceError, type ProgressReport } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
 import { withTax } from "./testdata/prices.ts";
 
 type Row = { key: unknown; id: number };
