@@ -5,7 +5,6 @@ import fc from "fast-check";
 import { type Bag, from } from "../../bag.ts";
 import { type Client, closure, currentTask, FunctionSourceError, type ProgressReport } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
-import { withTax } from "./testdata/prices.ts";
 
 type Row = { key: unknown; id: number };
 
@@ -157,13 +156,12 @@ test(
   },
 );
 
-test("Bag functions may be closures, with Futures, or imported", async (client) => {
+test("Bag functions may be closures, also with Futures", async (client) => {
   const [limit, offset] = [1, client.submit(() => 100)];
   const bag = from(client, [1, 2, 3])
     .filter(closure({ limit }, (x) => x > limit))
-    .map(withTax)
     .map(closure({ offset }, async (x) => x + await offset.result()));
-  assertEquals(await bag.toArray(), [103, 104.5]);
+  assertEquals(await bag.toArray(), [102, 103]);
   const refusal = assertThrows(() => bag.filter((x) => x > limit), FunctionSourceError, "closure({ limit }");
   assertStringIncludes(refusal.message, import.meta.url);
 });

@@ -6,6 +6,7 @@ import { from, readCsv, readNdjson, readParquet, readText, type SkippedRows } fr
 import { Client, closure, FunctionLoadError } from "../../mod.ts";
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import { startRole, type TestProcess } from "../support/processes.ts";
+import { withTax } from "./testdata/prices.ts";
 
 const range = (length: number) => Array.from({ length }, (_, i) => i);
 const columns = { id: "number", name: "string" } as const;
@@ -42,6 +43,10 @@ Deno.test("Bags of files on a cluster of processes", async (t) => {
   const { client } = cluster;
   const path = `${folder}/rows.ndjson`;
   await Deno.writeTextFile(path, rows.map((row) => `${JSON.stringify(row)}\n`).join(""));
+
+  await t.step("an imported function can use its module", async () => {
+    assertEquals(await from(client, [2, 3]).map(withTax).toArray(), [3, 4.5]);
+  });
 
   await t.step("each job sees the files as they are then", async () => {
     const lines = readText(client, `${folder}/*.txt`);
