@@ -54,6 +54,8 @@ function callsOn(
     "Client.shutdown": (options) => client.shutdown(options),
     "Client.replicate": (options) => client.replicate(futures, options),
     "Client.rebalance": (options) => client.rebalance(null, options),
+    "Client.listCache": (options) => client.listCache("cache", options),
+    "Client.clearCache": (options) => client.clearCache("cache", options),
     "Client.memoryManager": (options) => client.memoryManager("running", options),
     "Client.registerPlugin": (options) => client.registerPlugin(plugin, options),
     "Client.restart": (options) => client.restart(options),
