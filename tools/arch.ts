@@ -20,7 +20,7 @@ const root = new URL("../", import.meta.url);
  */
 const internal = ["internal", "internal/order", "internal/syntax"];
 const protocol = ["protocol", ...internal];
-const runtime = ["runtime", ...protocol];
+const runtime = ["storage", "runtime", ...protocol];
 const security = ["security", ...runtime];
 const comm = ["comm", ...security];
 const scheduler = ["scheduler", "scheduler/extensions", "scheduler/state", ...comm];
@@ -32,9 +32,12 @@ const deploy = ["deploy", ...client];
 /** The layer table of `docs/architecture.md`, from the top down. */
 const rules: Rules = {
   layers: [
-    { folder: ".", imports: ["cli", "testing", ...deploy] },
+    { folder: ".", imports: ["bag", "bag/formats", "cli", "testing", ...deploy] },
     { folder: "cli", imports: deploy },
     { folder: "testing", imports: deploy },
+    { folder: "bag", imports: ["bag/tasks", "bag/formats", ...client] },
+    { folder: "bag/tasks", imports: ["bag/formats", "worker/executor", ...protocol] },
+    { folder: "bag/formats", imports: ["storage", ...protocol] },
     { folder: "deploy", imports: client },
     { folder: "client", imports: ["client/state", "launcher", ...comm] },
     { folder: "client/state", imports: protocol, pure: true },
@@ -49,7 +52,8 @@ const rules: Rules = {
     { folder: "worker/executor", imports: runtime },
     { folder: "comm", imports: security },
     { folder: "security", imports: runtime },
-    { folder: "runtime", imports: protocol },
+    { folder: "storage", imports: internal },
+    { folder: "runtime", imports: ["storage", ...protocol] },
     { folder: "protocol", imports: internal, pure: true },
     { folder: "internal/order", imports: ["internal"], pure: true },
     { folder: "internal/syntax", imports: [], pure: true },

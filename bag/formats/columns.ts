@@ -1,0 +1,58 @@
+/**
+ * What CSV and Parquet share about the option `columns`: types, and matching names to a file's.
+ *
+ * @module
+ */
+
+import type { ColumnType, ColumnValues } from "./format.ts";
+import { quoted } from "./reader.ts";
+
+/** A value does not fit its column. The message continues a sentence that begins with the value. */
+export class BadValue {
+  /** @param isAmbiguous Whether the value has two readings. The row is then not bad, and is never skipped. */
+  constructor(readonly message: string, readonly isAmbiguous: boolean = false) {}
+}
+
+/** Separates a column type from its `?`. */
+export function parseType(type: ColumnType): { base: keyof ColumnValues; isNullable: boolean } {
+  return { base: type.replace("?", "") as keyof ColumnValues, isNullable: type.endsWith("?") };
+}
+
+/**
+ * Returns a search in a file's `names`. It gives the indexes of the names that equal `wanted`, or else of
+ * those that differ from it only in case or spacing.
+ */
+export function nameSearch(names: readonly string[]): (wanted: string) => number[] {
+  const similar = Map.groupBy(names.keys(), (index) => simplified(names[index] as string));
+  return (wanted) => {
+    const loose = similar.get(simplified(wanted)) ?? [];
+    const exact = loose.filter((index) => names[index] === wanted);
+    return exact.length > 0 ? exact : loose;
+  };
+}
+
+/** Returns the index of each wanted column among a file's `names`, or the reason why one has none. */
+export function locateColumns(names: readonly string[], wanted: readonly string[]): number[] | string {
+  const search = nameSearch(names);
+  const indexes = new Set<number>();
+  for (const name of wanted) {
+    const [index, second] = search(name);
+    if (index === undefined || second !== undefined || indexes.has(index)) {
+      const all = names.slice(0, 30).map(quoted).join(", ") + (names.length > 30 ? ", …" : "");
+      return `the file has ${second === undefined ? "no" : "more than one"} column ${
+        quoted(name)
+      }. It has ${all}.`;
+    }
+    indexes.add(index);
+  }
+  return [...indexes];
+}
+
+/** Returns an object to copy for each row. Its properties exist, so even `__proto__` can be assigned. */
+export function rowTemplate(names: readonly string[]): Record<string, unknown> {
+  return Object.fromEntries(names.map((name) => [name, null]));
+}
+
+function simplified(name: string): string {
+  return name.normalize().toLowerCase().replace(/[\s_-]+/g, "");
+}
