@@ -21,6 +21,7 @@ const OWNER: FutureOwner = {
   },
   runToEnd: () => {},
   answered: () => Promise.resolve(),
+  onFailure: () => new DisposableStack(),
   watch: () => {},
   unwatch: () => {},
   follow: () => ReadableStream.from<never>([]),

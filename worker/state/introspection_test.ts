@@ -27,7 +27,7 @@ Deno.test("WorkerState's getters report its tasks and results", () => {
   const state = make();
   feed(state, compute("x", {}, { attempt: 2 }), compute("y", { z: [PEER] }));
   assertEquals([state.address, state.transferIncomingCount], [HERE, 1]);
-  assertEquals(state.executingTask(X), { runSpec: specOf("x"), attempt: 2 });
+  assertEquals(state.executingTask(X), { runSpec: specOf("x"), attempt: 2, retries: 0 });
   const others = ["y", "z", "no"].map((key) => state.executingTask(key as Key));
   assertEquals(others, [undefined, undefined, undefined]);
   feed(state, succeeded("x"), gathered(PEER, "z"), simple("pause"));
