@@ -102,7 +102,9 @@ export class Victim implements AsyncDisposable {
     this.#inspector[Symbol.dispose]();
     this.#process.kill("SIGTERM");
     const { code } = await this.#process.ended;
-    return code === 0 && !/ failed: /.test(this.#process.stderr);
+    // Tasks with corrupted functions fail, which is no fault of the role.
+    const log = this.#process.stderr.replaceAll(/ WARNING - (?:Attempt \d+|Further \w+) of .*/g, "");
+    return code === 0 && !log.includes(" failed: ");
   }
 
   /** Kills it. */
