@@ -344,7 +344,8 @@ Deno.test("ThreadExecutor runs from a remote URL, with net and read alone", asyn
   const root = PACKAGE;
   await using server = Deno.serve({ port: 0, hostname: "127.0.0.1", onListen: () => {} }, async (request) => {
     const source = await Deno.readTextFile(new URL(new URL(request.url).pathname.slice(1), root));
-    return new Response(source, { headers: { "content-type": "application/typescript" } });
+    const type = request.url.endsWith(".json") ? "application/json" : "application/typescript";
+    return new Response(source, { headers: { "content-type": type } });
   });
   const host = `127.0.0.1:${server.addr.port}`;
   const program = `
