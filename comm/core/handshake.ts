@@ -29,7 +29,7 @@ export const WIRE_VERSION = 22;
  * Names of the optional protocol extensions that this package supports. A role uses an extension with a peer
  * only if both have announced it; see {@linkcode sharedFeatures}.
  */
-export const FEATURES: readonly string[] = [LIMITS_FEATURE, "cancel-request", "dashboard"];
+export const FEATURES: readonly string[] = [LIMITS_FEATURE, "cancel-request", "dashboard-proxy"];
 
 /** Options that both sides agreed on in the handshake. They apply to outgoing messages. */
 export interface Negotiated {

@@ -93,7 +93,7 @@ type Get = (target: string, signal: AbortSignal | undefined) => Promise<Response
 
 async function checkSupport(scheduler: Address, { links, signal }: DashboardProxyOptions): Promise<void> {
   await using comm = await connect(scheduler, { ...links, expect: "scheduler", signal });
-  if (sharedFeatures(comm.peerInfo).has("dashboard")) return;
+  if (sharedFeatures(comm.peerInfo).has("dashboard-proxy")) return;
   const why = isPython(comm.peerInfo)
     ? "it is Dask's Python scheduler, which serves its own dashboard, by default on port 8787"
     : "it runs an older version of this package. Upgrade it, or start it with --dashboard";
