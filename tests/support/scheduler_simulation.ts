@@ -393,9 +393,15 @@ export class SimulatedCluster {
     return report !== undefined;
   }
 
-  /** Lets everything go on, without failures, until nothing happens any more. */
+  /**
+   * Lets everything go on, without failures, until nothing happens any more. Workers that the scheduler has
+   * removed shut down, as real ones do. The scheduler no longer answers them, so they could ask forever.
+   */
   settle(): void {
     for (let round = 0; round < 10_000; round++) {
+      for (const address of this.workers.keys()) {
+        if (!this.scheduler.workers.has(address)) this.workers.delete(address);
+      }
       let moved = false;
       const links = 2 * (this.workers.size + this.clients.size);
       for (let link = 0; link < links; link++) {
