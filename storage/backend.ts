@@ -74,7 +74,9 @@ export class StorageError extends DistributedError {
 
 /** Returns a URL for messages: without user, password and query, which may be credentials. */
 export function displayUrl(url: string): string {
-  return url.replace(/^(https?:[^?#]*).*/is, "$1").replace(/^(\w+:\/\/)[^/]*@/, "$1");
+  return url.replace(/^(https?:[^?#]*).*/is, "$1")
+    .replace(/^(s3:\/\/)[^/]*:.*@/i, "$1") // a secret key of AWS can contain slashes
+    .replace(/^(\w+:\/\/)[^/]*@/, "$1");
 }
 
 /** Copies `chunks` into one new array. */

@@ -7,6 +7,7 @@
 import { messageOf } from "../../internal/errors.ts";
 import type { Storage } from "../../storage/storage.ts";
 import type { SkippedRow, Split } from "./format.ts";
+import { parseJson } from "./json.ts";
 import { BadFileError, type PlanRequest, type Reader } from "./reader.ts";
 import { blocksOf, type Sample, sampleText, type TextLayout } from "./text_file.ts";
 import { TextSplit } from "./text_split.ts";
@@ -45,8 +46,7 @@ export const ndjsonReader: Reader = {
         const line = (lines[index] as string).trim(); // also removes the BOM of a concatenated file
         if (line === "") continue;
         try {
-          const row: unknown = JSON.parse(line);
-          rows.push(hasLargeNumber(row) ? JSON.parse(line, keepDigits) : row);
+          rows.push(parseJson(line));
         } catch (error) {
           await text.badRow(text.line + index, `the line is not JSON (${messageOf(error)}).`);
         }
@@ -72,19 +72,4 @@ async function* linesOf(text: TextSplit, split: Split): AsyncGenerator<string[]>
     yield lines;
     text.line += lines.length;
   }
-}
-
-/** Whether `JSON.parse` may have rounded an integer in `value`. */
-function hasLargeNumber(value: unknown): boolean {
-  if (typeof value === "number") return Math.abs(value) > Number.MAX_SAFE_INTEGER;
-  if (typeof value !== "object") return false;
-  if (Array.isArray(value)) return value.some(hasLargeNumber);
-  for (const name in value) if (hasLargeNumber((value as Record<string, unknown>)[name])) return true;
-  return false;
-}
-
-/** A reviver that turns an integer beyond 2^53 into a `bigint`. */
-function keepDigits(_name: string, value: unknown, context?: { source?: string }): unknown {
-  const source = context?.source ?? "";
-  return !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value;
 }

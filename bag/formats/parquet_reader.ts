@@ -17,6 +17,7 @@ import { lz4DecompressInto } from "../../protocol/framing/lz4.ts";
 import { concatenate, type FileInfo, type Storage } from "../../storage/storage.ts";
 import { BadValue, locateColumns, parseType, rowTemplate } from "./columns.ts";
 import type { ColumnType } from "./format.ts";
+import { parseJson } from "./json.ts";
 import { BadFileError, describeFault, quoted, type Reader, SKIP_ADVICE } from "./reader.ts";
 
 const BATCH_ROWS = 2048;
@@ -36,6 +37,9 @@ const compressors: Compressors = {
     return output;
   },
 };
+
+/** The library's own parser of JSON columns would round large integers. */
+const parsers = { jsonFromBytes: (bytes?: Uint8Array) => bytes && parseJson(UTF8.decode(bytes).trim()) };
 
 /** The columns to read: their names in the rows and in the file, and their declared types. */
 type ParquetLayout = readonly { name: string; column: string; type: ColumnType | undefined }[];
@@ -77,7 +81,13 @@ export const parquetReader: Reader = {
     const template = rowTemplate(columns.map(({ name }) => name));
     const source = new ParquetFile(storage, file);
     const scan = await source.guard(() =>
-      parquetScan({ file: source, columns: columns.map(({ column }) => column), compressors, utf8: false })
+      parquetScan({
+        file: source,
+        columns: columns.map(({ column }) => column),
+        compressors,
+        parsers,
+        utf8: false,
+      })
     );
     for (const { rowStart, rowEnd } of scan.ranges) {
       if (rowStart < start || rowStart >= end) continue;

@@ -7,6 +7,7 @@
 import { type BasicType, ByteWriter, ParquetWriter, schemaFromColumnData } from "hyparquet-writer";
 import { parseType } from "./columns.ts";
 import type { Columns, WriteCsvOptions } from "./format.ts";
+import { parseJson, rawJSON } from "./json.ts";
 import { quoted } from "./reader.ts";
 import { BadRowError, type Batches, Table, toJson, typeName } from "./writer.ts";
 
@@ -103,6 +104,8 @@ function checked(value: unknown, { name, base, isNullable }: Column): unknown {
   if (value === null || value === undefined) {
     if (isNullable) return null;
   } else if (kindOf(value) === base) {
+    // The library would round a `bigint`, and ignore `toJSON`.
+    if (base === "json") return parseJson(toJson(value), rawJSON);
     const fits = typeof value === "bigint"
       ? BigInt.asIntN(64, value) === value
       : typeof value === "string"

@@ -33,6 +33,19 @@ Deno.test("writePart writes files that read back as the same rows", async () => 
   );
 });
 
+Deno.test("writePart keeps large integers and toJSON() in the JSON columns of Parquet", async () => {
+  using folder = new Folder();
+  const user = { id: 2n ** 60n + 1n, score: 0.5 };
+  const rows = [{ user, site: new URL("https://example.com/") }, { user: null, site: null }];
+  const { url = "" } = await writePart(sinkOf("parquet", folder.path), 0, [rows]);
+  assertEquals(await readRows("parquet", url), [{ user, site: "https://example.com/" }, rows[1]]);
+});
+
+Deno.test("writePart does not quote the credentials in a URL", async () => {
+  const write = () => writePart(sinkOf("csv", "s3://key:sec/ret@bucket/a"), 0, [[1]]);
+  await assertRejects(write, TypeError, "Cannot write s3://bucket/a/part-00000.csv");
+});
+
 Deno.test("writePart keeps text in CSV from becoming a formula, unless told not to", async () => {
   using folder = new Folder();
   const write = async (escapeFormulas?: boolean) => {

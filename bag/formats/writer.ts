@@ -5,6 +5,7 @@
  */
 
 import type { WriteCsvOptions } from "./format.ts";
+import { rawJSON } from "./json.ts";
 import { quoted } from "./reader.ts";
 
 /** Rows in batches, none of them empty. */
@@ -51,7 +52,6 @@ export class Table {
 
 /** Like `JSON.stringify`, but writes a `bigint` as its digits, and refuses what JSON would silently lose. */
 export function toJson(value: unknown): string {
-  const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
   return checkJson(value, 0)
     ? JSON.stringify(value, (_, part) => typeof part === "bigint" ? rawJSON(String(part)) : part)
     : JSON.stringify(value);

@@ -14,6 +14,8 @@ export const CACHE_FOLDER: Validator = {
   accepts: (value) =>
     typeof value === "string" &&
     /^(?:s3:\/\/[^/@:?#]+(?:\/|$)|file:\/\/|(?![a-z][a-z0-9+.-]+:\/).)/i.test(value),
+  fault: (value) =>
+    typeof value === "string" && /:\/\/.*[@?]/.test(value) ? "a URL with credentials or a query" : undefined,
 };
 
 /** Resolves a relative path against this program's working directory, because workers have their own. */

@@ -276,7 +276,8 @@ Deno.test("The option cache", async (t) => {
 
   await test("refuses what it can't do", async (f) => {
     for (const cache of ["", "https://example.com/cache", "s3://key:secret@bucket/a", true as never]) {
-      assertThrows(() => client.with({ cache }), TypeError, "cache");
+      const { message } = assertThrows(() => client.with({ cache }), TypeError, "cache");
+      assert(!message.includes("secret"), message);
     }
     assertThrows(() => delayed(step, { cache: f.folder }), TypeError, "can only be false");
     assertThrows(() => f.cached.python("math:sqrt")(4), TypeError, "not supported for a Python function");

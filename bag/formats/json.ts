@@ -1,0 +1,31 @@
+/**
+ * Parses JSON without rounding its integers, for NDJSON and for the JSON columns of Parquet.
+ *
+ * @module
+ */
+
+/** `JSON.rawJSON`: returns a value that `JSON.stringify` writes as `text`. */
+export const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+
+/**
+ * Like `JSON.parse`, but keeps the digits of integers beyond 2^53.
+ *
+ * @param fromDigits Makes the value of such an integer. Default: a `bigint`.
+ */
+export function parseJson(text: string, fromDigits: (digits: string) => unknown = BigInt): unknown {
+  const value: unknown = JSON.parse(text);
+  if (!hasLargeNumber(value)) return value;
+  return JSON.parse(text, (_name, part: unknown, context?: { source?: string }) => {
+    const source = context?.source ?? "";
+    return !Number.isSafeInteger(part) && /^-?\d+$/.test(source) ? fromDigits(source) : part;
+  });
+}
+
+/** Whether `JSON.parse` may have rounded an integer in `value`. */
+function hasLargeNumber(value: unknown): boolean {
+  if (typeof value === "number") return Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  if (typeof value !== "object") return false;
+  if (Array.isArray(value)) return value.some(hasLargeNumber);
+  for (const name in value) if (hasLargeNumber((value as Record<string, unknown>)[name])) return true;
+  return false;
+}
