@@ -201,9 +201,13 @@ function columnsOf(head: Head, { names, line, records }: Reading): CsvColumn[] {
       throw refusal(head, line, `the file has more than one column ${quoted(twice)}. ${advice}`);
     }
     // Files that spell the same header differently give rows with the first file's spelling.
-    const known = (firstLayout as CsvLayout | undefined)?.columns.map(({ name }) => name) ?? [];
+    const known = (firstLayout as CsvLayout | undefined)?.columns.flatMap(({ name }) => name || []) ?? [];
     const places = locateColumns(names, known);
-    const spelling = new Map(typeof places === "string" ? [] : places.map((index, i) => [index, known[i]]));
+    if (typeof places === "string") {
+      const advice = "Each file needs a header with the first file's columns. Pass columns to read fewer.";
+      throw refusal(head, line, `${places} ${advice}`);
+    }
+    const spelling = new Map(places.map((index, i) => [index, known[i]]));
     return named.map(([index, name]) => (
       { name: spelling.get(index) ?? name, index, type: "string", decimal: undefined }
     ));

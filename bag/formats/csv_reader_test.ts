@@ -189,3 +189,16 @@ Deno.test("readCsv spells the columns of all files as the first file does", asyn
     amount: "2",
   }]);
 });
+
+Deno.test("readCsv refuses a file that lacks a column of the first, as after split(1)", async () => {
+  using folder = new Folder();
+  folder.file("xaa", "city,amount\nOslo,1\n");
+  folder.file("xab", "Bern,2\nRome,3\n");
+  await assertRejects(
+    () => readRows("csv", folder.path),
+    BadFileError,
+    'xab, line 1: the file has no column "city"',
+  );
+  folder.file("xab", "City,Amount,note\nBern,2,new\n");
+  assertEquals((await readRows("csv", folder.path))[1], { city: "Bern", amount: "2", note: "new" });
+});
