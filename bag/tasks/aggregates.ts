@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isPromiseLike } from "../../internal/async/promise_like.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { described } from "../../internal/options/options.ts";
 import type { Aggregate, Batches } from "./pass.ts";
@@ -24,7 +25,7 @@ export async function aggregate(end: Aggregate, batches: Batches): Promise<unkno
       const { fold } = end;
       let total = copierOf(end.initial)();
       for await (const batch of batches) for (let i = 0; i < batch.length; i++) total = fold(total, batch[i]);
-      return total;
+      return checkTotal(total);
     }
     case "topK":
       return await topOf(batches, end);
@@ -41,6 +42,16 @@ export function mergeAggregates(end: Aggregate, results: readonly unknown[]): un
     case "topK":
       return highest((results as Scored[][]).flat(), end.count);
   }
+}
+
+/**
+ * Returns the final total of `fold` or `combine`.
+ *
+ * @throws {TypeError} If it is a promise: the function was then also given promises as totals.
+ */
+export function checkTotal(total: unknown): unknown {
+  if (!isPromiseLike(total)) return total;
+  throw wrongArgument("The functions fold and combine of a Bag must be synchronous: await in map() first");
 }
 
 /** Returns a function that returns a new copy of `value` at each call. */

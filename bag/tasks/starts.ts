@@ -5,6 +5,7 @@
  */
 
 import type { Split } from "../formats/format.ts";
+import { checkTotal } from "./aggregates.ts";
 import { KeyIndex } from "./keys.ts";
 import type { Batches, Partition, Piece, Start, UserFunction } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
@@ -22,7 +23,7 @@ export function startRows(start: Start, context: PassContext): Batches {
     }
     case "totals": {
       const { index, values } = mergeByKey(pieces, context, start.combine);
-      return inBatches(values.map((total, number) => [index.keys[number], total]));
+      return inBatches(values.map((total, number) => [index.keys[number], checkTotal(total)]));
     }
     case "firsts":
       return inBatches(mergeByKey(pieces, context, (first) => first).values);

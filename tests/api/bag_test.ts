@@ -223,6 +223,11 @@ test("Bag names the cause of wrong arguments and of wrong results of functions",
   assertThrows(() => bag.groupBy((x) => x, { partition: 1 } as never), TypeError, "partition");
   await assertRejects(() => bag.groupBy((x) => new Set([x])).count(), TypeError, "type Set can't be a key");
   await assertRejects(() => bag.groupBy((x) => Promise.resolve(x)).count(), TypeError, "synchronous");
+  const add = (a: number, b: number) => a + b;
+  const addLater = ((a: number, b: number) => Promise.resolve(a + b)) as never;
+  await assertRejects(() => bag.repartition(1).reduce(addLater, 0, add), TypeError, "synchronous");
+  const totals = bag.reduceBy(() => 0, add, 0, addLater).map(([, total]) => `${total}`);
+  await assertRejects(() => totals.toArray(), TypeError, "synchronous");
   await assertRejects(() => bag.flatMap((x) => `${x}`).count(), TypeError, "type string");
   await assertRejects(() => bag.topK(1, () => NaN), TypeError, "NaN");
   const kept = await bag.persist();
