@@ -8,13 +8,12 @@ import type { Future } from "../client/futures/future.ts";
 import { type Delayed, delayed, isDelayed } from "../client/submit/delayed.ts";
 import { delayedIn } from "../client/submit/graph.ts";
 import { replaceHandles } from "../client/submit/nested_futures.ts";
-import { wrongArgument } from "../internal/errors.ts";
-import { absoluteUrl, displayUrl, joinUrl } from "../storage/storage.ts";
 import type { Part, Sink } from "./formats/format.ts";
 import type { Job } from "./job.ts";
 import { type LaterPiece, NOT_STORED, passes, passFunction, type Stage } from "./stages.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { Output, Partition, Piece } from "./tasks/pass.ts";
+import { toBytes } from "./tasks/pieces.ts";
 
 /** What a Bag has written. */
 export interface Written {
@@ -82,15 +81,10 @@ function writeTasks(job: Job, stage: Stage, sink: Sink): Delayed<Output<Part>>[]
 
 /** Writes a part for each partition, and then deletes the other parts in the folder. */
 export async function writeParts(job: Job, stage: Stage, sink: Sink): Promise<Written> {
-  const prefix = joinUrl(absoluteUrl(sink.folder), "part-");
-  const input = job.splits.values().find(({ file }) => file.url.startsWith(prefix));
-  if (input !== undefined) {
-    throw wrongArgument(
-      `Cannot write to ${displayUrl(sink.folder)}: that would replace ${displayUrl(input.file.url)}, which ` +
-        "this Bag reads. Write to another folder",
-    );
-  }
   const options = { pure: false };
+  // A worker checks the folder, because its links and working directory may differ from the client's.
+  const inputs = toBytes([...new Set(job.splits.values().map(({ file }) => file.url))], "inputs");
+  await job.runQuietly(taskFunction("checkFolder", { name: "checkFolder", shared: sink, options })(inputs));
   const outputs = await job.run(writeTasks(job, stage, sink));
   const parts = outputs.map((output) => job.valueOf(output));
   await job.runQuietly(taskFunction("cleanFolder", { name: "removeOldParts", shared: sink, options })(parts));

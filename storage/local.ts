@@ -5,7 +5,7 @@
  */
 
 import type { Stats } from "node:fs";
-import { mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { mkdir, open, readdir, realpath, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type Backend, FileChangedError, type FileInfo } from "./backend.ts";
 
@@ -73,6 +73,11 @@ export const local: Backend = {
 
   remove: (path) => rm(path, { force: true }),
 };
+
+/** Follows the symbolic links in an absolute path. A path that does not exist stays as it is. */
+export async function realPath(path: string): Promise<string> {
+  return await unlessMissing(realpath(path)) ?? path;
+}
 
 function infoOf(path: string, stats: Stats): FileInfo {
   return { url: path, size: stats.size, version: String(stats.mtimeMs) };

@@ -15,7 +15,7 @@ import {
   type FileInfo,
   type StorageOptions,
 } from "./backend.ts";
-import { local } from "./local.ts";
+import { local, realPath } from "./local.ts";
 
 export { concatenate, displayUrl, FileChangedError, StorageError } from "./backend.ts";
 export type { Chunks, FileInfo, S3Options, StorageOptions } from "./backend.ts";
@@ -29,6 +29,12 @@ export function schemeOf(location: string): string | undefined {
 export function absoluteUrl(location: string): string {
   const scheme = schemeOf(location);
   return scheme === undefined ? resolve(location) : scheme === "file" ? fileURLToPath(location) : location;
+}
+
+/** Like {@linkcode absoluteUrl}, but also follows symbolic links. */
+export async function realUrl(location: string): Promise<string> {
+  const url = absoluteUrl(location);
+  return schemeOf(url) === undefined ? await realPath(url) : url;
 }
 
 /** Returns the path or URL of `name` in `folder`. */

@@ -5,7 +5,7 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { absoluteUrl, displayUrl, joinUrl, Storage } from "../../storage/storage.ts";
+import { absoluteUrl, displayUrl, joinUrl, realUrl, Storage } from "../../storage/storage.ts";
 import { compress } from "./compression.ts";
 import type { Part, Sink } from "./format.ts";
 import { BadRowError, type Encoder } from "./writer.ts";
@@ -56,6 +56,22 @@ export async function writePart(
     throw wrongArgument(`Cannot write ${displayUrl(url)}: ${error.message}`, { cause: error });
   } finally {
     await filled.return();
+  }
+}
+
+/**
+ * Checks that writing to a folder replaces or deletes none of the files `inputs`.
+ *
+ * @throws {TypeError} If one of them is a part in that folder, also through a symbolic link.
+ */
+export async function refuseOwnInputs(folder: string, inputs: readonly string[]): Promise<void> {
+  const [given, real] = [joinUrl(absoluteUrl(folder), "part-"), joinUrl(await realUrl(folder), "part-")];
+  for (const url of inputs) {
+    if (!url.startsWith(given) && !(await realUrl(url)).startsWith(real)) continue;
+    throw wrongArgument(
+      `Cannot write to ${displayUrl(folder)}: that would replace ${displayUrl(url)}, which this Bag reads. ` +
+        "Write to another folder",
+    );
   }
 }
 

@@ -18,8 +18,8 @@ export type Batches = AsyncIterable<unknown[]> | Iterable<unknown[]>;
 export type Piece = Uint8Array;
 
 /**
- * A source or split, serialized by `toBytes`. Workers log the arguments of failed tasks, but not bytes, and
- * a URL may have a token in its query.
+ * A source, split or list of URLs, serialized by `toBytes`. Workers log the arguments of failed tasks, but
+ * not bytes, and a URL may have a token in its query.
  */
 export type Hidden = Uint8Array;
 

@@ -43,6 +43,12 @@ export function merge(end: Aggregate, outputs: readonly Output[]): Output {
   };
 }
 
+/** Refuses a folder whose parts are among the job's input files. */
+export async function checkFolder(sink: Sink, inputs: Hidden): Promise<void> {
+  const { refuseOwnInputs } = await import("../formats/write.ts");
+  await refuseOwnInputs(sink.folder, fromBytes(inputs) as string[]);
+}
+
 /** Deletes the parts that an earlier job left in a folder. */
 export async function cleanFolder(sink: Sink, parts: readonly Part[]): Promise<void> {
   const { removeOtherParts } = await import("../formats/write.ts");

@@ -26,7 +26,10 @@ Deno.test("A Bag reads back the parts that it has written, and replaces only tho
   const written = await from(client, rows, { partitions: 2 }).writeCsv(`${folder}/csv`, { delimiter: ";" });
   assertEquals([written.rows, written.files.length], [500, 2]);
   const again = readCsv(client, `${folder}/csv`, { columns });
-  for (const same of [`${folder}/csv`, relative(".", `${folder}/csv`)]) {
+  await Deno.symlink(`${folder}/csv`, `${folder}/link`);
+  const linked = readCsv(client, `${folder}/link`);
+  await assertRejects(() => linked.writeCsv(`${folder}/csv`), TypeError, "which this Bag reads");
+  for (const same of [`${folder}/csv/`, relative(".", `${folder}/csv`), `${folder}/link`]) {
     await assertRejects(() => again.writeCsv(same), TypeError, "which this Bag reads");
   }
   await again.writeParquet(`${folder}/parquet`);
