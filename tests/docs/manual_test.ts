@@ -10,7 +10,12 @@ const pages = await Promise.all(MANUAL_PAGES.map(async (name) => ({ name, text: 
 
 Deno.test("The manual's self-contained programs print the documented output", async (t) => {
   const programsOf = (page: string) => blocksOf(page).filter(isSelfContained).map(({ text }) => text);
-  const ran = await runExamples(pages.flatMap(({ text }) => programsOf(text)));
+  const all = pages.flatMap(({ text }) => programsOf(text));
+  const writes = (program: string) => program.includes("Deno.makeTemp");
+  const ran = new Map([
+    ...await runExamples(all.filter((program) => !writes(program))),
+    ...await runExamples(all.filter(writes), ["--allow-write"]),
+  ]);
   for (const { name, text } of pages) {
     for (const [i, program] of programsOf(text).entries()) {
       await t.step(`${name}, program ${i + 1}`, () => {
