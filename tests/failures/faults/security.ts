@@ -165,7 +165,7 @@ export const SECURITY: Faults = {
       ],
       [
         "tests/cli/create_test.ts",
-        "security/create prints a configuration that works unchanged, with a role for each certificate",
+        "security/create writes a self-contained configuration file for each role, with a role for each certificate",
       ],
       [
         "internal/escape_for_display_test.ts",

@@ -6,7 +6,7 @@ export const USE: Faults = {
     what: "How to run programs from a clone was not documented, and the narrow permissions failed there.",
     tests: [[
       "tests/jsr_test.ts",
-      "The documented command for a git clone runs a program in another folder, and reads only the paths that it allows",
+      "README.md's links to a clone keep the project's own imports, and need to read only both folders",
     ]],
   },
   U2: {
