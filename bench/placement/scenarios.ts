@@ -155,6 +155,17 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       job.compute(blocks.map((block) => job.task("f", 0.5, KB, [block])));
     },
   },
+  "rounds over blocks on one worker": {
+    workers: 4,
+    threads: 1,
+    run(job): void {
+      const workers = [...job.cluster.workers.keys().take(1)];
+      const blocks = job.compute(times(4, () => job.task("load", 0.001, 2 * MB)), { workers });
+      for (let round = 0; round < 20; round++) {
+        job.release(job.compute(blocks.map((block) => job.task("scan", 0.1, KB, [block]))));
+      }
+    },
+  },
   "stragglers": {
     workers: 8,
     threads: 1,

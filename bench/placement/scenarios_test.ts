@@ -10,6 +10,7 @@ const LIMITS: readonly (readonly [scenario: string, figure: keyof Outcome, most:
   ["pairs of blocks", "bytesMoved", 50e6], // half of all pairs would be 100 MB
   ["fold", "peakBytes", 12e6], // of 200 MB
   ["inputs on one worker", "makespan", 5], // that worker alone takes 16 s
+  ["rounds over blocks on one worker", "makespan", 3.5], // that worker alone takes 8 s
   ["resources", "makespan", 5.5], // the GPUs of one worker take at least 8 s
   ["urgent behind stragglers", "makespan", 6], // the stragglers take a minute
 ];

@@ -19,10 +19,11 @@ export const MANY_WORKERS = 20;
 /** A wait of this number of seconds is worth avoiding, even if that takes large transfers. */
 export const LONG_WAIT_SECONDS = 0.5;
 /**
- * A move must gain this multiple of its transfer cost. The factor is high, because a transfer also takes CPU
- * time and memory on two workers, and delays other transfers.
+ * A move must gain this multiple of its transfer cost, if the transfer takes as long as the task. The factor
+ * is high, because a transfer may be slower than estimated, takes CPU time and memory on two workers, and
+ * delays other transfers.
  */
-const GAIN_PER_COST = 20;
+const GAIN_PER_COST = 15;
 /** Tasks that take fewer seconds than this run about as fast as the scheduler can distribute them. */
 const TINY_SECONDS = 0.0002;
 
@@ -103,14 +104,16 @@ export function clearlyEarlier(
 /**
  * Returns the seconds by which a task must start earlier on `ws` to be moved there. As in Dask, that is at
  * least half of its duration: a task that is moved for less would soon be moved back. The gain must also
- * justify the transfer, which a long wait always does if the new worker is idle.
+ * justify the transfer, which a long wait always does if the new worker is idle. The factor on the transfer
+ * is proportional to its ratio to the duration, so tasks that mostly compute move, and those that would
+ * mostly transfer stay.
  */
 function minimumGain(m: SchedulerMachine, ts: TaskState, ws: WorkerState, plan: Plan): number {
   const most = ws.pool.idle.has(ws) ? LONG_WAIT_SECONDS : Infinity;
-  return Math.max(
-    ts.group.prefix.duration / 2,
-    Math.min(GAIN_PER_COST * transferCost(m, ts, ws, plan), most),
-  );
+  const { duration } = ts.group.prefix;
+  const cost = transferCost(m, ts, ws, plan);
+  const factor = GAIN_PER_COST * cost / Math.max(duration, 1e-6);
+  return Math.max(duration / 2, Math.min(factor * cost, most));
 }
 
 /**
