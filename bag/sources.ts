@@ -38,6 +38,14 @@ const DEFAULT_PARTITIONS_MAX = 32;
  * Returns a Bag of copies of `items`. They travel through the scheduler with each job, so read large data
  * from files instead.
  *
+ * ```ts
+ * import { Client } from "jsr:@dask/distributed";
+ * import { from } from "jsr:@dask/distributed/bag";
+ *
+ * await using client = await Client.connect();
+ * console.log(await from(client, [1, 2, 3]).map((x) => x * x).toArray()); // [ 1, 4, 9 ]
+ * ```
+ *
  * @param client A client, or the result of `client.with(options)`.
  * @throws {SerializationError} If an item can't be serialized.
  */
@@ -53,12 +61,40 @@ export function from<T>(client: Submitter, items: Iterable<T>, options: FromOpti
   return newBag(submitter, () => stage);
 }
 
-/** Returns a Bag of the lines of text files, without their line breaks. */
+/**
+ * Returns a Bag of the lines of text files, without their line breaks.
+ *
+ * ```ts
+ * // needs --allow-write
+ * import { Client } from "jsr:@dask/distributed";
+ * import { readText } from "jsr:@dask/distributed/bag";
+ *
+ * await using client = await Client.connect();
+ * const path = await Deno.makeTempFile();
+ * await Deno.writeTextFile(path, "one\ntwo\n");
+ * console.log(await readText(client, path).toArray()); // [ "one", "two" ]
+ * await Deno.remove(path);
+ * ```
+ */
 export function readText(client: Submitter, paths: Paths, options: ReadTextOptions = {}): Bag<string> {
   return read("readText", client, sourceOf("text", paths, options));
 }
 
-/** Returns a Bag of the values in files with one JSON value per line. `T` is not checked against them. */
+/**
+ * Returns a Bag of the values in files with one JSON value per line. `T` is not checked against them.
+ *
+ * ```ts
+ * // needs --allow-write
+ * import { Client } from "jsr:@dask/distributed";
+ * import { readNdjson } from "jsr:@dask/distributed/bag";
+ *
+ * await using client = await Client.connect();
+ * const path = await Deno.makeTempFile();
+ * await Deno.writeTextFile(path, '{"id": 1}\n{"id": 2}\n');
+ * console.log(await readNdjson<{ id: number }>(client, path).map((row) => row.id).toArray()); // [ 1, 2 ]
+ * await Deno.remove(path);
+ * ```
+ */
 export function readNdjson<T = unknown>(
   client: Submitter,
   paths: Paths,
@@ -67,7 +103,22 @@ export function readNdjson<T = unknown>(
   return read("readNdjson", client, sourceOf("ndjson", paths, options));
 }
 
-/** Returns a Bag of the records of CSV files, with the named columns in their types. */
+/**
+ * Returns a Bag of the records of CSV files, with the named columns in their types.
+ *
+ * ```ts
+ * // needs --allow-write
+ * import { Client } from "jsr:@dask/distributed";
+ * import { readCsv } from "jsr:@dask/distributed/bag";
+ *
+ * await using client = await Client.connect();
+ * const path = await Deno.makeTempFile();
+ * await Deno.writeTextFile(path, "city,amount\nOslo,3\n");
+ * const sales = readCsv(client, path, { columns: { amount: "number" } });
+ * console.log(await sales.toArray()); // [ { amount: 3 } ]
+ * await Deno.remove(path);
+ * ```
+ */
 export function readCsv<const C extends Columns>(
   client: Submitter,
   paths: Paths,
@@ -83,7 +134,22 @@ export function readCsv(client: Submitter, paths: Paths, options: ReadCsvOptions
   return read("readCsv", client, sourceOf("csv", paths, options));
 }
 
-/** Returns a Bag of the rows of Parquet files. Only the named columns are read. */
+/**
+ * Returns a Bag of the rows of Parquet files. Only the named columns are read.
+ *
+ * ```ts
+ * // needs --allow-write
+ * import { Client } from "jsr:@dask/distributed";
+ * import { from, readParquet } from "jsr:@dask/distributed/bag";
+ *
+ * await using client = await Client.connect();
+ * const folder = await Deno.makeTempDir();
+ * await from(client, [{ city: "Oslo", amount: 3 }]).writeParquet(folder);
+ * const sales = readParquet(client, folder, { columns: { city: "string" } });
+ * console.log(await sales.toArray()); // [ { city: "Oslo" } ]
+ * await Deno.remove(folder, { recursive: true });
+ * ```
+ */
 export function readParquet<const C extends Columns>(
   client: Submitter,
   paths: Paths,
