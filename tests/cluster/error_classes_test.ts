@@ -13,6 +13,8 @@ const EXPORTED: Readonly<Record<string, unknown>> = { ...api, ...security, ...te
 /** Classes that no call of a program throws, as `file` or `file class`, by the reason. */
 const INSIDE: Readonly<Record<string, readonly string[]>> = {
   "is caught, and at most the cause of an exported one": [
+    "bag/formats/compression.ts DecompressionError",
+    "bag/formats/writer.ts BadRowError",
     "client/session/reconnect.ts Unanswered",
     "comm/core/handshake.ts HandshakeError",
     "comm/core/handshake.ts SpeaksTlsError",
@@ -20,17 +22,21 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "comm/core/tcp_probe.ts NotAskedError",
     "comm/core/retry.ts NoAnswer",
     "comm/core/scheduler_discovery.ts Moved",
+    "runtime/cache/entry_format.ts DamagedEntryError",
     "runtime/config/python_literal.ts NoLiteral",
     "protocol/framing/frames.ts FrameError",
     "protocol/msgpack/error.ts MsgpackError",
     "security/x509/strict_der.ts Fault",
+    "storage/requests.ts TransientError",
     "worker/worker_server.ts Restarted",
   ],
   "becomes an exit code or a status of HTTP": ["cli/flags.ts UsageError", "comm/http/http1.ts BadRequest"],
   "is sent, and arrives as a TaskError or an RpcError": [
+    "bag/formats/reader.ts BadFileError",
     "runtime/plugins/plugin_set.ts RemovedEarly",
     "scheduler/state/model/errors.ts",
     "scheduler/state/model/extension_requests.ts RequestError",
+    "storage/backend.ts",
     "worker/executor/guest/functions/load_error.ts FunctionLoadError",
     "worker/executor/processes/permission_error.ts",
     "worker/executor/processes/process_executor.ts",

@@ -59,6 +59,7 @@ Deno.test("In-memory keys are not in the scheduler file, and no role writes any 
     Object.assign(Deno, { open, openSync, writeFile, writeTextFile });
     await Deno.remove(folder, { recursive: true });
   }
-  const others = written.filter((path) => !path.includes("/probe-")); // empty: it tells who owns a folder
+  // A probe is empty, and tells who owns a folder. Opening /dev/null checks for free file descriptors.
+  const others = written.filter((path) => !path.includes("/probe-") && path !== "/dev/null");
   assert(others.length > 0 && others.every((path) => path.startsWith(folder)), others.join());
 });

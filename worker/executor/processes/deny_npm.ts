@@ -20,7 +20,10 @@ const PARSER = "npm:acorn@8.19.0";
  */
 const YAML_OF_STAND_IN = "npm:js-yaml@4.1.0";
 
-/** The specifiers of this package's dependencies. In a checkout, only its `deno.json` resolves them. */
+/**
+ * The specifiers of this package's dependencies, except the libraries for file formats and S3. In a checkout,
+ * only its `deno.json` resolves them.
+ */
 export const DEPENDENCIES: readonly string[] = [
   PARSER,
   "acorn",

@@ -2,10 +2,11 @@ import { assertEquals } from "@std/assert";
 import { publishedFiles, readManifest, root } from "../../../tools/package.ts";
 import { DEPENDENCIES } from "./deny_npm.ts";
 
-Deno.test("DEPENDENCIES lists every specifier that this package imports, and the published form of npm ones", async () => {
+Deno.test("DEPENDENCIES lists every specifier that roles and clients import, and the published form of npm ones", async () => {
   const manifest = await readManifest();
   const names = new Set<string>();
   for (const path of (await publishedFiles(manifest)).filter((path) => path.endsWith(".ts"))) {
+    if (/^(?:bag|storage)\//.test(path)) continue; // their libraries need npm, as docs/files.md says
     const text = await Deno.readTextFile(new URL(path, root));
     for (const [, name = ""] of text.matchAll(/^(?:import .*|\}) from "(?!\.|node:)(.*)";/gm)) {
       names.add(name).add(manifest.imports[name] ?? name);

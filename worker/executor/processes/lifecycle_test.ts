@@ -51,7 +51,8 @@ Deno.test("ProcessExecutor's processes end with a worker that is killed, also in
 Deno.test("ProcessExecutor runs from a remote URL, with the permissions that it names", async () => {
   await using server = Deno.serve({ port: 0, hostname: "127.0.0.1", onListen: () => {} }, async (request) => {
     const source = await Deno.readTextFile(new URL(`.${new URL(request.url).pathname}`, `${root}/`));
-    return new Response(source, { headers: { "content-type": "application/typescript" } });
+    const type = request.url.endsWith(".json") ? "application/json" : "application/typescript";
+    return new Response(source, { headers: { "content-type": type } });
   });
   const host = `127.0.0.1:${server.addr.port}`;
   const cache = await Deno.makeTempDir();
