@@ -69,17 +69,19 @@ export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void 
 
 /**
  * Sends a client all keys that it wants, grouped by status. Reports sent on its old connection may have been
- * lost.
+ * lost. The client cancels every key that is not listed, so keys that have no task yet are listed too.
  */
 function sendWantedKeys(m: SchedulerMachine, cs: ClientState): void {
   assert(cs.reconnectDeadline === null, "Cannot resynchronize a disconnected client");
-  const byStatus = Map.groupBy(cs.wantsWhat, statusOf);
-  for (const [status, tasks] of byStatus) {
-    for (let i = 0; i < tasks.length; i += KEYS_PER_BATCH) {
-      const keys = tasks.slice(i, i + KEYS_PER_BATCH).map(({ key }) => key);
-      m.outbox.sendToClient(cs, { op: "still-wanted", status, keys });
+  const send = (status: StillWanted["status"], keys: readonly Key[]) => {
+    for (let i = 0; i < keys.length; i += KEYS_PER_BATCH) {
+      m.outbox.sendToClient(cs, { op: "still-wanted", status, keys: keys.slice(i, i + KEYS_PER_BATCH) });
     }
+  };
+  for (const [status, tasks] of Map.groupBy(cs.wantsWhat, statusOf)) {
+    send(status, tasks.map(({ key }) => key));
   }
+  send("pending", m.promised.wantedBy(cs));
   m.outbox.sendToClient(cs, { op: "resumed" });
 }
 

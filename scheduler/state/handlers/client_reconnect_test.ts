@@ -69,6 +69,22 @@ Deno.test("A reconnected client gets the status of exactly the keys that it want
   assertEquals(carol.state.hasClient(CAROL), true);
 });
 
+Deno.test("A reconnected client keeps the keys of a Python graph that still waits for a worker", () => {
+  const carol = new Carol();
+  const waiting = ["shared", "submitted", "other"] as Key[];
+  carol.state.handle([{ op: "graphs-wait", client: ALICE, count: 1, keys: waiting }], carol.now++);
+  carol.client(CAROL, { op: "client-desires-keys", keys: ["shared", "submitted"] as Key[], number: 1 });
+  carol.submit(2, "submitted");
+  carol.finish("submitted");
+  carol.leave();
+  assertEquals(carol.back(), 2);
+  assertEquals(carol.told(), [
+    { op: "still-wanted", status: "finished", keys: ["submitted"] as Key[] },
+    { op: "still-wanted", status: "pending", keys: ["shared"] as Key[] },
+    { op: "resumed" },
+  ]);
+});
+
 Deno.test("Resuming a session needs its secret and certificate, and the refusal does not say which is wrong", () => {
   const carol = new Carol();
   carol.submit(1, "x");

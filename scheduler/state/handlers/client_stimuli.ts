@@ -95,7 +95,7 @@ export function releaseKeys(m: SchedulerMachine, cs: ClientState, keys: readonly
   for (const key of keys) {
     const ts = m.find(key, cs.wantsWhat.first);
     if (ts !== undefined && ts.whoWants.has(cs)) releaseTask(m, cs, ts);
-    else if (ts === undefined) m.promised.release(key, cs);
+    else m.promised.release(key, cs);
   }
 }
 
@@ -163,6 +163,7 @@ function areAlike(left: CancelKeys, right: CancelKeys): boolean {
 export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: CancelKeys): Afterwards {
   const { keys: { length: count }, force = false } = message;
   m.extensions.logEvent(m, [cs.id], { action: "cancel", count, force });
+  for (const key of message.keys) m.promised.release(key, cs);
   const cancelled = new Map<ClientState, Map<TaskState | undefined, Key[]>>();
   const named = new Set(message.keys.flatMap((key) => m.tasks.get(key) ?? []));
   for (const [ts, input] of withInputs(named)) {

@@ -55,6 +55,7 @@ export function wantTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): v
   assert(!cs.hasLeft, "A removed client wants a task");
   ts.addWanter(cs);
   cs.wantsWhat.add(ts);
+  m.promised.release(ts.key, cs); // or the client would want the task again when a waiting graph arrives
   m.suspended.touch(ts);
 }
 

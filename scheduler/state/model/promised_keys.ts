@@ -12,7 +12,7 @@ import type { ClientState } from "./client_state.ts";
 interface Promised {
   /** Clients whose waiting graphs have this key. */
   readonly submitters: Set<ClientState>;
-  /** Clients and pseudo-clients that want the task once it exists. */
+  /** Clients and pseudo-clients that want the task once it exists. None of them is in its `whoWants`. */
   readonly wanters: Set<ClientState>;
 }
 
@@ -42,9 +42,16 @@ export class PromisedKeys {
     return this.#byKey.get(key)?.wanters.add(cs) !== undefined;
   }
 
-  /** Records that a client no longer wants a key. */
-  release(key: Key, cs: ClientState): void {
-    this.#byKey.get(key)?.wanters.delete(cs);
+  /** Records that a client no longer waits for a key. */
+  release(key: Key, cs: ClientState): void { // hot: per task
+    if (this.#byKey.size > 0) this.#byKey.get(key)?.wanters.delete(cs);
+  }
+
+  /** Returns the keys that a client waits for. */
+  wantedBy(cs: ClientState): Key[] {
+    const keys: Key[] = [];
+    for (const [key, { wanters }] of this.#byKey) if (wanters.has(cs)) keys.push(key);
+    return keys;
   }
 
   /** Removes a key whose graph has arrived or failed. Returns the remaining clients that want it. */

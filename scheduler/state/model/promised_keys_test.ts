@@ -1,8 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { PythonGraph } from "../../../protocol/messages/types/python_graph.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, ALICE, B, BOB, keys } from "../../../tests/support/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
 const GRAPH: PythonGraph = {
   op: "python-graph",
@@ -43,6 +44,35 @@ Deno.test("Shared Futures of a waiting graph fail if the graph fails, and are ca
   const dropped = shared();
   dropped.handle({ op: "remove-client", client: ALICE });
   assertEquals(reportsToBob(dropped), ["cancelled-keys"]);
+});
+
+const RELEASE = { op: "client-releases-keys", keys: keys("x") } as const;
+const CANCEL = { op: "cancel-keys", keys: keys("x"), force: false, reason: "by Bob", msg: null } as const;
+
+for (
+  const [what, messages] of [
+    ["releases it", [RELEASE]],
+    ["cancels it", [CANCEL]],
+    ["submits and releases it", [updateGraph([["x"]]), RELEASE]],
+    ["submits and cancels it", [updateGraph([["x"]]), CANCEL]],
+  ] as const
+) {
+  Deno.test(`A client does not get the task of a waiting graph if it ${what} first`, () => {
+    const fixture = shared();
+    fixture.handle({ op: "client-messages", client: BOB, messages });
+    fixture.handle({ op: "client-messages", client: ALICE, messages: [GRAPH] });
+    assertEquals(fixture.wanters("x").sort(), [ALICE, "variable-v"]);
+  });
+}
+
+Deno.test("A client can release a key of a waiting graph after another client has created its task", () => {
+  const fixture = shared();
+  const carol = "carol" as ClientId;
+  fixture.handle({ op: "add-client", ask: 1000, client: carol });
+  fixture.handle({ op: "client-messages", client: carol, messages: [updateGraph([["x"]])] });
+  fixture.handle({ op: "client-messages", client: BOB, messages: [RELEASE] });
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [GRAPH] });
+  assertEquals(fixture.wanters("x").sort(), [ALICE, carol, "variable-v"]);
 });
 
 Deno.test("adaptive_target counts the keys of graphs that wait for the first worker, as Dask counts tasks", () => {
