@@ -80,7 +80,7 @@ export class ResultFetcher {
   /**
    * Adds the results of finished tasks to `fetched`. Returns the tasks whose results could not be fetched.
    *
-   * @param ahead The prefetch window of the calling stream, which is told the sizes of the results.
+   * @param ahead The prefetch window of the calling stream. It receives the sizes of the results.
    */
   async fetch(
     states: readonly KeyState[],
