@@ -33,7 +33,7 @@ const MAX_DEPTH = 8;
 export function removedNames(before: Entries, after: Entries): string[] {
   const program = ts.createProgram([...before.values(), ...after.values()], {
     allowImportingTsExtensions: true,
-    lib: ["lib.esnext.d.ts"],
+    lib: ["lib.esnext.d.ts", "lib.webworker.d.ts"], // a type that contains an unknown `URL` would be `any`
     module: ts.ModuleKind.ESNext,
     moduleResolution: ts.ModuleResolutionKind.Bundler,
     noEmit: true,

@@ -225,7 +225,8 @@ Deno.test("A bundler does not need to rename the identifiers that workers recogn
     `import { Client, currentTask, Reschedule, workerClient } from "@dask/distributed";
     console.log(Client, [currentTask, Reschedule, workerClient]);`,
   );
-  assertStringIncludes(stdout.slice(-200), "[currentTask, Reschedule, workerClient]", stderr);
+  const [lastCall = ""] = stdout.match(/^console\.log\(Client.*/m) ?? [];
+  assertStringIncludes(lastCall, "[currentTask, Reschedule, workerClient]", stderr);
 });
 
 Deno.test("On Node, TCP keep-alive does not close a connection before its timeout", async () => {
