@@ -80,5 +80,5 @@ if (import.meta.main) {
   }
   for (const failure of failures) printLine(failure); // repeated, because CI shows the last lines
   printLine(`\n${closingLine(counts)}`);
-  Deno.exitCode = counts.failed === 0 ? 0 : 1;
+  if (counts.failed > 0) Deno.exit(1); // the roles of a failed run are not closed, and keep the process alive
 }

@@ -69,5 +69,5 @@ try {
   printLine(error.message);
   const { cause } = error;
   if (cause instanceof Error && !(cause instanceof SimulationFailure)) printLine(cause.stack ?? "");
-  Deno.exitCode = 1;
+  Deno.exit(1); // the roles of a failed run are not closed, and keep the process alive
 }
