@@ -166,7 +166,8 @@ export class SchedulerShell {
         otherReader: (tried, names) => state.otherReader(tried, names),
       }),
       deliver: driver.onClientMessages,
-      onWait: (client, count, keys) => driver.handle([{ op: "graphs-wait", client, count, keys }]),
+      onWait: (client, count, keys, cancelled) =>
+        driver.handle([{ op: "graphs-wait", client, count, keys, cancelled }]),
       onMaking: (worker, isMaking) => driver.handle([{ op: "making-graphs", worker, isMaking }]),
       noWorkersTimeout: settings.state.noWorkersTimeout ?? Infinity,
       clock,

@@ -14,7 +14,7 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import { StringSet } from "../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import { pickleError } from "../../protocol/values/errors/remote_error.ts";
 import { NoWorkerError } from "../state/model/errors.ts";
 import type { ClientMessage } from "../state/model/stimulus.ts";
@@ -48,10 +48,10 @@ export interface GraphQueueHost {
   /** Passes messages on to the state machine. */
   deliver(client: ClientId, messages: readonly ClientMessage[]): void;
   /**
-   * Reports how many of a client's graphs wait for a Python worker, and the keys of those that are new;
-   * called with 0 when the wait ends.
+   * Reports how many of a client's graphs wait for a Python worker, the keys of those that are new, and the
+   * keys that the client has cancelled since. Called with 0 when the wait ends.
    */
-  onWait(client: ClientId, graphs: number, keys: readonly Key[]): void;
+  onWait(client: ClientId, graphs: number, keys: readonly Key[], cancelled: readonly Key[]): void;
   /** Called when a worker starts materializing graphs, and when it has none left. */
   onMaking(worker: Address, isMaking: boolean): void;
   /** Seconds that a graph waits for a worker before it fails (`no-workers-timeout`); can be `Infinity`. */
@@ -318,7 +318,7 @@ export class GraphQueue {
     mailbox.messages = this.#announce(client, mailbox, mailbox.messages);
     const timedOut = await this.#waitForWorker(this.#host.noWorkersTimeout, signal);
     mailbox.stranded = 0;
-    this.#host.onWait(client, 0, []);
+    this.#host.onWait(client, 0, [], []);
     return timedOut;
   }
 
@@ -331,9 +331,11 @@ export class GraphQueue {
     mailbox: Mailbox,
     messages: readonly ClientStreamMessage[],
   ): ClientStreamMessage[] {
-    const graphs = messages.filter(isPickled);
-    mailbox.stranded += graphs.length;
-    if (graphs.length > 0) this.#host.onWait(client, mailbox.stranded, graphs.flatMap(({ keys }) => keys));
+    mailbox.stranded += messages.filter(isPickled).length;
+    const { submitted, cancelled } = latestRequests(messages);
+    if (mailbox.stranded > 0 && messages.some(({ op }) => op === "pickled-graph" || op === "cancel-keys")) {
+      this.#host.onWait(client, mailbox.stranded, submitted, cancelled);
+    }
     const flushes = messages.filter((message) => message.op === "publish_flush_batched_send");
     if (flushes.length > 0) this.#host.deliver(client, flushes);
     return messages.filter(({ op }) => op !== "publish_flush_batched_send");
@@ -368,6 +370,18 @@ export class GraphQueue {
 
 function isPickled(message: ClientStreamMessage): message is PickledGraph {
   return message.op === "pickled-graph";
+}
+
+/** Sorts the keys of graphs and cancellations by the last of these messages that names them. */
+function latestRequests(messages: readonly ClientStreamMessage[]): { submitted: Key[]; cancelled: Key[] } {
+  const isSubmitted = new StringMap<Key, boolean>();
+  for (const message of messages) {
+    if (!isPickled(message) && message.op !== "cancel-keys") continue;
+    for (const key of message.keys) isSubmitted.set(key, isPickled(message));
+  }
+  const [submitted, cancelled]: [Key[], Key[]] = [[], []];
+  for (const [key, isWanted] of isSubmitted) (isWanted ? submitted : cancelled).push(key);
+  return { submitted, cancelled };
 }
 
 /**

@@ -384,12 +384,17 @@ Deno.test("Graphs that wait for the first worker announce their keys, and don't 
   const announced: string[] = [];
   host.chooseWorker = () => undefined;
   Object.assign(host, {
-    onWait: (_: ClientId, count: number, keys: Key[]) => announced.push(`${count} ${keys}`),
+    onWait: (_: ClientId, count: number, keys: Key[], cancelled: Key[]) =>
+      announced.push([count, ...keys, ...cancelled.map((key) => `-${key}`)].join(" ")),
   });
   const flush = { op: "publish_flush_batched_send", uid: "u" } as const;
   host.queue.receive(ALICE, [graphOf("x"), flush]);
   host.queue.receive(ALICE, [graphOf("y"), { op: "client-releases-keys", keys: ["x" as Key] }, flush]);
   assertEquals([announced, host.delivered], [["1 x", "2 y"], [flush.op, flush.op]]);
+  const cancel = (key: string) =>
+    ({ op: "cancel-keys", keys: [key as Key], force: false, reason: "", msg: null }) as const;
+  host.queue.receive(ALICE, [cancel("y"), graphOf("z"), cancel("z"), cancel("w"), graphOf("w")]);
+  assertEquals(announced.at(-1), "4 w -y -z");
   const delivered = host.queue.whenDeliveredIfNeeded(ALICE, true);
   assert(delivered !== undefined, "shared graphs outlive their client");
   host.queue.close();

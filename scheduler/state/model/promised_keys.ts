@@ -47,6 +47,14 @@ export class PromisedKeys {
     if (this.#byKey.size > 0) this.#byKey.get(key)?.wanters.delete(cs);
   }
 
+  /** Takes back a key that its submitter has cancelled, unless somebody already waits for it. */
+  cancel(key: Key, submitter: ClientState): void {
+    const promised = this.#byKey.get(key);
+    if (promised === undefined || promised.wanters.size > 0) return;
+    promised.submitters.delete(submitter);
+    if (promised.submitters.size === 0) this.#byKey.delete(key);
+  }
+
   /** Returns the keys that a client waits for. */
   wantedBy(cs: ClientState): Key[] {
     const keys: Key[] = [];

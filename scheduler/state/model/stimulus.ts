@@ -274,6 +274,8 @@ export interface GraphsWait {
   readonly count: number;
   /** Output keys of the graphs that have begun to wait. Default: none. */
   readonly keys?: readonly Key[];
+  /** Keys that the client has cancelled while its graphs wait. Default: none. */
+  readonly cancelled?: readonly Key[];
 }
 
 /** A Python worker starts or stops turning graphs into tasks. */

@@ -38,9 +38,11 @@ export class StallWarnings {
 }
 
 /** Records how many of a client's graphs are waiting for a Python worker, and their keys. */
-export function noteGraphs(m: SchedulerMachine, { client, count, keys = [] }: GraphsWait): void {
+export function noteGraphs(m: SchedulerMachine, stimulus: GraphsWait): void {
+  const { client, count, keys = [], cancelled = [] } = stimulus;
   const cs = m.clients.get(client);
   if (cs === undefined) return;
+  for (const key of cancelled) m.promised.cancel(key, cs);
   for (const key of keys) {
     if (m.tasks.has(key)) continue;
     m.promised.add(key, cs);
