@@ -50,7 +50,7 @@ export class CacheFolder {
   /**
    * Returns the result for a key; undefined if there is none.
    *
-   * @param warn Is told of a damaged entry, which is deleted.
+   * @param warn Called when an entry is damaged. That entry is deleted.
    */
   async read(key: string, warn: (message: string) => void): Promise<Serialized | undefined> {
     const file = await this.#stat(entryFile(key));
