@@ -1,0 +1,53 @@
+/**
+ * The errors of a journal that can't be used.
+ *
+ * @module
+ */
+
+import { DistributedError } from "../../internal/errors.ts";
+
+/**
+ * Returns an error with the code `JOURNAL_DAMAGED`.
+ *
+ * @param name Names the journal, such as the path of its file.
+ * @param why The cause, as a clause without a full stop.
+ */
+export function journalDamaged(name: string, why: string, options?: ErrorOptions): DistributedError {
+  return new DistributedError(
+    "JOURNAL_DAMAGED",
+    `The journal ${name} is damaged: ${why}. Restore it from a backup, or move the file away to start ` +
+      `empty, which loses its work`,
+    options,
+  );
+}
+
+/** Returns an error with the code `JOURNAL_IN_USE`, for a journal that another scheduler has open. */
+export function journalInUse(name: string): DistributedError {
+  return new DistributedError(
+    "JOURNAL_IN_USE",
+    `The journal ${name} is in use by another scheduler. Stop that scheduler, or give this one its own journal`,
+  );
+}
+
+/** Returns an error with the code `JOURNAL_VERSION`, for a journal whose `part` has a version above `known`. */
+export function journalTooNew(name: string, part: string, found: number, known: number): DistributedError {
+  return new DistributedError(
+    "JOURNAL_VERSION",
+    `The journal ${name} was written by a newer release: its ${part} version is ${found}, and this release ` +
+      `reads up to ${known}. Use the newer release, or move the file away to start empty, which loses its work`,
+  );
+}
+
+/**
+ * Returns an error with the code `JOURNAL_FILE`, for a fault of the path, the permissions or the disk.
+ *
+ * @param why The cause and what to do, without a final full stop.
+ */
+export function journalUnusable(
+  name: string,
+  action: "open" | "read" | "write",
+  why: string,
+  options?: ErrorOptions,
+): DistributedError {
+  return new DistributedError("JOURNAL_FILE", `Can't ${action} the journal ${name}: ${why}`, options);
+}

@@ -1,0 +1,40 @@
+/**
+ * The format of a journal file: its versions, tables and checksums.
+ *
+ * @module
+ */
+
+import { crc32 } from "node:zlib";
+
+/** Version of the tables, and of the facts in them. It is stored as SQLite's `user_version`. */
+export const SCHEMA_VERSION = 1;
+
+/** Version of the serialized functions, arguments and values inside the facts. */
+export const PAYLOAD_VERSION = 1;
+
+/** SQLite's `application_id` of a journal: "Dask" in ASCII. */
+export const APPLICATION_ID = 0x4461736b;
+
+/** The largest value of a row, in bytes. SQLite limits a whole row to 1 GB. */
+export const MAX_VALUE_BYTES = 990_000_000;
+
+/**
+ * Creates the tables. `key` is a JSON string, because SQLite's text loses NUL characters and lone surrogates.
+ * The one row of `summary` has the number of facts and the sum of their checksums modulo 2^32, which reveal
+ * a lost or outdated fact.
+ */
+export const CREATE_TABLES = `
+  CREATE TABLE facts (
+    kind TEXT NOT NULL, key TEXT NOT NULL, crc INTEGER NOT NULL, value BLOB, PRIMARY KEY (kind, key)
+  );
+  CREATE TABLE summary (payload_version INTEGER NOT NULL, count INTEGER NOT NULL, crc_sum INTEGER NOT NULL);
+  INSERT INTO summary VALUES (${PAYLOAD_VERSION}, 0, 0);
+  PRAGMA application_id = ${APPLICATION_ID};
+  PRAGMA user_version = ${SCHEMA_VERSION};
+`;
+
+/** Returns the CRC-32 of a row's columns, as they are stored. */
+export function checksum(kind: string, key: string, value: Uint8Array): number {
+  const start = crc32(kind + key);
+  return value.length === 0 ? start : crc32(value, start);
+}
