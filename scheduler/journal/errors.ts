@@ -25,16 +25,16 @@ export function journalDamaged(name: string, why: string, options?: ErrorOptions
 export function journalInUse(name: string): DistributedError {
   return new DistributedError(
     "JOURNAL_IN_USE",
-    `The journal ${name} is in use by another scheduler. Stop that scheduler, or give this one its own journal`,
+    `The journal ${name} is in use by another scheduler. Stop that scheduler, or choose another path`,
   );
 }
 
-/** Returns an error with the code `JOURNAL_VERSION`, for a journal whose `part` has a version above `known`. */
+/** Returns an error with the code `JOURNAL_VERSION`, for a `part` with a version above `known`. */
 export function journalTooNew(name: string, part: string, found: number, known: number): DistributedError {
   return new DistributedError(
     "JOURNAL_VERSION",
     `The journal ${name} was written by a newer release: its ${part} version is ${found}, and this release ` +
-      `reads up to ${known}. Use the newer release, or move the file away to start empty, which loses its work`,
+      `reads up to ${known}. Use that release, or move the file away to start empty, which loses its work`,
   );
 }
 

@@ -98,18 +98,18 @@ export class JournalDatabase {
     this.#db.close();
   }
 
-  /** Truncates the file once a quarter of it is free. This is apart from the commit, as it needs more room. */
+  /** Truncates the file once a quarter of it is free. A separate transaction, as it needs more room. */
   #shrink(): void {
     const db = this.#db;
     try {
       const free = pragma(db, "freelist_count");
       if (free <= Math.max(SPARE_PAGES, pragma(db, "page_count") / 4)) return;
       try {
-        db.exec("PRAGMA incremental_vacuum");
+        db.prepare("PRAGMA incremental_vacuum").all(); // `exec` would stop after one page
       } catch (error) {
         if (!/disk is full/.test(messageOf(error))) throw error;
         for (let left = free; left > 0; left -= SPARE_PAGES) {
-          db.exec(`PRAGMA incremental_vacuum(${SPARE_PAGES})`);
+          db.prepare(`PRAGMA incremental_vacuum(${SPARE_PAGES})`).all();
         }
       }
     } catch {

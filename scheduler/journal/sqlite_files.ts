@@ -78,7 +78,7 @@ export function findFile(path: string): { file: string; bytes: number } {
   }
 }
 
-/** Extends the rollback file to {@linkcode RESERVE_BYTES}, as far as there is room. Call it between commits. */
+/** Extends the rollback file to {@linkcode RESERVE_BYTES}, if there is room. Call it between commits. */
 export function reserveSpace(file: string): void {
   try {
     using rollback = Deno.openSync(`${file}-journal`, { append: true, create: true, mode: MODE });
@@ -109,7 +109,7 @@ function exists(path: string): boolean {
   }
 }
 
-/** Throws unless the file is empty or a journal. It avoids SQLite, which may change a database as it opens. */
+/** Throws unless the file is empty or a journal. SQLite itself may change a database as it opens it. */
 function checkHeader(name: string, file: string): void {
   const { isFile, isDirectory } = Deno.statSync(file);
   if (!isFile) {
