@@ -195,6 +195,7 @@ Deno.test("openJournalFile keeps whole commits, and all acknowledged ones, after
       new DataView(value.buffer).setUint32(0, turn);
       await store.commit(Array.from({ length: 50 }, (_, key) => ({ kind: "k", key: String(key), value })));
       console.log(turn);
+      await new Promise((resolve) => setTimeout(resolve, 2)); // a reader needs a gap between commits
     }`;
   for (const read of [update, async (path: string) => (await readJournalFile(path)).rows]) {
     const child = start(place.path, ["--allow-read", `--allow-write=${place.folder}`], code);
@@ -203,7 +204,13 @@ Deno.test("openJournalFile keeps whole commits, and all acknowledged ones, after
       output += text;
       if (isKilled) continue;
       isKilled = true;
-      await fails(() => update(place.path), "JOURNAL_IN_USE", "in use").finally(() => child.kill("SIGKILL"));
+      try {
+        await fails(() => update(place.path), "JOURNAL_IN_USE", "in use");
+        assertEquals((await readJournalFile(place.path)).rows.length, 50);
+        await new Promise((resolve) => setTimeout(resolve, 5 + Math.random() * 20)); // any moment of a commit
+      } finally {
+        child.kill("SIGKILL");
+      }
     }
     assertEquals(await new Response(child.stderr).text(), "");
     await child.status;
