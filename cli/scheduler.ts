@@ -52,6 +52,11 @@ export const SCHEDULER_FLAGS: Flags = {
     value: "PATH",
     help: "File to write the address to, for workers and clients; needs --allow-write=PATH",
   },
+  journal: {
+    type: "string",
+    value: "FILE",
+    help: "File that lets jobs survive a restart of the scheduler; needs --allow-write for its folder",
+  },
   record: {
     type: "string",
     value: "FILE",
@@ -92,7 +97,7 @@ export async function startScheduler(
   const security = securityFromFlags("scheduler", flags, config);
   const host = hostFromFlags(flags);
   const { port, protocol, record, "idle-timeout": idleTimeout, "scheduler-file": schedulerFile } = flags.text;
-  const contactAddress = flags.text["contact-address"];
+  const { journal, "contact-address": contactAddress } = flags.text;
   const options: SchedulerOptions = {
     ...host !== undefined && { host },
     ...port !== undefined && { port: wholeNumber("port", port, 0, 65535) },
@@ -100,6 +105,7 @@ export async function startScheduler(
     ...contactAddress !== undefined && { contactAddress: readableAddress(contactAddress) },
     ...security !== undefined && { security },
     ...schedulerFile !== undefined && { schedulerFile },
+    ...journal !== undefined && { journal },
     ...record !== undefined && { record },
     ...httpFromFlags(flags),
     ...preloadFromFlags(flags, flags.positional),

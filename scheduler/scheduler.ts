@@ -62,6 +62,7 @@ export class Scheduler implements AsyncDisposable {
    *
    * @throws {SecurityError} If certificates can't be used, or `requireEncryption` forbids plain text.
    * @throws {Deno.errors.AddrInUse} If the port is taken.
+   * @throws {DistributedError} With a code that starts with `JOURNAL_`, if the journal can't be used.
    */
   static async start(options: SchedulerOptions = {}): Promise<Scheduler> {
     checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
@@ -130,7 +131,10 @@ export class Scheduler implements AsyncDisposable {
     return this.#shell.reloadSecurity(security);
   }
 
-  /** Notifies clients and workers, then closes the scheduler. Idempotent. */
+  /**
+   * Closes the scheduler, and tells clients and workers to close. With a journal, they wait for the next
+   * scheduler instead; `Client.shutdown` ends them too. Idempotent.
+   */
   close(): Promise<void> {
     return this.#shell.close();
   }

@@ -24,7 +24,7 @@ import { ConfigError } from "../runtime/config/errors.ts";
 import { announceConfig, configOf } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { Deadline } from "../internal/async/deadline.ts";
-import { TimeoutError } from "../internal/errors.ts";
+import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import type { LinkFacts, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
@@ -72,6 +72,10 @@ import { replaceSilent } from "./handlers/restart.ts";
 import { Streams } from "./streams/streams.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
 import type { WorkerDescription } from "./state/model/worker_state.ts";
+import { journalDamaged } from "./journal/errors.ts";
+import { JournalWriter } from "./journal/journal.ts";
+import type { JournalStore } from "./journal/store.ts";
+import { type Fact, StoredFacts } from "./state/model/journal_facts.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -86,6 +90,14 @@ export interface SchedulerParts {
   readonly makeState?: (options: SchedulerStateOptions) => SchedulerState;
   /** Called with each line of a recording of all stimuli. */
   readonly onRecord?: (line: string) => void;
+  /** Opens the journal that the option `journal` names. Default: an SQLite file. */
+  readonly openJournal?: (path: string) => Promise<JournalStore>;
+}
+
+/** An open journal, and what it contained. */
+interface OpenedJournal {
+  readonly writer: JournalWriter;
+  readonly facts: readonly Fact[];
 }
 
 /** A running scheduler. */
@@ -123,13 +135,23 @@ export class SchedulerShell {
   readonly #connectionCounts = new ConnectionCounters();
   #file: SchedulerFile | undefined;
   #recording: RecordingFile | undefined;
+  readonly #journal: JournalWriter | undefined;
+  /** Whether the state is complete and free of known bugs, so that it may be committed. */
+  #isStateSound = false;
   #closing: Promise<void> | undefined;
 
-  private constructor(settings: SchedulerSettings, links: CommOptions, parts: SchedulerParts) {
+  private constructor(
+    settings: SchedulerSettings,
+    links: CommOptions,
+    parts: SchedulerParts,
+    journal: OpenedJournal | undefined,
+  ) {
     const { platform = systemPlatform, makeState = standardState } = parts;
     const { clock } = platform;
     this.#platform = platform;
-    this.id = `Scheduler-${platform.ids.uuid()}`;
+    const facts = new StoredFacts(journal?.facts ?? []);
+    this.id = facts.of("scheduler")[0]?.value.id ?? `Scheduler-${platform.ids.uuid()}`;
+    this.#journal = journal?.writer;
     this.#started = clock.time();
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // not an unhandled rejection if nobody awaits it
@@ -142,6 +164,7 @@ export class SchedulerShell {
       peers: this.#peers,
       spans: GraphSpans.open(clock),
       recorder: parts.onRecord === undefined ? undefined : new Recorder(settings.state, parts.onRecord),
+      journal: journal?.writer,
       onEvent: (event) => this.#onEvent(event),
       onFailure: (error) => this.#fail(error),
     });
@@ -189,6 +212,7 @@ export class SchedulerShell {
       clock,
       describe,
     });
+    fanOut.plugins.restore(facts.of("plugin"));
     const watch = new PeerLiveness(pool.liveness, peers);
     const countRefusal = () => this.#credentials.countRefusal();
     const shared = { state, driver, peers, graphs: this.#graphs, watch, countRefusal };
@@ -258,14 +282,20 @@ export class SchedulerShell {
     const links = { ...await commOptions(security, "scheduler", config), limits: settings.limits };
     options.signal?.throwIfAborted();
     const preloads = await preloadPlugins<PluginScheduler>(options, config, "distributed.scheduler", logger);
-    const journal = options.record === undefined ? undefined : await RecordingFile.open(options.record);
-    const onRecord = journal === undefined ? parts.onRecord : (line: string) => journal.write(line);
+    await using opened = new AsyncDisposableStack();
+    const journal = options.journal === undefined
+      ? undefined
+      : await openJournal(options.journal, parts, opened);
+    const recording = options.record === undefined ? undefined : await RecordingFile.open(options.record);
+    const onRecord = recording === undefined ? parts.onRecord : (line: string) => recording.write(line);
     const shell = new SchedulerShell(settings, links, {
       ...parts,
       ...onRecord !== undefined && { onRecord },
-    });
-    shell.#recording = journal;
+    }, journal);
+    shell.#recording = recording;
+    opened.move();
     try {
+      if (journal !== undefined) await shell.#restore(journal);
       const { address } = settings.place;
       const listener = shell.#listener = await shell.#server.listen(address, links);
       if (settings.contactAddress !== undefined) {
@@ -288,6 +318,18 @@ export class SchedulerShell {
     shell.#driver.handle([{ op: "tick" }]);
     shell.#isStarted = true;
     return shell;
+  }
+
+  /** Restores the state of a journal, and makes the first commit, which shows that it can be written. */
+  async #restore({ writer, facts }: OpenedJournal): Promise<void> {
+    try {
+      this.#driver.openJournal(this.id, facts);
+    } catch (cause) {
+      throw journalDamaged(writer.name, `its facts contradict each other (${messageOf(cause)})`, { cause });
+    }
+    const refusal = await this.#driver.committed();
+    if (refusal !== undefined) throw new DistributedError("JOURNAL_FILE", `Cannot start: ${refusal}`);
+    this.#isStateSound = true;
   }
 
   /** Contact address, such as `tls://10.0.0.5:8786`. */
@@ -392,13 +434,17 @@ export class SchedulerShell {
     return this.#credentials.reload(security);
   }
 
-  /** Notifies clients and workers, then closes the scheduler. Idempotent. */
+  /** See `Scheduler.close`. */
   close(): Promise<void> {
-    return this.#closing ??= this.#close();
+    return this.#closing ??= this.#close(this.#journal !== undefined);
   }
 
-  async #close(): Promise<void> {
+  /**
+   * @param isRestart Whether clients and workers wait for the next scheduler, instead of being told to close.
+   */
+  async #close(isRestart: boolean): Promise<void> {
     this.#driver.stop();
+    const lastCommit = this.#isStateSound ? this.#driver.closeJournal(isRestart).catch(messageOf) : undefined;
     this.#stopping.abort(closingError());
     this.#file?.[Symbol.dispose](); // first, in case the process is killed during plugin teardown
     if (!this.#plugins.isEmpty) await this.#plugins.close();
@@ -411,7 +457,11 @@ export class SchedulerShell {
       () => new TimeoutError("Timed out flushing messages to peers"),
       this.#platform.clock,
     );
-    await this.#peers.closeAll(deadline.signal);
+    const failure = await lastCommit;
+    if (failure !== undefined) logger.error(`The journal lacks the latest changes. ${failure}`);
+    await this.#journal?.close(); // before the peers notice, so that the next scheduler can open it
+    if (isRestart) this.#peers.abortAll();
+    else await this.#peers.closeAll(deadline.signal);
     this.#graphs.close();
     await this.#server.close();
     this.#driver.rejectWaits();
@@ -421,9 +471,9 @@ export class SchedulerShell {
     this.#finish.resolve();
   }
 
-  /** Closes the scheduler after the reply to the current request has been sent. */
+  /** Shuts the cluster down, after the reply to the current request has been sent. */
   #closeSoon(): void {
-    this.#platform.clock.timer(0, () => void this.close().catch(() => {}));
+    this.#platform.clock.timer(0, () => void (this.#closing ??= this.#close(false)).catch(() => {}));
   }
 
   /** Handles a bug: closes the scheduler, because continuing could give wrong results. */
@@ -431,6 +481,7 @@ export class SchedulerShell {
     logger.error(
       `Scheduler failed: ${error instanceof Error ? error.stack ?? error.message : String(error)}`,
     );
+    this.#isStateSound = false;
     this.#finish.reject(error);
     void this.close().catch(() => {});
   }
@@ -456,6 +507,17 @@ export class SchedulerShell {
       this.#closeSoon();
     }
   }
+}
+
+/** Opens and reads a journal. `opened` closes it again unless the scheduler takes it over. */
+async function openJournal(
+  path: string,
+  parts: SchedulerParts,
+  opened: AsyncDisposableStack,
+): Promise<OpenedJournal> {
+  const open = parts.openJournal ?? (await import("./journal/sqlite_store.ts")).openJournalFile;
+  const writer = opened.adopt(new JournalWriter(await open(path)), (own) => own.close());
+  return { writer, facts: await writer.read() };
 }
 
 /**

@@ -13,6 +13,7 @@ import { PluginSet } from "../runtime/plugins/plugin_set.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { passTransitions, type TransitionSource } from "../runtime/plugins/transitions.ts";
 import { addClientPlugin, isPickle, replyOf } from "./plugin_instantiation.ts";
+import { hasSameBytes } from "../internal/bytes.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -22,6 +23,8 @@ export class WorkerPlugins {
   readonly #source: TransitionSource;
 
   readonly #refusal: string | undefined;
+  /** The plugins that clients have sent, by name. */
+  readonly #shipped = new Map<string, Uint8Array>();
 
   /** Creates an empty set. `refusal` is the reason why client plugins are rejected, if they are. */
   constructor(worker: PluginWorker, source: TransitionSource, refusal: string | undefined, clock: Clock) {
@@ -48,8 +51,21 @@ export class WorkerPlugins {
     passTransitions(this.#source, this.#set);
   }
 
+  /**
+   * Applies the changes to the `shipped` plugins that a scheduler committed, but died before it sent them.
+   */
+  async catchUp(shipped: Readonly<Record<string, Uint8Array>>): Promise<void> {
+    const removed = [...this.#shipped.keys()].filter((name) => !Object.hasOwn(shipped, name));
+    const added = Object.entries(shipped).filter(([name, plugin]) => {
+      const known = this.#shipped.get(name);
+      return known === undefined || !hasSameBytes(known, plugin);
+    });
+    await Promise.all([...removed.map((name) => this.remove(name)), ...added.map((one) => this.add(...one))]);
+  }
+
   /** Adds a plugin that a client sent. Returns the reply for the client. */
   async add(name: string, plugin: Uint8Array): Promise<PluginReply> {
+    this.#shipped.set(name, plugin);
     if (isPickle(plugin)) {
       // Dask's scheduler sends its "shuffle" plugin to every worker, so that one deserves no warning.
       const level = name === "shuffle" ? "debug" : "warning";
@@ -63,6 +79,7 @@ export class WorkerPlugins {
 
   /** Removes a plugin. */
   async remove(name: string): Promise<PluginReply> {
+    this.#shipped.delete(name);
     return replyOf(await this.#set.remove(name));
   }
 

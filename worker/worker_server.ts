@@ -11,8 +11,8 @@ import type { CommOptions } from "../comm/core/connection_options.ts";
 import { CommClosed } from "../comm/core/errors.ts";
 import type { Platform } from "../comm/core/injected_dependencies.ts";
 import { getLogger } from "../runtime/config/logging.ts";
-import type { Deadline } from "../internal/async/deadline.ts";
-import { messageOf } from "../internal/errors.ts";
+import { type Deadline, timeoutMs } from "../internal/async/deadline.ts";
+import { DistributedError, messageOf } from "../internal/errors.ts";
 import { AsyncTaskGroup } from "../internal/async/async_task_group.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
@@ -69,6 +69,10 @@ import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";
 import { TaskSpans } from "./driver/task_spans.ts";
 import { WorkerPlugins } from "./worker_plugins.ts";
 import type { Transfers } from "./driver/outgoing_transfers.ts";
+import { reachAgain } from "./registration/rejoin.ts";
+import { isConnectionLoss } from "../comm/rpc/disconnect_reason.ts";
+import { JOURNAL_WAIT_MS } from "../protocol/messages/types/journal.ts";
+import type { RegisterWorkerReply } from "../protocol/messages/requests/membership.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -154,7 +158,11 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   lost: Error | undefined = undefined;
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #platform: Platform;
-  readonly #stream: SchedulerStream;
+  /** The current stream. It is replaced when the worker rejoins a restarted scheduler. */
+  #stream: SchedulerStream;
+  readonly #links: CommOptions;
+  /** Milliseconds to wait for a scheduler that has a journal. */
+  readonly #rejoinMs: number;
   readonly #listener: Listener;
   readonly #server: Server;
   readonly #pool: ConnectionPool;
@@ -170,7 +178,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #nanny: Address | null;
   readonly #credentials: Credentials;
   readonly #transfers: Transfers;
-  readonly #heartbeats: Heartbeats;
+  #heartbeats: Heartbeats;
   readonly #runThreads: RunThreads;
   readonly #status = new Status((status) => this.#changeStatus(status));
   #closing: Promise<void> | undefined;
@@ -184,7 +192,10 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   #leaving: LeaveOptions | undefined;
   /** Number of threads that cannot be terminated. */
   #lostThreads = 0;
-  /** The error that `finished` rejects with when the worker closes itself because it lost threads. */
+  /**
+   * The error that `finished` rejects with when the worker has lost threads, or waited for a scheduler in
+   * vain.
+   */
   #exitError: Error | undefined;
 
   /** Takes ownership of `resources`. Use `startWorkerShell`, which also registers the worker. */
@@ -194,6 +205,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
     this.#platform = platform;
+    this.#links = links;
+    this.#rejoinMs = timeoutMs(options.deathTimeout ?? JOURNAL_WAIT_MS);
     this.#listener = resources.listener;
     this.#server = resources.server;
     this.#executor = executor;
@@ -250,7 +263,10 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
             return this.#pool.call(worker, WORKER_OPERATIONS.get_data, request, signal);
           }),
       },
-      stream: this.#stream,
+      stream: {
+        send: (message, mayWait) => this.#stream.send(message, mayWait),
+        hurry: () => this.#stream.hurry(),
+      },
       schedulerDelay: () => this.#heartbeats.delay,
       readTask: this.#stream.taskDecoder(executor),
       spans: TaskSpans.open(platform.clock, this.address),
@@ -285,8 +301,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       resources.settings.pluginRefusal,
       platform.clock,
     );
-    this.#heartbeats = new Heartbeats({
-      clock: platform.clock,
+    this.#heartbeats = this.#newHeartbeats();
+  }
+
+  #newHeartbeats(): Heartbeats {
+    return new Heartbeats({
+      clock: this.#platform.clock,
       scope: this.#scope,
       send: (signal) =>
         this.#pool.call(
@@ -296,7 +316,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
           signal,
         ),
       onUnknown: (isLost) => this.#onUnknown(isLost),
-      maxIntervalMs: this.#pool.liveness.beatMs(comm),
+      maxIntervalMs: this.#pool.liveness.beatMs(this.#stream.comm),
     });
   }
 
@@ -398,11 +418,11 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
    * for the scheduler, and `signal` aborts the plugin setup.
    */
   async register(deadline: Deadline, plugins: readonly WorkerPlugin[], signal?: AbortSignal): Promise<void> {
-    this.#watchScheduler();
+    this.#watchScheduler(this.#stream);
     const reply = await this.#stream.register(this.#report.registration(), this.#pool, deadline.signal);
     this.#isRegistered = true;
     logStart(this, String(this.#memory ?? "no limit"));
-    this.#scope.add(() => this.#read());
+    this.#scope.add(() => this.#read(reply));
     this.#heartbeats.start(reply);
     await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
     this.#sendStatus("running"); // the scheduler sends tasks from now on
@@ -429,8 +449,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   /** Detects a scheduler that has stopped responding without closing its connections. */
-  #watchScheduler(): void {
-    const { comm, address } = this.#stream;
+  #watchScheduler({ comm, address }: SchedulerStream): void {
     this.#pool.liveness.watch({
       comm,
       address,
@@ -460,7 +479,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#stream.send({ op: "log-event", topic: [CONSOLE_TOPIC], msg: { ...line, key: keyText(line.key) } });
   }
 
-  async #read(): Promise<void> {
+  async #read({ journal = false }: RegisterWorkerReply): Promise<void> {
     const commands = new Commands(this.driver, {
       onClose: (reason) => {
         this.#isRegistered = false;
@@ -474,11 +493,18 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       },
       onStatus: (status) => this.#status.setRequested(status),
       onConsole: (isWanted) => this.#isConsoleWanted = isWanted,
+      onRejoined: () => this.#status.setRequested("running"), // the scheduler sends tasks from now on
     });
     try {
-      const { error } = await this.#stream.read(commands.receive);
-      this.#isRegistered = false;
-      if (this.#closing === undefined) this.#onLost(error);
+      for (;;) {
+        const { error } = await this.#stream.read(commands.receive);
+        this.#isRegistered = false;
+        if (this.#closing !== undefined) break;
+        const mayRejoin = journal && this.#leaving === undefined && isConnectionLoss(error);
+        if (!mayRejoin) this.#onLost(error);
+        if (!mayRejoin || !await this.#rejoin(error)) break;
+        commands.expectLists();
+      }
     } catch (error) {
       logger.error(`Closing: invalid message from the scheduler: ${messageOf(error)}`);
       this.#finish.reject(error);
@@ -487,9 +513,61 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   #onLost(cause: unknown): void {
-    const why = cause === undefined ? "it closed the connection" : messageOf(cause);
-    this.lost = new Error(`Lost the scheduler at "${this.schedulerAddress}": ${why}`, { cause });
-    logger.error(`Connection to scheduler broken. Closing: ${why}`);
+    this.lost = this.#lossOf(cause);
+    logger.error(`Connection to scheduler broken. Closing: ${reasonOfLoss(cause)}`);
+  }
+
+  #lossOf(cause: unknown): Error {
+    return new Error(`Lost the scheduler at "${this.schedulerAddress}": ${reasonOfLoss(cause)}`, { cause });
+  }
+
+  /**
+   * Waits for a scheduler that has a journal, and rejoins it. Returns false if the worker must close instead.
+   */
+  async #rejoin(cause: unknown): Promise<boolean> {
+    const lost = this.#lossOf(cause);
+    const [platform, links, timeout] = [this.#platform, this.#links, this.#rejoinMs];
+    logger.warning(
+      `${lost.message}. Keeping all results and tasks, and waiting for it for ${timeout / 1000} s`,
+    );
+    this.#heartbeats.stop();
+    this.#stream.abort();
+    this.#pool.dropIdle(this.schedulerAddress);
+    this.#isConsoleWanted = false;
+    try {
+      const options = { signal: this.#scope.signal, timeout, links, platform, logger };
+      await reachAgain(
+        this.schedulerAddress,
+        lost,
+        options,
+        (comm, signal) => this.#registerAgain(comm, signal),
+      );
+      logger.warning(`Rejoined the scheduler at "${this.schedulerAddress}"`);
+      return true;
+    } catch (error) {
+      if (this.#closing !== undefined) return false;
+      logger.error(`Cannot rejoin the scheduler: ${messageOf(error)}`);
+      if (error instanceof DistributedError && error.code === "SCHEDULER_LOST") this.#exitError ??= error;
+      else this.lost = lost;
+      return false;
+    }
+  }
+
+  /** Rejoins on a new connection. Throws if the scheduler does not continue the worker's registration. */
+  async #registerAgain(comm: Comm, signal: AbortSignal | undefined): Promise<void> {
+    const stream = new SchedulerStream(comm, this.#platform.clock, this.#pool.liveness.beatMs(comm));
+    using undo = new DisposableStack();
+    undo.defer(() => stream.abort());
+    this.#watchScheduler(stream);
+    const reply = await stream.register({ ...this.#report.registration(), rejoin: true }, this.#pool, signal);
+    if (reply.rejoined !== true) throw new Error("the scheduler has no journal that lists this worker");
+    if (this.#closing !== undefined) throw new Error("the worker is closing");
+    undo.move();
+    this.#stream = stream;
+    this.#isRegistered = true;
+    this.#heartbeats = this.#newHeartbeats();
+    this.#heartbeats.start(reply);
+    this.#scope.add(() => this.plugins.catchUp(reply["worker-plugins"] ?? {}));
   }
 
   /**
@@ -579,6 +657,10 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       await this.#stream.end(signal);
     });
   }
+}
+
+function reasonOfLoss(cause: unknown): string {
+  return cause === undefined ? "it closed the connection" : messageOf(cause);
 }
 
 /** Logs the start-up banner, in the format of Dask's workers. `memory` is the formatted memory limit. */

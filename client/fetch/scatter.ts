@@ -128,6 +128,8 @@ export interface ScatterHost {
   readonly pool: Pick<ConnectionPool, "call" | "openComms">;
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void;
+  /** Calls `attempt`, and again after each outage of a scheduler that has a journal. */
+  despiteRestarts<Reply>(attempt: () => Promise<Reply>, signal: AbortSignal | undefined): Promise<Reply>;
   /** Creates the deadline of a wait; `what` names it in errors. */
   deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   /** Returns a Future of `state`. */
@@ -253,9 +255,11 @@ export class Scatterer {
       if (known !== undefined) return known;
     }
     for (let tries = 1;; tries++) {
-      const future = tries < TRIES
-        ? await this.#give(key, sent, options, deadline.signal)
-        : await this.#giveLast(key, sent, options, deadline.signal);
+      const give = () =>
+        tries < TRIES
+          ? this.#give(key, sent, options, deadline.signal)
+          : this.#giveLast(key, sent, options, deadline.signal);
+      const future = await this.#host.despiteRestarts(give, deadline.signal);
       await this.#ended(future, deadline.signal);
       if (future.status !== "cancelled") return future;
       future.release();

@@ -28,8 +28,8 @@ export interface ClientOptions extends WaitOptions {
   /**
    * How long to try reconnecting if the connection to the scheduler breaks: milliseconds, or a string such as
    * `"2m"`; 0 disables reconnecting. Futures stay valid and pending waits continue, unless the scheduler was
-   * restarted. The scheduler has its own limit, `distributed.scheduler.client-ttl`. Default:
-   * `distributed.client.reconnect`, `"30s"`.
+   * restarted without a journal. The scheduler has its own limit, `distributed.scheduler.client-ttl`.
+   * Default: `distributed.client.reconnect`: `"30s"`, or five minutes if the scheduler has a journal.
    */
   reconnect?: number | string;
   /**

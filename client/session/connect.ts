@@ -24,11 +24,15 @@ import type { StreamStart } from "../../protocol/messages/requests/membership.ts
 import { hasAuthority, seedTls } from "../../security/live/tls_warm_up.ts";
 import type { ClientOptions } from "./client_options.ts";
 import { firstAttempt, type FirstConnection, type Registration, type Ticket } from "./register.ts";
+import { JOURNAL_WAIT_MS } from "../../protocol/messages/types/journal.ts";
 
 const logger = getLogger("distributed.client");
 
 /** The setting for the heartbeat interval. */
 const HEARTBEAT = "distributed.client.heartbeat";
+/** The setting for how long a client tries to reconnect. */
+const RECONNECT = "distributed.client.reconnect";
+
 /** Milliseconds between heartbeats if the setting is null. */
 const HEARTBEAT_MS = 5000;
 
@@ -79,7 +83,7 @@ export async function connectAndRegister(
   if (heartbeatMs === 0) {
     throw new ConfigError(`"${HEARTBEAT}" must be above 0 (${config.origin(HEARTBEAT)})`);
   }
-  const reconnect = options.reconnect ?? config.milliseconds("distributed.client.reconnect") ?? 0;
+  const reconnect = options.reconnect ?? config.milliseconds(RECONNECT) ?? 0;
   const reconnectMs = timeoutMs(reconnect);
   // Warm up TLS in the background, while certificates are read and the connection is opened. A client inside
   // a task skips this, because it uses the TLS state of its worker.
@@ -108,13 +112,17 @@ export async function connectAndRegister(
     signal: search.signal,
     hasReached,
   });
-  const registration = { name, client: first.client, task, reconnectMs, ticket: ticketOf(first.start) };
+  const ticket = ticketOf(first.start);
+  const isDefault = options.reconnect === undefined && !config.isGiven(RECONNECT);
+  const waitMs = isDefault && ticket?.isJournaled === true ? JOURNAL_WAIT_MS : reconnectMs;
+  const registration = { name, client: first.client, task, reconnectMs: waitMs, ticket };
   const limits = { heartbeatMs, largeBytes, collectsGarbage };
   const settings = { registration, links, hasHeartbeatThread, ...limits, isDirect, config, platform };
   return { first, settings };
 }
 
 /** Returns the ticket for reconnecting; undefined if the scheduler does not keep disconnected clients. */
-function ticketOf({ id, session }: StreamStart): Ticket | undefined {
-  return id === undefined || session === undefined ? undefined : { scheduler: id, session };
+function ticketOf({ id, session, journal }: StreamStart): Ticket | undefined {
+  if (id === undefined || session === undefined) return undefined;
+  return { scheduler: id, session, isJournaled: journal === true };
 }

@@ -85,6 +85,11 @@ export class Driver {
     return this.#state.get(key);
   }
 
+  /** Why the scheduler could not commit this client's latest messages; undefined if it could. */
+  get commitFailure(): string | undefined {
+    return this.#state.commitFailure;
+  }
+
   /** Returns the state of each task that failed. */
   failures(): readonly KeyState[] {
     return this.#state.failures();

@@ -229,12 +229,12 @@ function mayPass(error: unknown): boolean {
  * Before a client closes, waits until the scheduler has acknowledged its fire-and-forget tasks. The
  * connection may have broken without either side knowing yet.
  *
- * @param whyLost Returns why the scheduler is lost, if it is.
+ * @param whyLost Returns why the scheduler is lost, or could not commit the tasks; undefined if all is well.
  */
 export async function awaitFireAndForget(
   session: { readonly platform: Platform; answered(deadline: Deadline): Promise<void> },
   { reconnectMs: timeout }: Registration,
-  whyLost: () => Error | undefined,
+  whyLost: () => Error | string | undefined,
 ): Promise<void> {
   if (timeout === 0) return;
   const late = () => new TimeoutError(`the scheduler did not answer within ${timeout} ms`);
@@ -244,6 +244,6 @@ export async function awaitFireAndForget(
 }
 
 /** Logs that the scheduler has not acknowledged the client's last fire-and-forget tasks. */
-function warnOfFireAndForget(failure: unknown): void {
+export function warnOfFireAndForget(failure: unknown): void {
   logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
 }

@@ -29,10 +29,12 @@ const logger = getLogger("distributed.client");
 
 /** The credentials with which a client resumes its registration after a reconnect. */
 export interface Ticket {
-  /** Id of the scheduler. A restarted scheduler has a new one. */
+  /** Id of the scheduler. A restarted scheduler has a new one, unless it has a journal. */
   readonly scheduler: string;
   /** A secret that proves the client's identity. */
   readonly session: string;
+  /** Whether the session survives a restart of the scheduler. */
+  readonly isJournaled?: boolean;
 }
 
 /** The parameters of a client's registration. */

@@ -50,7 +50,7 @@ import { follow } from "../fetch/progress_feed.ts";
 import { ResultFetcher } from "../fetch/result_fetcher.ts";
 import { TaskValues } from "../fetch/task_values.ts";
 import { WorkerRoutes } from "../fetch/worker_reachability.ts";
-import { awaitFireAndForget, Reconnector } from "./reconnect.ts";
+import { awaitFireAndForget, Reconnector, warnOfFireAndForget } from "./reconnect.ts";
 import { ClientActivity, Wait } from "./unclosed_client_warning.ts";
 import { Driver } from "./driver.ts";
 import { connectAndRegister, type SessionOptions, type SessionSettings } from "./connect.ts";
@@ -65,6 +65,7 @@ import { ClientState, type ClientStateOptions } from "../state/client_state.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";
 import type { Announce, FunctionBody, SendMessage } from "../state/stimulus.ts";
 import { LIMITS_FEATURE } from "../../protocol/messages/types/task_limit.ts";
+import { RepeatedRequests } from "./repeated_requests.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -116,6 +117,10 @@ export class Session implements FutureOwner {
   #ahead: Promise<void> | undefined;
   /** Why the scheduler was lost or the session was halted; undefined until then. */
   #lost: Error | undefined;
+  /** Undefined unless the session survives a restart of the scheduler. */
+  readonly #repeats: RepeatedRequests | undefined;
+  /** Pending calls of {@linkcode Session.sayDurably}. */
+  readonly #committing = new Set<Promise<void>>();
   /** Number of the last fire-and-forget message. */
   #lastFireAndForget = 0;
 
@@ -142,8 +147,10 @@ export class Session implements FutureOwner {
     });
     const heartbeat = Math.min(parts.heartbeatMs, this.pool.liveness.beatMs(comm));
     const [sendsAcks, mayResume] = [heard !== undefined, ticket !== undefined];
+    const isJournaled = ticket?.isJournaled === true;
+    this.#repeats = isJournaled ? new RepeatedRequests(this, this.#closed.signal) : undefined;
     this.#driver = new Driver({
-      state: parts.makeState({ client, heartbeat, now: clock.now(), sendsAcks, mayResume }),
+      state: parts.makeState({ client, heartbeat, now: clock.now(), sendsAcks, mayResume, isJournaled }),
       clock,
       connection: this.#connection,
       collectsGarbage: parts.collectsGarbage,
@@ -214,6 +221,16 @@ export class Session implements FutureOwner {
   /** Whether the scheduler is Dask's Python scheduler. */
   get isPython(): boolean {
     return this.#connection.isPython;
+  }
+
+  /** Whether the session survives a restart of the scheduler. */
+  get isJournaled(): boolean {
+    return this.#repeats !== undefined;
+  }
+
+  /** Calls `attempt`, and again after each outage of a scheduler that has a journal. */
+  despiteRestarts<Reply>(attempt: () => Promise<Reply>, signal: AbortSignal | undefined): Promise<Reply> {
+    return this.#repeats?.repeat(attempt, signal) ?? attempt();
   }
 
   /**
@@ -343,7 +360,10 @@ export class Session implements FutureOwner {
       if (this.#reconnector.pending !== undefined) await this.whenReconnected(signal);
       if (this.#ahead !== undefined) await orAborted(this.#ahead, signal);
       this.#driver.hurry(); // Send the buffered stream messages first, because the reply may depend on them.
-      return await this.pool.call(this.schedulerAddress, operation, request, signal);
+      const send = (fields: FieldsOf<Request>) =>
+        this.pool.call(this.schedulerAddress, operation, fields, signal);
+      return await (this.#repeats?.request(operation.op, (id) => send({ ...request, ...id }), signal) ??
+        send(request));
     } catch (error) {
       if (error instanceof CommClosed) this.checkOpen();
       throw error;
@@ -390,6 +410,16 @@ export class Session implements FutureOwner {
     this.say(message);
     const ahead = this.#ahead = this.#driver.answered(this.#driver.handleNow([{ op: "beat" }]));
     void ahead.then(() => this.#ahead === ahead && (this.#ahead = undefined));
+  }
+
+  /** See `SharedHost.sayDurably`. */
+  async sayDurably(message: SendMessage["message"]): Promise<void> {
+    this.say(message);
+    if (!this.isJournaled) return;
+    const committed = this.answered(undefined);
+    this.#committing.add(committed);
+    await committed.finally(() => this.#committing.delete(committed));
+    if (this.#lost !== undefined) throw this.#lost;
   }
 
   /** Calls `listener` with each event of a topic, until the returned function is called. */
@@ -599,8 +629,15 @@ export class Session implements FutureOwner {
   async #close(reason: string): Promise<void> {
     using _wait = this.use.wait();
     if (this.#hasUnconfirmedFireAndForget()) {
-      await awaitFireAndForget(this, this.#parts.registration, () => this.#lost);
+      await awaitFireAndForget(
+        this,
+        this.#parts.registration,
+        () => this.#lost ?? this.#driver.commitFailure,
+      );
+    } else if (this.#lastFireAndForget > 0 && this.#driver.commitFailure !== undefined) {
+      warnOfFireAndForget(this.#driver.commitFailure);
     }
+    if (this.#committing.size > 0) await Promise.allSettled(this.#committing);
     this.#connection.stopHeartbeats();
     this.#closed.abort(new SchedulerClosed(this.schedulerAddress, this.use.refusal));
     await this.#reconnector.pending;

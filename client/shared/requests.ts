@@ -26,6 +26,8 @@ export interface SharedHost {
   readonly id: ClientId;
   /** Whether the scheduler is Dask's Python scheduler. */
   readonly isPython: boolean;
+  /** Whether the session survives a restart of the scheduler. */
+  readonly isJournaled: boolean;
   /** The scheduler's address. */
   readonly schedulerAddress: Address;
   /** Configuration. */
@@ -48,6 +50,12 @@ export interface SharedHost {
    * and would overtake a message that is queued behind a large graph.
    */
   sayAhead(message: CoordinationMessage): void;
+  /**
+   * Sends a message. If the scheduler has a journal, resolves only when the message is committed.
+   *
+   * @throws {SchedulerClosed} If the session has ended, or the scheduler is lost first.
+   */
+  sayDurably(message: CoordinationMessage): Promise<void>;
   /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
   answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Registers a Future of a key that is on the cluster. */
@@ -192,6 +200,7 @@ export function sharedKey({ schedulerAddress }: SharedHost, future: Future<unkno
  */
 export function afterEarlierMessages(host: SharedHost): { readonly client: ClientId; readonly uid: string } {
   const uid = host.platform.ids.uuid();
-  host.say({ op: "publish_flush_batched_send", uid });
+  // A restarted scheduler no longer knows the id, so with a journal the client itself waits for its arrival.
+  host[host.isJournaled ? "sayAhead" : "say"]({ op: "publish_flush_batched_send", uid });
   return { client: host.id, uid };
 }

@@ -331,19 +331,26 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const { queue_get: operation } = SCHEDULER_OPERATIONS;
     const token = newToken(this.#host);
     const request = { name, batch: false, ...token !== undefined && { token } };
-    let got = false;
+    let record: SharedRecord;
     try {
-      const record = await askWithTimeout(this.#host, operation, request, options, `queue "${name}"`);
-      got = true;
-      return record as SharedRecord;
-    } finally {
-      // Tell the scheduler whether this client got the item. If the client is closing, this throws on
-      // purpose: the scheduler will put the item back, so the caller must not receive it too. After an abort,
-      // `sayAhead` holds back the next `get` until the scheduler has ended the aborted one, which would
-      // otherwise take the next item.
-      const method = !got && options?.signal?.aborted === true ? "sayAhead" : "say";
-      if (token !== undefined) this.#host[method]({ op: "queue-get-ended", name, token, got });
+      record = await askWithTimeout(
+        this.#host,
+        operation,
+        request,
+        options,
+        `queue "${name}"`,
+      ) as SharedRecord;
+    } catch (error) {
+      // After an abort, `sayAhead` holds back the next `get` until the scheduler has ended the aborted one,
+      // which would otherwise take the next item.
+      const method = options?.signal?.aborted === true ? "sayAhead" : "say";
+      if (token !== undefined) this.#host[method]({ op: "queue-get-ended", name, token, got: false });
+      throw error;
     }
+    // If the client is closing, this throws on purpose: the scheduler will put the item back, so the caller
+    // must not receive it too. For the same reason, a restart must not lose the acknowledgement.
+    if (token !== undefined) await this.#host.sayDurably({ op: "queue-get-ended", name, token, got: true });
+    return record;
   }
 
   /** Returns the number of items. */

@@ -15,6 +15,7 @@ import {
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type {
   CancelledKeys,
+  Durable,
   KeyInMemory,
   StillWanted,
 } from "../../protocol/messages/streams/scheduler_to_client.ts";
@@ -24,7 +25,7 @@ import type { ClientEffects } from "./effects.ts";
 import { FunctionUses } from "./function_refcounts.ts";
 import { type FutureStatus, KeyRecord, KeyRef, type KeyRefId, type KeyState } from "./key_state.ts";
 import { Outbox } from "./outbox.ts";
-import { SentLog } from "./resend_buffer.ts";
+import { isHeartbeat, SentLog } from "./resend_buffer.ts";
 import type {
   Abort,
   Announce,
@@ -62,6 +63,11 @@ export interface ClientStateOptions {
    * they are acknowledged. Default: false.
    */
   readonly mayResume?: boolean;
+  /**
+   * Whether the session survives a restart of the scheduler. A message then counts as answered, and is no
+   * longer retained, only when the scheduler has committed it. Default: false.
+   */
+  readonly isJournaled?: boolean;
   /** Whether invariants are checked after each call of `ClientState.handle`. Default: false. */
   readonly validate?: boolean;
 }
@@ -108,6 +114,11 @@ export class ClientState {
   /** The abort signal (`canceller`) of the most recently submitted task. */
   #canceller: object | undefined = undefined;
   readonly #mayResume: boolean;
+  readonly #isJournaled: boolean;
+  /** Sequence number of the last message that the scheduler has committed, or has failed to commit. */
+  #durable = 0;
+  /** Why the scheduler's last commit failed, if it did. */
+  #commitFailure: string | undefined = undefined;
   /** Unacknowledged messages, which are sent again after a reconnect. */
   readonly #sent = new SentLog();
   /** Whether the connection broke, and the client has not reconnected yet. */
@@ -131,6 +142,7 @@ export class ClientState {
     const { sendsAcks = true, mayResume = false } = options;
     assert(sendsAcks || !mayResume, "Resuming needs a scheduler that acknowledges messages");
     this.#mayResume = mayResume;
+    this.#isJournaled = options.isJournaled ?? false;
     this.#client = options.client;
     this.#heartbeat = options.heartbeat;
     this.#outbox = new Outbox(sendsAcks);
@@ -155,6 +167,11 @@ export class ClientState {
     return Array.from(this.#keys.keys(), (key) => this.get(key)).filter((state) =>
       state?.status === "error"
     ) as KeyState[];
+  }
+
+  /** Why the scheduler could not commit this client's latest messages; undefined if it could. */
+  get commitFailure(): string | undefined {
+    return this.#commitFailure;
   }
 
   /** Returns a copy of the state. */
@@ -185,7 +202,7 @@ export class ClientState {
       retrying: this.#retrying,
       last: this.#outbox.last,
       heard: this.#heard,
-      answered: this.#outbox.answered ?? this.#heard,
+      answered: this.#isJournaled ? this.#durable : this.#outbox.answered ?? this.#heard,
       nextDeadline: this.#nextHeartbeat,
     };
     this.#wanted = undefined;
@@ -205,6 +222,8 @@ export class ClientState {
         return;
       case "heard":
         return this.#acknowledge(stimulus.number);
+      case "durable":
+        return this.#noteDurable(stimulus);
       case "key-in-memory":
         return this.#keyInMemory(stimulus);
       case "task-erred": {
@@ -230,7 +249,7 @@ export class ClientState {
       case "abort":
         return this.#abort(stimulus);
       case "beat":
-        return this.#outbox.askForAnswer();
+        return this.#outbox.askForAnswer(this.#isJournaled);
       case "retry":
         return this.#retry(stimulus.keyRefs);
       case "retry-answer":
@@ -258,7 +277,7 @@ export class ClientState {
         return this.#disconnect(stimulus.reason);
       case "adjust-heartbeat-interval": // as in Dask, a client keeps its own interval
         this.#outbox.beatAnswered();
-        return this.#sent.answered();
+        return this.#isJournaled ? undefined : this.#sent.answered();
       // Cancel all keys, but only with Dask's scheduler: ours has already reported them as cancelled.
       case "restart":
         if (this.#heard !== Infinity) return;
@@ -282,14 +301,21 @@ export class ClientState {
     // earlier ones.
     if (number < this.#heard) return;
     this.#heard = number;
-    this.#sent.heard(number);
+    if (!this.#isJournaled) this.#sent.heard(number);
     this.#notify(this.#cancellations.confirm(number));
+  }
+
+  #noteDurable({ number, failure }: Durable): void {
+    this.#durable = Math.max(this.#durable, number);
+    this.#commitFailure = failure;
+    if (failure === undefined) this.#sent.heard(number + 1);
   }
 
   #flush(): void {
     if (this.#isReconnecting) return;
     const messages = this.#outbox.take();
-    if (this.#mayResume) this.#sent.add(messages);
+    if (this.#isJournaled) this.#sent.add(messages.filter((message) => !isHeartbeat(message)));
+    else if (this.#mayResume) this.#sent.add(messages);
     this.#outgoing = this.#outgoing.length === 0 ? messages : [...this.#outgoing, ...messages];
     this.#fence = this.#outbox.last;
   }
@@ -524,7 +550,13 @@ export class ClientState {
     if (!this.#mayResume) return;
     this.#heard = heard;
     this.#unlisted = new Set(this.#keys.values().filter(({ since }) => since <= heard));
-    this.#outgoing = [...this.#outgoing, ...this.#sent.after(heard)];
+    const again = this.#isJournaled ? this.#sent.peekAfter(heard) : this.#sent.after(heard);
+    this.#outgoing = [...this.#outgoing, ...again];
+    if (!this.#isJournaled) return;
+    // A restarted scheduler may have lost tasks that it had reported. They run again, like a lost result.
+    for (const record of this.#keys.values()) {
+      if (record.since > heard && record.ended) this.#changing(record)?.restart();
+    }
   }
 
   /** Requests a report for each task that ended during the disconnect, or just before it. */
@@ -555,6 +587,7 @@ export class ClientState {
     assert(this.#disconnected === undefined, 'Received "disconnect" twice');
     this.#disconnected = reason;
     this.#nextHeartbeat = Infinity;
+    this.#durable = Infinity;
     this.#acknowledge(Infinity);
     this.#dropAll(reason);
   }
@@ -589,7 +622,8 @@ export class ClientState {
    *
    * If no reference is left although a later message requested the key, that message has made the scheduler
    * recreate the task, so the key is released. Dask's scheduler sends no acknowledgements from which to tell
-   * this, so it is always sent the release.
+   * this, so it is always sent the release. So is a scheduler with a journal, because a restart can undo the
+   * cancellation.
    */
   #cancelledKeys({ keys, reason, msg }: CancelledKeys): void {
     const why = [reason, msg].filter(Boolean).join(": ") || undefined;
@@ -605,7 +639,9 @@ export class ClientState {
       if (newer.length > 0) record.keyRefs = record.keyRefs.slice(0, -newer.length);
       this.#notify(this.#drop(record, why));
       if (newer.length > 0) this.#startOver(newer, record.last);
-      else if (record.last > this.#heard || this.#heard === Infinity) this.#outbox.releaseKey(key);
+      else if (record.last > this.#heard || this.#heard === Infinity || this.#isJournaled) {
+        this.#outbox.releaseKey(key);
+      }
     }
     for (const keyRef of reached) {
       if (!this.has(keyRef)) continue;

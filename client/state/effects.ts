@@ -31,7 +31,8 @@ export interface ClientEffects {
   readonly heard: number;
   /**
    * Sequence number of the last message that the scheduler is known to have handled. It equals `heard`,
-   * except with Dask's scheduler, where it is the last message sent before a heartbeat that was answered.
+   * except with Dask's scheduler, where it is the last message sent before a heartbeat that was answered, and
+   * with a journal, where it is the last message whose commit has ended.
    */
   readonly answered: number;
   /** Time at which a `tick` is due, on the clock of `now`; `Infinity` if never. */

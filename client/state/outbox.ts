@@ -168,11 +168,15 @@ export class Outbox {
     this.push({ op: "heartbeat-client" });
   }
 
-  /** Adds a heartbeat, so that {@linkcode Outbox.last} is acknowledged once all messages are handled. */
-  askForAnswer(): void {
+  /**
+   * Adds a heartbeat, so that {@linkcode Outbox.last} is acknowledged once all messages are handled.
+   *
+   * @param needsCommit Whether the answer is a commit. A message that the scheduler refuses gets none.
+   */
+  askForAnswer(needsCommit = false): void {
     // A graph that is split into parts is acknowledged as soon as its first part arrives. Add a numbered
     // message after it, whose acknowledgement shows that the whole graph was handled.
-    if (this.#sendsAcks && this.last === this.#lastGraph) this.desire([]);
+    if (needsCommit || (this.#sendsAcks && this.last === this.#lastGraph)) this.desire([]);
     this.beat();
   }
 

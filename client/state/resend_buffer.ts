@@ -58,6 +58,17 @@ export class SentLog {
     return again;
   }
 
+  /**
+   * Like {@linkcode SentLog.after}, but keeps all messages: a scheduler with a journal loses the handled ones
+   * if it restarts before their commit.
+   */
+  peekAfter(handled: number): readonly ClientStreamMessage[] {
+    const messages = [...this.#messages];
+    return messages.slice(
+      messages.findLastIndex((message) => (numberOf(message) ?? Infinity) <= handled) + 1,
+    );
+  }
+
   /** Drops all messages. */
   clear(): void {
     this.#messages = new Fifo();
@@ -68,6 +79,7 @@ function numberOf(message: ClientStreamMessage | undefined): number | undefined 
   return message !== undefined && "number" in message ? message.number : undefined;
 }
 
-function isHeartbeat({ op }: ClientStreamMessage): boolean {
+/** Whether a message is a heartbeat, which is never sent again. */
+export function isHeartbeat({ op }: ClientStreamMessage): boolean {
   return op === "heartbeat-client";
 }

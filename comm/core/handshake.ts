@@ -15,6 +15,7 @@ import type { HandshakeInfo, JavascriptHandshake } from "./comm.ts";
 import { sameHost } from "./host_resolution.ts";
 import { parseMessageLimits } from "./message_limits.ts";
 import { LIMITS_FEATURE } from "../../protocol/messages/types/task_limit.ts";
+import { JOURNAL_FEATURE } from "../../protocol/messages/types/journal.ts";
 
 /** Highest pickle protocol that our roles read. */
 export const PICKLE_PROTOCOL = 5;
@@ -29,7 +30,12 @@ export const WIRE_VERSION = 22;
  * Names of the optional protocol extensions that this package supports. A role uses an extension with a peer
  * only if both have announced it; see {@linkcode sharedFeatures}.
  */
-export const FEATURES: readonly string[] = [LIMITS_FEATURE, "cancel-request", "dashboard-proxy"];
+export const FEATURES: readonly string[] = [
+  LIMITS_FEATURE,
+  "cancel-request",
+  "dashboard-proxy",
+  JOURNAL_FEATURE,
+];
 
 /** Options that both sides agreed on in the handshake. They apply to outgoing messages. */
 export interface Negotiated {

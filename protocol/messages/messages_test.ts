@@ -105,6 +105,7 @@ const FROM_CLIENT: Rows<typeof CLIENT_STREAM> = {
 
 const TO_CLIENT: Rows<typeof CLIENT_REPORTS> = {
   "heard": { number: NUMBER },
+  "durable": { number: NUMBER, failure: kind(same("The disk is full", ABSENT), [1]) },
   "key-in-memory": {
     key: KEY,
     result: BYTES,
@@ -172,6 +173,9 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
   },
   "free-keys": ABOUT_KEYS,
   "recall-tasks": ABOUT_KEYS,
+  "still-held": { keys: KEYS },
+  "still-assigned": { runs: kind(same([["x", 1]], []), [ABSENT, [["x"]], [["x", "1"]], ["x"]]) },
+  "rejoined": { frees: NUMBER },
   "steal-request": { key: KEY, stimulus_id: TEXT },
   "cancel-compute": { key: KEY, stimulus_id: TEXT },
   "acquire-replicas": { who_has: HOLDERS, nbytes: KEYED },

@@ -20,6 +20,8 @@ import type { Answer, AnswerTo, Effects, SchedulerEvent } from "../state/model/e
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WaitForWorkers } from "../state/model/stimulus.ts";
+import type { JournalWriter } from "../journal/journal.ts";
+import type { Fact, FactChange } from "../state/model/journal_facts.ts";
 
 /**
  * If the wall clock advances at least this many seconds more than the monotonic clock, it is considered to
@@ -48,6 +50,8 @@ export interface DriverParts {
   readonly spans?: GraphSpans | undefined;
   /** Records all stimuli. */
   readonly recorder: Recorder | undefined;
+  /** Commits the state machine's facts; undefined without a journal. */
+  readonly journal?: Pick<JournalWriter, "commit"> | undefined;
   /** Called with each event. */
   readonly onEvent: (event: SchedulerEvent) => void;
   /** Called if the state machine throws, which is a bug. */
@@ -162,6 +166,36 @@ export class Driver {
     return reply;
   }
 
+  /**
+   * Restores the state that a journal's facts describe. Must be the first call.
+   *
+   * @throws {Error} If the facts contradict each other.
+   */
+  openJournal(id: string, facts: readonly Fact[]): void {
+    this.#perform(this.#step([{ op: "open-journal", id, facts }]));
+  }
+
+  /**
+   * Waits until the journal reflects the present state; without a journal, returns at once. Resolves to the
+   * reason if the journal can't be written.
+   *
+   * @throws {DistributedError} If the scheduler is closing.
+   */
+  async committed(signal?: AbortSignal): Promise<string | undefined> {
+    if (this.#parts.journal === undefined) return undefined;
+    return (await this.askLater<"wait-for-commit">({ op: "wait-for-commit" }, signal)).refusal;
+  }
+
+  /**
+   * Commits the last changes of a scheduler that has stopped. Resolves to the cause if that fails.
+   *
+   * @param keepsPeers Whether the clients and workers wait for the next scheduler.
+   */
+  async closeJournal(keepsPeers: boolean): Promise<string | undefined> {
+    const { commit = [] } = this.#step([{ op: "close-journal", keepsPeers }]);
+    return await this.#parts.journal?.commit(commit);
+  }
+
   /** Calls `onTransition`, which must not throw, with each transition from now on. */
   watchTransitions(onTransition: (entry: StoryEntry<string>) => void): void {
     this.#parts.state.takeNewEntries(); // the first call starts the collection of transitions
@@ -180,9 +214,18 @@ export class Driver {
     this.#waiting.clear();
   }
 
-  #decide(given: readonly SchedulerStimulus[]): Effects | undefined {
+  #decide(stimuli: readonly SchedulerStimulus[]): Effects | undefined {
     if (this.#isStopped) return undefined;
-    const { state, clock, recorder, onFailure } = this.#parts;
+    try {
+      return this.#step(stimuli);
+    } catch (error) {
+      this.#parts.onFailure(error);
+      return undefined;
+    }
+  }
+
+  #step(given: readonly SchedulerStimulus[]): Effects {
+    const { state, clock, recorder } = this.#parts;
     const now = clock.time();
     const offset = now - clock.now() / 1000;
     const seconds = offset - this.#clockOffset;
@@ -190,16 +233,11 @@ export class Driver {
     const stimuli = seconds < CLOCK_JUMP_SECONDS
       ? given
       : [{ op: "clock-ahead", seconds } as const, ...given];
-    try {
-      recorder?.record(stimuli, now, state);
-      return state.handle(stimuli, now);
-    } catch (error) {
-      onFailure(error);
-      return undefined;
-    }
+    recorder?.record(stimuli, now, state);
+    return state.handle(stimuli, now);
   }
 
-  #perform({ answers, toWorker, toClient, events, nextDeadline }: Effects): void {
+  #perform({ answers, toWorker, toClient, events, commit, nextDeadline }: Effects): void {
     const { peers, onEvent, spans } = this.#parts;
     for (const [ask, answer] of answers) {
       this.#waiting.get(ask)?.resolve(answer);
@@ -212,6 +250,12 @@ export class Driver {
     for (const event of events) onEvent(event);
     if (this.#onTransition !== undefined) this.#parts.state.takeNewEntries().forEach(this.#onTransition);
     this.#setTimer(nextDeadline);
+    if (commit !== undefined) this.#commit(commit).catch(this.#parts.onFailure);
+  }
+
+  async #commit(changes: readonly FactChange[]): Promise<void> {
+    const failure = await this.#parts.journal?.commit(changes);
+    this.handle([{ op: "commit-ended", ...failure !== undefined && { failure } }]);
   }
 
   #setTimer(deadline: number | null): void {

@@ -52,6 +52,7 @@ export const SCHEDULER_OPTIONS: Validators<SchedulerOptions> = {
   validate: BOOLEAN,
   schedulerFile: PATH,
   record: PATH,
+  journal: PATH,
   ...HTTP_OPTIONS,
   plugins: listOf("plugins", PLUGIN, 0, 1000),
   preload: MODULES,
@@ -116,6 +117,13 @@ export interface SchedulerOptions extends HttpOptions {
    * account can read it. Recording slows the scheduler down, and the file grows without limit. Default: none.
    */
   record?: string;
+  /**
+   * File in which the scheduler keeps its tasks, sessions and shared values. A scheduler that starts with the
+   * same address and file continues the work of the last one, however that ended. The file is created if it
+   * is missing; it needs read and write permission for its folder. It contains functions and arguments, so
+   * only this user account can read it. Default: none.
+   */
+  journal?: string;
   /** Plugins to run in the scheduler. Default: none. */
   plugins?: readonly SchedulerPlugin[];
   /**

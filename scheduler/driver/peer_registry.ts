@@ -55,6 +55,8 @@ export interface ClientPeer extends Peer<ClientReport | StreamStart> {
   threadHeartbeats: number;
   /** Whether the client may reconnect and resume its session if the connection breaks. */
   readonly mayReconnect: boolean;
+  /** Whether the session survives a restart of the scheduler. */
+  readonly isJournaled: boolean;
   /** Decides which reports are delayed for batching; only for Python clients. */
   readonly linger: ReportBatching | undefined;
 }
@@ -66,11 +68,12 @@ export function clientPeer(
   backlogs: Backlogs,
   secret: string,
   mayReconnect: boolean,
+  isJournaled = false,
 ): ClientPeer {
   const replace = splitting<ClientReport | StreamStart>(CLIENT_REPORTS, logLost);
   const linger = isPython(comm.peerInfo) ? new ReportBatching(clock) : undefined;
   const stream = new BatchedSend<ClientReport | StreamStart>(comm, { backlogs, replace, linger });
-  return { comm, stream, secret, pulse: undefined, threadHeartbeats: 0, mayReconnect, linger };
+  return { comm, stream, secret, pulse: undefined, threadHeartbeats: 0, mayReconnect, isJournaled, linger };
 }
 
 /**
@@ -157,6 +160,13 @@ export class Peers {
     sendAll(peer.stream, [{ op: "close", reason: RESTART }]);
     void peer.stream.close();
     return true;
+  }
+
+  /**
+   * Closes all connections without notice, as a crash would, so that the peers wait for the next scheduler.
+   */
+  abortAll(): void {
+    for (const { stream } of [...this.workers.values(), ...this.clients.values()]) stream.abort();
   }
 
   /** Closes all peers' streams gracefully. Resolves when they are flushed, or when `signal` is aborted. */

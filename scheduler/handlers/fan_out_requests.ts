@@ -37,7 +37,7 @@ export class FanOutRequests {
   constructor(host: FanOutHost) {
     this.#host = host;
     const broadcast = this.broadcast = new Broadcast(host);
-    this.plugins = new PluginRegistry(broadcast);
+    this.plugins = new PluginRegistry(broadcast, host.driver);
     const measurements = this.#measurements = new Measurements({ ...host, broadcast });
     this.handlers = {
       broadcast: ({ msg, workers, hosts, nanny, on_error: onError }, comm, signal) => {

@@ -62,6 +62,7 @@ import { checkRetireOptions } from "../state/handlers/retire.ts";
 import type { RetireOptions } from "../state/model/retirement.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { WorkerDescription } from "../state/model/worker_state.ts";
+import { SHARED_REQUESTS } from "../../protocol/messages/types/journal.ts";
 
 /** What the handlers need from their scheduler. */
 export interface OperationHost {
@@ -140,13 +141,16 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     scatter: async (request, _comm, signal) => {
       const keys = await host.scatterRelay.scatter(request, signal);
       host.graphs.dropReleasesOf(request.client, keys);
+      await driver.committed(signal);
       return keys;
     },
     actor_execute: (request, _comm, signal) => relayCalls(host, request, signal),
     update_data: (message) => updateData(host, message),
-    retry: ({ keys }, comm) => {
+    retry: async ({ keys }, comm, signal) => {
       checkTasks(comm, keys, state);
-      return [...driver.ask<"retry">({ op: "retry", keys }).keys];
+      const answer = driver.ask<"retry">({ op: "retry", keys });
+      await driver.committed(signal);
+      return [...answer.keys];
     },
     wait_for_workers: ({ n, workers, timeout, typescript = false }, _comm, signal) => {
       const runtime = typescript ? "deno" : undefined;
@@ -162,9 +166,11 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     heartbeat_worker: (request, comm) => heartbeatWorker(host, request, comm),
     unregister: (request, comm) => unregister(host, request, comm),
     retire_workers: (request, comm, signal) => retireWorkers(host, request, comm, signal),
-    restart: (request, _comm, signal) => {
+    restart: async (request, _comm, signal) => {
       host.onRestart();
-      return restart(request, signal, host);
+      const reply = await restart(request, signal, host);
+      await driver.committed(signal);
+      return reply;
     },
     terminate: () => {
       host.closeSoon();
@@ -230,9 +236,23 @@ function refusePythonCode(): never {
 /** Passes requests on to the extensions, which are part of the state machine. */
 function forwarded(host: OperationHost): Handlers<Named<typeof COORDINATION>> {
   const forward = (request: CoordinationRequest, _comm: Comm, signal: AbortSignal) =>
-    host.driver.request(request, signal);
+    host.state.hasJournal ? requestDurably(host, request, signal) : host.driver.request(request, signal);
   const handlers = Object.keys(COORDINATION).map((op) => [op, forward]);
   return Object.fromEntries(handlers) as Handlers<Named<typeof COORDINATION>>;
+}
+
+/** Passes a request on, and holds back the reply about a shared value until the journal reflects it. */
+async function requestDurably(
+  { driver }: OperationHost,
+  request: CoordinationRequest,
+  signal: AbortSignal,
+): Promise<unknown> {
+  const reply = await driver.request(request, signal);
+  const treatment = SHARED_REQUESTS.get(request.op);
+  const refusal = treatment === undefined ? undefined : await driver.committed(signal);
+  if (refusal === undefined || treatment?.needsJournal !== true) return reply;
+  const text = `"${request.op}" was handled, but would not survive a restart: ${refusal}`;
+  throw Object.assign(new Error(text), { name: "OSError" });
 }
 
 /**

@@ -47,6 +47,8 @@ import { validateMachine } from "./transitions/validate.ts";
 import { answerWaits, waitDeadline } from "./handlers/wait_for_workers.ts";
 import { handleWorker, isLate } from "./handlers/worker_stimuli.ts";
 import { factsOf, type WorkerDescription, type WorkerState } from "./model/worker_state.ts";
+import { JournalHandler } from "./journal/journal_stimuli.ts";
+import { absentWorkers, removeAbsent } from "./journal/absent_workers.ts";
 
 /** Returns the internal state of a {@linkcode SchedulerState}, for tests and invariant checks. */
 export let machineOf: (state: SchedulerState) => SchedulerMachine;
@@ -60,10 +62,12 @@ export class SchedulerState {
     machineOf = (state) => state.#machine;
   }
   readonly #machine: SchedulerMachine;
+  readonly #journal: JournalHandler;
 
   /** Creates a scheduler without workers and clients. It owns its extensions; schedulers can't share them. */
   constructor(options: SchedulerStateOptions, extensions: readonly Extension[]) {
     this.#machine = new SchedulerMachine(options, extensions);
+    this.#journal = new JournalHandler(this.#machine);
   }
 
   /**
@@ -81,6 +85,10 @@ export class SchedulerState {
     if (m.retirements.size === 0) m.replicasChanged = false;
     else for (const retired of drainedWorkers(m, now)) this.#settle(finishRetirement(m, retired));
     for (const cs of expiredClients(m, now)) this.#settle(expireClient(m, cs, now));
+    if (now >= m.rejoinDeadline) {
+      m.rejoinDeadline = Infinity;
+      for (const ws of absentWorkers(m)) this.#settle(removeAbsent(m, ws, now));
+    }
     if (now >= m.pauses.deadline) this.#settle(startDueRetries(m, now));
     if (now >= m.limiters.deadline) this.#settle(m.begin(`limit-${now}`, now));
     if (now >= isolationDeadline(m)) this.#settle(m.begin(`isolation-${now}`, now));
@@ -93,9 +101,10 @@ export class SchedulerState {
       m.recommendations.pop() === undefined,
       "Recommended transitions are still pending at the end of a batch",
     );
-    const { toWorker, toClient } = m.outbox.take();
+    const commit = this.#journal.takeCommit(now);
+    const { toWorker, toClient } = this.#journal.takeMessages();
     const { answers, events } = m.takeAnswers();
-    return { answers, toWorker, toClient, events, nextDeadline: this.#nextDeadline() };
+    return { answers, toWorker, toClient, events, commit, nextDeadline: this.#nextDeadline() };
   }
 
   /** Answers expired requests, and ticks the extensions whose deadline has passed. */
@@ -122,6 +131,8 @@ export class SchedulerState {
       retirementDeadline(m),
       waitDeadline(m),
       m.away.deadline,
+      m.rejoinDeadline,
+      this.#journal.deadline,
       m.pauses.deadline,
       m.limiters.deadline,
       isolationDeadline(m),
@@ -160,7 +171,11 @@ export class SchedulerState {
         this.#settle(handleClient(m, cs, message));
       }
     } else if (stimulus.op !== "tick") {
-      this.#settle(handleStimulus(m, stimulus, now));
+      if (stimulus.op === "add-worker" && stimulus.isRejoining !== true) {
+        for (const ws of absentWorkers(m, stimulus.worker)) this.#settle(removeAbsent(m, ws, now));
+      }
+      const unhandled = this.#journal.handle(stimulus, now);
+      this.#settle(unhandled === undefined ? undefined : handleStimulus(m, unhandled, now));
     }
   }
 
@@ -185,6 +200,11 @@ export class SchedulerState {
       fillSlots(m);
     }
     if (m.placed.length > 0) sendFollowers(m);
+  }
+
+  /** Whether the scheduler has a journal. */
+  get hasJournal(): boolean {
+    return this.#machine.journal !== null;
   }
 
   /** Number of registered workers. */

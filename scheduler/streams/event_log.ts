@@ -88,6 +88,15 @@ export function logEvent(event: SchedulerEvent): void {
         } has more holders than it allows: lease ${event.lease} had ` +
           `expired, but is still in use. Raise distributed.scheduler.locks.lease-timeout`,
       );
+    case "journal-restored":
+      return logger.info(
+        `Restored ${event.tasks} tasks from the journal. ` +
+          `Waiting for ${event.clients} clients and ${event.workers} workers to reconnect`,
+      );
+    case "journal-status":
+      return event.failure === undefined
+        ? logger.warning("The journal can be written again. New work is accepted")
+        : logger.error(`Refusing new work until the journal can be written again. ${event.failure}`);
     case "idle":
       return logger.info(`Scheduler closing after being idle for ${event.seconds} s`);
     default:

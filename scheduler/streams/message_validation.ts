@@ -112,7 +112,7 @@ function answerInvalid(
  */
 function permitted(
   messages: ClientStreamMessage[],
-  { comm, stream }: ClientPeer,
+  { comm, stream, isJournaled }: ClientPeer,
   { log, countRefusal, platform: { clock } }: InboxHost,
 ): ClientStreamMessage[] {
   const peer = comm.tls?.peer;
@@ -136,6 +136,8 @@ function permitted(
       });
     }
     confirm(message, stream);
+    // The client was demoted to read-only, so it can't resume its session, and need not keep its messages.
+    if (isJournaled) confirm(message, stream, "durable");
     const keys = awaitedKeys(message);
     if (keys.length > 0) stream.send({ op: "cancelled-keys", keys, reason, msg: null });
     return false;
@@ -160,7 +162,7 @@ function ruleFor(message: ClientStreamMessage): keyof typeof CLIENT_STREAM {
  * Acknowledges a client's message if it has a sequence number. The client uses the acknowledgement to tell
  * which reports were sent after the scheduler received that message.
  */
-function confirm(message: object, stream: ClientPeer["stream"]): void {
+function confirm(message: object, stream: ClientPeer["stream"], op: "heard" | "durable" = "heard"): void {
   const { number } = message as { readonly number?: unknown };
-  if (typeof number === "number" && Number.isSafeInteger(number)) stream.send({ op: "heard", number });
+  if (typeof number === "number" && Number.isSafeInteger(number)) stream.send({ op, number });
 }

@@ -38,6 +38,8 @@ import { mismatchedVersions, tooOld } from "../python/versions.ts";
 import type { PluginBytes } from "./worker_plugin_registry.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import { logInvalidMessage } from "./unknown_message_log.ts";
+import { sharedFeatures } from "../../comm/core/handshake.ts";
+import { JOURNAL_FEATURE } from "../../protocol/messages/types/journal.ts";
 
 /** What streams need from their scheduler. */
 export interface StreamsHost extends InboxHost {
@@ -101,11 +103,12 @@ export class Streams {
     }
     const seconds = Math.min(request.reconnect ?? 0, this.#host.clientTtl);
     const mayReconnect = seconds > 0 && comm.receivedBytes !== undefined; // in-process connections can't break
-    const peer = clientPeer(comm, clock, backlogs, ids.uuid(), mayReconnect);
+    const isJournaled = mayReconnect && this.#survivesRestart(comm) && !mayOnlyLook(comm);
+    const peer = clientPeer(comm, clock, backlogs, ids.uuid(), mayReconnect, isJournaled);
     let [isRegistered, isBroken] = [false, false];
     try {
       const refusal = request.session === undefined
-        ? this.#addClient(request, peer, seconds)
+        ? await this.#addClient(request, peer, seconds)
         : this.#resumeClient(request, request.session, peer);
       if (refusal !== undefined) return await this.#refuseClient(comm, refusal);
       isRegistered = true;
@@ -122,12 +125,17 @@ export class Streams {
     }
   }
 
+  /** Whether the scheduler has a journal, and the peer of `comm` can continue after a restart. */
+  #survivesRestart(comm: Comm): boolean {
+    return this.#host.state.hasJournal && sharedFeatures(comm.peerInfo).has(JOURNAL_FEATURE);
+  }
+
   /** Registers a new client and sends it `stream-start`. Returns the reason if it is refused. */
-  #addClient(
+  async #addClient(
     { client, versions, task }: RegisterClient,
     peer: ClientPeer,
     seconds: number,
-  ): string | undefined {
+  ): Promise<string | undefined> {
     const { driver, platform: { ids } } = this.#host;
     const secret = ids.uuid();
     const session = {
@@ -135,6 +143,7 @@ export class Streams {
       owner: ownerOf(peer.comm),
       host: hostGroupOf(peer.comm),
       seconds,
+      ...peer.isJournaled && { isJournaled: true },
     };
     const question = {
       op: "add-client",
@@ -143,14 +152,11 @@ export class Streams {
       ...task !== undefined && { task },
       ...mayOnlyLook(peer.comm) && { mayOnlyLook: true },
     } as const;
-    return driver.ask<"add-client">(question, ({ refusal }) => {
-      if (refusal === undefined) {
-        this.#welcomeClient(client, versions, peer, {
-          heard: 0,
-          ...peer.mayReconnect && { session: secret },
-        });
-      }
-    }).refusal;
+    const { refusal } = driver.ask<"add-client">(question);
+    if (refusal !== undefined) return refusal;
+    if (peer.isJournaled) await driver.committed(); // or a restart could lose the session
+    this.#welcomeClient(client, versions, peer, { heard: 0, ...peer.mayReconnect && { session: secret } });
+    return undefined;
   }
 
   /**
@@ -188,7 +194,8 @@ export class Streams {
     peers.clients.set(client, peer);
     const warning = mismatchedVersions(versions, "Client", state.versionsOf("python"));
     const start = { op: "stream-start", warning, error: "" } as const;
-    const more = { id, relays: verifiesContact, ...terms, ...watch.addClient(client, peer) };
+    const journal = peer.isJournaled && { journal: true };
+    const more = { id, relays: verifiesContact, ...terms, ...journal, ...watch.addClient(client, peer) };
     peer.stream.send({ ...start, ...extraFieldsFor(peer.comm, more) });
   }
 
@@ -227,6 +234,9 @@ export class Streams {
       await comm.pause();
     }
     driver.handle([{ op: "remove-client", client, saidGoodbye }]);
+    // A closing client waits for its connection to end, so all that it has sent is durable by then. If the
+    // scheduler is closing, its last commit has the same effect.
+    if (saidGoodbye && state.hasJournal) await driver.committed().catch(() => {});
   }
 
   /** Marks a client as disconnected; it may still reconnect. */
@@ -251,10 +261,16 @@ export class Streams {
     });
     const name = registration.name === registration.address ? address : registration.name;
     const runtime = runtimeOfPeer(comm);
-    const worker = { ...registration, address, name, runtime, owner: ownerOf(comm) } as const;
+    const journal = this.#survivesRestart(comm) && { mayRejoin: true };
+    const worker = { ...registration, address, name, runtime, owner: ownerOf(comm), ...journal } as const;
+    const question = {
+      op: "add-worker",
+      worker,
+      ...registration.rejoin === true && { isRejoining: true },
+    } as const;
     let reply: Promise<unknown> | undefined;
     try {
-      const { refusal } = driver.ask<"add-worker">({ op: "add-worker", worker }, (answer) => {
+      const { refusal } = driver.ask<"add-worker">(question, (answer) => {
         // The reply is a single message and must be sent first; the stream begins after it.
         if (answer.refusal === undefined) reply = this.#welcome(worker, peer);
       });
@@ -276,7 +292,7 @@ export class Streams {
 
   /** Adds a registered worker to the peers. Resolves when the registration reply is sent. */
   #welcome(
-    { address, runtime, versions, server_id: id }: RegisterWorker & { readonly runtime: Runtime },
+    { address, runtime, versions, server_id: id, rejoin }: RegisterWorker & { readonly runtime: Runtime },
     peer: WorkerPeer,
   ): Promise<unknown> {
     const { peers, watch, graphs, state, platform: { clock }, verifiesContact } = this.#host;
@@ -287,6 +303,7 @@ export class Streams {
         "heartbeat-interval": state.heartbeatInterval,
         "worker-plugins": this.#host.workerPlugins(runtime),
         warning: mismatchedVersions(versions, id, state.versionsOf("python")),
+        ...this.#survivesRestart(peer.comm) && { journal: true, rejoined: rejoin === true },
       } satisfies RegisterWorkerReply,
     );
     peers.workers.set(address, peer);

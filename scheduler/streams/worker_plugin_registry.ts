@@ -13,6 +13,9 @@ import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { Broadcast } from "../driver/broadcast.ts";
 import { isNoOpPlugin, SHUFFLE_PLUGIN } from "../python/plugins.ts";
+import type { Driver } from "../driver/driver.ts";
+import type { Fact, FactId } from "../state/model/journal_facts.ts";
+import { DistributedError } from "../../internal/errors.ts";
 
 type PluginOperation =
   | "register_worker_plugin"
@@ -59,6 +62,8 @@ type Stores = Readonly<Record<Runtime, PluginStore>>;
 /** The plugins that clients have registered for workers and nannies. */
 export class PluginRegistry {
   readonly #broadcast: Broadcast;
+  readonly #driver: Pick<Driver, "handle" | "committed">;
+  #registrations = 0;
   readonly #workers: Stores = {
     python: new PluginStore({ shuffle: SHUFFLE_PLUGIN }),
     deno: new PluginStore(),
@@ -69,8 +74,28 @@ export class PluginRegistry {
   readonly #starting = new Set<object>();
   #started = Promise.withResolvers<void>();
 
-  constructor(broadcast: Broadcast) {
+  constructor(broadcast: Broadcast, driver: Pick<Driver, "handle" | "committed">) {
     this.#broadcast = broadcast;
+    this.#driver = driver;
+  }
+
+  /** Adds the plugins that a journal lists. */
+  restore(facts: readonly Fact<"plugin">[]): void {
+    for (
+      const { id: [role, runtime, name], value } of facts.toSorted((a, b) => a.value.order - b.value.order)
+    ) {
+      (role === "worker" ? this.#workers : this.#nannies)[runtime].set(name, value.plugin);
+      this.#registrations = value.order + 1;
+    }
+  }
+
+  /** Commits the registration of a plugin to the journal, if there is one; null stands for its removal. */
+  async #commit(id: FactId<"plugin">, plugin: Uint8Array | null, signal: AbortSignal): Promise<void> {
+    const value = plugin === null ? null : { plugin, order: this.#registrations++ };
+    this.#driver.handle([{ op: "plugin-changed", change: { kind: "plugin", id, value } }]);
+    const refusal = await this.#driver.committed(signal);
+    if (refusal === undefined || plugin === null) return;
+    throw new DistributedError("JOURNAL_FILE", `Plugin ${id[2]} would not survive a restart: ${refusal}`);
   }
 
   /** Marks a nanny as starting, until the returned object is disposed of. */
@@ -102,21 +127,25 @@ export class PluginRegistry {
       const store = this.#workers[runtime];
       if (store.has(name) && idempotent) return {};
       store.set(name, plugin);
+      await this.#commit(["worker", runtime, name], plugin, signal);
       return await this.#ask({ op: "plugin-add", plugin, name }, runtime, false, signal);
     },
     unregister_worker_plugin: async ({ name, runtime }, _comm, signal) => {
       if (!this.#workers[runtime].delete(name)) throw missing("worker", name);
+      await this.#commit(["worker", runtime, name], null, signal);
       return await this.#ask({ op: "plugin-remove", name }, runtime, false, signal);
     },
     register_nanny_plugin: async ({ plugin, name, idempotent, runtime }, _comm, signal) => {
       const store = this.#nannies[runtime];
       if (store.has(name) && idempotent) return {};
       store.set(name, plugin);
+      await this.#commit(["nanny", runtime, name], plugin, signal);
       while (this.#starting.size > 0) await orAborted(this.#started.promise, signal);
       return await this.#ask({ op: "plugin_add", plugin, name }, runtime, true, signal);
     },
     unregister_nanny_plugin: async ({ name, runtime }, _comm, signal) => {
       if (!this.#nannies[runtime].delete(name)) throw missing("nanny", name);
+      await this.#commit(["nanny", runtime, name], null, signal);
       return await this.#ask({ op: "plugin_remove", name }, runtime, true, signal);
     },
     register_scheduler_plugin: ({ plugin, name }) => {

@@ -6,14 +6,19 @@
  */
 
 import { unreachable } from "../../internal/assert.ts";
-import type { Address, RawMessage, WorkerStatus } from "../../protocol/messages/types/field_validators.ts";
+import type {
+  Address,
+  FunctionHash,
+  RawMessage,
+  WorkerStatus,
+} from "../../protocol/messages/types/field_validators.ts";
 import {
   type ComputeTask,
   type KeepResults,
   parseWorkerCommand,
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Executor } from "../executor/executor.ts";
-import type { Stimulus } from "../state/stimulus.ts";
+import type { Rejoin, Stimulus } from "../state/stimulus.ts";
 import type { TaskSpans } from "./task_spans.ts";
 
 /** The methods of the driver that commands are dispatched to. */
@@ -42,16 +47,34 @@ export interface CommandEffects {
   readonly onConsole: (isWanted: boolean) => void;
   /** Called when a peer has left the cluster. */
   readonly onPeerGone: (peer: Address) => void;
+  /** Called when the worker agrees with a restarted scheduler on its results and tasks. */
+  readonly onRejoined?: () => void;
+}
+
+/** What a restarted scheduler has listed so far. */
+interface Listed {
+  readonly held: Rejoin["held"][];
+  readonly runs: Rejoin["runs"][];
+  readonly functions: Set<FunctionHash>;
 }
 
 /** Dispatches commands in order. */
 export class Commands {
   #driver: CommandTarget;
   #effects: CommandEffects;
+  /** The functions that the executor has. */
+  readonly #functions = new Set<FunctionHash>();
+  /** Set while the worker rejoins a restarted scheduler. */
+  #listed: Listed | undefined;
 
   constructor(driver: CommandTarget, effects: CommandEffects) {
     this.#driver = driver;
     this.#effects = effects;
+  }
+
+  /** Prepares for a stream that begins with the lists of a restarted scheduler. */
+  expectLists(): void {
+    this.#listed = { held: [], runs: [], functions: new Set() };
   }
 
   /** Handles one batch of messages. Throws {@linkcode MessageError} if one is malformed. */
@@ -86,11 +109,20 @@ export class Commands {
           this.#driver.keepResults(command);
           break;
         case "register-functions":
-          for (const [hash, body] of command.functions) this.#driver.executor.addFunction(hash, body);
+          for (const [hash, body] of command.functions) this.#addFunction(hash, body);
           break;
         case "free-functions":
           flush(); // earlier tasks in this batch may still use these functions
-          this.#driver.executor.removeFunctions(command.functions);
+          this.#removeFunctions(command.functions);
+          break;
+        case "still-held":
+          this.#listed?.held.push(command.keys);
+          break;
+        case "still-assigned":
+          this.#listed?.runs.push(command.runs);
+          break;
+        case "rejoined":
+          this.#rejoin(command.frees);
           break;
         case "tell-console":
           this.#effects.onConsole(command.wanted);
@@ -111,4 +143,25 @@ export class Commands {
     }
     flush();
   };
+
+  #addFunction(hash: FunctionHash, body: Uint8Array): void {
+    this.#functions.add(hash);
+    this.#listed?.functions.add(hash);
+    this.#driver.executor.addFunction(hash, body);
+  }
+
+  #removeFunctions(hashes: readonly FunctionHash[]): void {
+    for (const hash of hashes) this.#functions.delete(hash);
+    this.#driver.executor.removeFunctions(hashes);
+  }
+
+  #rejoin(frees: number): void {
+    if (this.#listed === undefined) return;
+    const { held, runs, functions } = this.#listed;
+    this.#listed = undefined;
+    const stimulus_id = this.#driver.stimulusId("rejoin");
+    this.#driver.handle([{ op: "rejoin", held: held.flat(), runs: runs.flat(), frees, stimulus_id }]);
+    this.#removeFunctions([...this.#functions.difference(functions)]);
+    this.#effects.onRejoined?.();
+  }
 }

@@ -104,6 +104,7 @@ export class Heartbeats {
       const reply = await this.#parts.send(signal);
       this.latency = (this.#parts.clock.now() - this.#sentAt) / 1000;
       this.#answers++;
+      if (this.#isStopped) return; // the reply is about a registration that has ended
       if (reply.status === "missing") this.#parts.onUnknown(reply.lost ?? this.#hasFailed);
       else this.#applyTiming(reply);
       this.#hasFailed = false;

@@ -67,6 +67,8 @@ export class WorkerInfoReporter {
   readonly #worker: ReportingWorker;
   readonly #parts: WorkerInfoParts;
   readonly #metrics: Metrics;
+  /** Created by the first registration. A restarted scheduler recognizes the worker by it. */
+  #serverId: string | undefined;
 
   constructor(worker: ReportingWorker, parts: WorkerInfoParts) {
     this.#worker = worker;
@@ -95,7 +97,7 @@ export class WorkerInfoReporter {
       metrics: { ...this.#metrics.sample(store.nbytes, {}, driver.bandwidth), ...credentials.metrics() },
       extra: { runtime: "deno" },
       stimulus_id: `worker-connect-${name}`,
-      server_id: `Worker-${ids.uuid()}`,
+      server_id: this.#serverId ??= `Worker-${ids.uuid()}`,
     };
   }
 

@@ -197,6 +197,18 @@ export interface Unpause {
   readonly stimulus_id: string;
 }
 
+/** The worker has rejoined a restarted scheduler, whose journal lists these results and tasks for it. */
+export interface Rejoin {
+  readonly op: "rejoin";
+  /** Keys of the results. */
+  readonly held: readonly Key[];
+  /** The assigned tasks, each with its run id. */
+  readonly runs: readonly (readonly [key: Key, runId: number])[];
+  /** The new count of freed keys. */
+  readonly frees: number;
+  readonly stimulus_id: string;
+}
+
 /** Everything that the state machine handles. */
 export type Stimulus =
   | ComputeTask
@@ -222,5 +234,6 @@ export type Stimulus =
   | GatherFailure
   | Tick
   | ThreadsChanged
+  | Rejoin
   | Pause
   | Unpause;

@@ -41,6 +41,7 @@ import {
   updateData,
 } from "./transfer_stimuli.ts";
 import { runTransitions } from "./transitions.ts";
+import { rejoin } from "./rejoin.ts";
 
 /** Handles one stimulus. */
 export function handleStimulus(m: WorkerMachine, stimulus: Stimulus): void { // hot: per task
@@ -108,6 +109,8 @@ function recommend(m: WorkerMachine, stimulus: Exclude<Stimulus, ExecuteSuccess>
       return secede(m, stimulus);
     case "threads-changed":
       return changeThreads(m, stimulus);
+    case "rejoin":
+      return rejoin(m, stimulus);
     case "pause":
       return pause(m);
     case "unpause":

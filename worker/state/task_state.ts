@@ -133,7 +133,7 @@ export class TaskState implements HeapItem {
   next: State = State.NONE;
   /** Whether the execution or transfer in progress has ended. */
   done: boolean = false;
-  /** ID of the latest assignment by the scheduler. */
+  /** ID of the latest assignment by the scheduler or, once there is a result, of the one that produced it. */
   runId: number = -1;
   /** ID of the assignment that is in the executor, if any. It can be older than `runId`. */
   executingRunId: number | null = null;

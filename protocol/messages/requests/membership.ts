@@ -88,7 +88,7 @@ export interface StreamStart {
    * reconnected. If present, the scheduler acknowledges messages (`docs/wire.md`).
    */
   readonly heard?: number;
-  /** Not in Dask: `Scheduler-<uuid>`, which changes when the scheduler is restarted. */
+  /** Not in Dask: `Scheduler-<uuid>`, which changes when a scheduler without a journal is restarted. */
   readonly id?: string;
   /**
    * Not in Dask: the secret that the client sends as {@linkcode RegisterClient.session} when it reconnects.
@@ -97,6 +97,8 @@ export interface StreamStart {
   readonly session?: string;
   /** Not in Dask: the scheduler verifies that it can reach workers, so clients may use it as a relay. */
   readonly relays?: boolean;
+  /** Not in Dask: the session survives a restart of the scheduler, which therefore sends `durable`. */
+  readonly journal?: boolean;
 }
 
 /**
@@ -158,6 +160,8 @@ export interface RegisterWorker {
   readonly stimulus_id: string;
   /** `Worker-<uuid>`: id of this instance. */
   readonly server_id: string;
+  /** Not in Dask: the worker has kept its results and tasks from a registration before a restart. */
+  readonly rejoin?: boolean;
 }
 
 /** Response to {@linkcode RegisterWorker}. */
@@ -172,6 +176,10 @@ export interface RegisterWorkerReply {
   readonly "heartbeat-interval"?: number;
   /** Plugins by name; those of a Python scheduler are pickles. */
   readonly "worker-plugins"?: Readonly<Record<string, Uint8Array>>;
+  /** Not in Dask: the worker may keep its results and tasks while the scheduler restarts. */
+  readonly journal?: boolean;
+  /** Not in Dask: the worker has rejoined, as it asked to. The stream begins with what it should have. */
+  readonly rejoined?: boolean;
   /** Warning for the worker's log. */
   readonly warning?: string;
 }
@@ -339,6 +347,7 @@ export function parseRegisterWorker(message: RawMessage): RegisterWorker {
     extra,
     stimulus_id: textOf(message, "stimulus_id"),
     server_id: textOf(message, "server_id"),
+    ...message["rejoin"] === true && { rejoin: true },
   };
 }
 

@@ -12,7 +12,9 @@ import {
   checkKeys,
   checkNumber,
   isNameList,
+  isString,
   type Key,
+  optional,
   type RawMessage,
   refuse,
 } from "../types/field_validators.ts";
@@ -39,6 +41,19 @@ export interface Heard {
   readonly op: "heard";
   /** Number of the message. */
   readonly number: number;
+}
+
+/**
+ * Scheduler → client, not in Dask: the journal reflects the client's messages up to this sequence number, so
+ * the client need not keep them. Needs the feature `journal`.
+ */
+export interface Durable {
+  /** Operation name. */
+  readonly op: "durable";
+  /** Number of the message. */
+  readonly number: number;
+  /** If present, the messages were handled, but could not be committed, for this reason. */
+  readonly failure?: string;
 }
 
 /** Scheduler → client: the task's result is in the memory of a worker. */
@@ -173,6 +188,11 @@ function parseHeard(message: RawMessage): Heard {
   return message as unknown as Heard;
 }
 
+function parseDurable(message: RawMessage): Durable {
+  const failure = optional(message, "failure", isString);
+  return { op: "durable", number: checkNumber(message, "number"), ...failure !== undefined && { failure } };
+}
+
 function parseAdjustHeartbeat(message: RawMessage): AdjustHeartbeatInterval {
   checkNumber(message, "interval");
   return message as unknown as AdjustHeartbeatInterval;
@@ -187,6 +207,7 @@ export interface RestartReport {
 /** Messages from the scheduler on a client's stream, after the registration. */
 export const CLIENT_REPORTS = named({
   "heard": { access: THE_SCHEDULER, parse: parseHeard },
+  "durable": { access: THE_SCHEDULER, parse: parseDurable },
   "key-in-memory": { access: THE_SCHEDULER, parse: parseKeyInMemory },
   "task-erred": {
     access: THE_SCHEDULER,

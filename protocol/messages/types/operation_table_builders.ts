@@ -6,6 +6,7 @@
 
 import type { RawMessage } from "./field_validators.ts";
 import { type Access, SUBMIT } from "./operation_table.ts";
+import { type RequestId, requestIdOf } from "./journal.ts";
 
 /**
  * Access for clients that may submit tasks, and for workers. Workers need it because Python tasks acquire
@@ -18,7 +19,7 @@ const TASKS: Access = { client: "submit", roles: ["worker"] };
 interface RowOf<Op extends string, Fields extends object, Reply, Answer> {
   readonly access: Access;
   readonly answer: Answer;
-  request(message: RawMessage): Readonly<Fields> & { readonly op: Op };
+  request(message: RawMessage): Readonly<Fields> & { readonly op: Op; readonly request_id?: RequestId };
   reply(value: unknown): Reply;
 }
 
@@ -28,7 +29,8 @@ export function row<const Op extends string, Fields extends object, Reply>(
   fields: (message: RawMessage) => Fields,
   reply: (value: unknown) => Reply,
 ): RowOf<Op, Fields, Reply, "small"> {
-  return { access: SUBMIT, answer: "small", request: (message) => ({ op, ...fields(message) }), reply };
+  const request = (message: RawMessage) => ({ op, ...fields(message), ...requestIdOf(message) });
+  return { access: SUBMIT, answer: "small", request, reply };
 }
 
 /** Returns the operation-table entry for a read-only request that may have a large response. */

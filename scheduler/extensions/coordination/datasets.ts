@@ -14,6 +14,7 @@ import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { hold, releaseAllHeld, releaseHeld } from "./pseudo_clients.ts";
 import { kept, resumeRequest, shown, wait } from "./request_helpers.ts";
+import type { StoredFacts } from "../../state/model/journal_facts.ts";
 
 /** Maximum number of flush ids per client that are remembered after their request has arrived. */
 const USED_MAX = 1000;
@@ -66,8 +67,8 @@ export class Datasets implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    publish_put: (m, { names, keys, data, override, client, uid }, ask) =>
-      this.#after(m, uid, {
+    publish_put: (m, { names, keys, data, override, client, uid, request_id }, ask) =>
+      this.#after(m, uid, request_id !== undefined, {
         client,
         ask,
         go: () => {
@@ -82,12 +83,12 @@ export class Datasets implements Extension {
           return null;
         },
       }),
-    publish_delete: (m, { names, client, uid }, ask) =>
-      this.#after(m, uid, {
+    publish_delete: (m, { names, client, uid, request_id }, ask) =>
+      this.#after(m, uid, request_id !== undefined, {
         client,
         ask,
         go: () => {
-          for (const name of names) if (this.#byName.delete(name)) releaseAllHeld(m, "published", name);
+          for (const name of names) this.#delete(m, name);
           return null;
         },
       }),
@@ -135,11 +136,27 @@ export class Datasets implements Extension {
     }
   }
 
-  #after(m: SchedulerMachine, uid: string | null, request: PendingRequest): unknown {
+  /** See {@linkcode Extension.restore}. */
+  restore(m: SchedulerMachine, facts: StoredFacts): void {
+    for (const { id: [name], value } of facts.of("dataset")) {
+      this.#byName.set(name, value);
+      hold(m, "published", name, value.keys);
+    }
+  }
+
+  /**
+   * Handles a request once its flush id has arrived.
+   *
+   * @param hasArrived Whether the client has waited for that itself, as it does before a request that it may
+   * repeat. The id may then have arrived before a restart.
+   */
+  #after(m: SchedulerMachine, uid: string | null, hasArrived: boolean, request: PendingRequest): unknown {
     if (uid === null || request.client === null) return request.go();
     const cs = m.clients.get(request.client);
     if (cs === undefined) throw new RequestError("RuntimeError", `Client ${request.client} is not connected`);
-    return this.#flushIds.get(cs)?.use(uid) === true ? request.go() : this.#wait(m, uid, request);
+    return this.#flushIds.get(cs)?.use(uid) === true || hasArrived
+      ? request.go()
+      : this.#wait(m, uid, request);
   }
 
   #wait(m: SchedulerMachine, uid: string, request: PendingRequest): unknown {
@@ -155,7 +172,14 @@ export class Datasets implements Extension {
     if (waiting?.size === 0) this.#pending.delete(uid);
   }
 
+  #delete(m: SchedulerMachine, name: Key): void {
+    if (!this.#byName.delete(name)) return;
+    m.journal?.record("dataset", [name], null);
+    releaseAllHeld(m, "published", name);
+  }
+
   #put(m: SchedulerMachine, name: Key, dataset: Dataset): void {
+    m.journal?.record("dataset", [name], dataset);
     const old = this.#byName.get(name);
     this.#byName.set(name, dataset);
     hold(m, "published", name, dataset.keys);

@@ -8,6 +8,8 @@ import { StringMap, StringSet } from "../../../internal/collections/string_map.t
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import { wait } from "./request_helpers.ts";
+import type { StoredFacts } from "../../state/model/journal_facts.ts";
+import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 
 /** The events of a scheduler. An event is stored only while it is set or has waiters. */
 export class Events implements Extension {
@@ -30,14 +32,20 @@ export class Events implements Extension {
     },
     event_set: (m, { name }) => {
       this.#set.add(name);
+      m.journal?.record("event", [name], {});
       for (const ask of this.#waiting.get(name) ?? []) m.reply(ask, true);
       this.#waiting.delete(name);
       return null;
     },
-    event_clear: (_m, { name }) => {
-      this.#set.delete(name);
+    event_clear: (m, { name }) => {
+      if (this.#set.delete(name)) m.journal?.record("event", [name], null);
       return null;
     },
     event_is_set: (_m, { name }) => this.#set.has(name),
   };
+
+  /** See {@linkcode Extension.restore}. */
+  restore(_m: SchedulerMachine, facts: StoredFacts): void {
+    for (const { id: [name] } of facts.of("event")) this.#set.add(name);
+  }
 }

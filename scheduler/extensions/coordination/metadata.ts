@@ -12,6 +12,7 @@ import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { kept, shown } from "./request_helpers.ts";
+import type { StoredFacts } from "../../state/model/journal_facts.ts";
 
 /**
  * Whether the caller gave no default value. In that case, Python clients send the enum member `no_default`.
@@ -57,6 +58,7 @@ export class Metadata implements Extension {
         ({ items } = next as Branch);
       }
       items.set(last, branched(kept(value)));
+      this.#record(m, keys[0] as Key);
       return null;
     },
     get_metadata: (_m, { keys, default: fallback, boxed }) => {
@@ -84,6 +86,24 @@ export class Metadata implements Extension {
     if (ts.state !== State.FORGOTTEN || !this.#tasks.delete(ts)) return;
     m.unwatch(ts);
     this.#root.items.delete(ts.key);
+    this.#record(m, ts.key);
+  }
+
+  /** See {@linkcode Extension.restore}. */
+  restore(m: SchedulerMachine, facts: StoredFacts): void {
+    for (const { id: [name], value: { data } } of facts.of("metadata")) {
+      this.#root.items.set(name, branched(data));
+      this.#keepAsLongAsTask(m, name);
+    }
+  }
+
+  #record(m: SchedulerMachine, name: Key): void {
+    const { items } = this.#root;
+    m.journal?.recordLater(
+      "metadata",
+      [name],
+      () => items.has(name) ? { data: plain(items.get(name)) } : null,
+    );
   }
 
   #keepAsLongAsTask(m: SchedulerMachine, key: Key): void {

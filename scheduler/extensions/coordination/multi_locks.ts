@@ -14,7 +14,8 @@ import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { ByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
-import { checkOwner, ownerOf, wait } from "./request_helpers.ts";
+import { checkOwner, leftOwnerOf, ownerOf, wait } from "./request_helpers.ts";
+import type { StoredFacts } from "../../state/model/journal_facts.ts";
 
 interface Request {
   readonly id: string;
@@ -46,15 +47,13 @@ export class MultiLocks implements Extension {
       if (this.#cancelled.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);
       const distinct = new StringSet(locks);
-      const request: Request = { id, locks: new Set(), left: Math.min(count, distinct.size), ask: null };
-      this.#byId.set(id, request);
-      this.#byClient.add(ownerOf(id), request);
+      const request = this.#add(id, Math.min(count, distinct.size));
       const byQueue = [...distinct].sort((a, b) => this.#lengthOf(a) - this.#lengthOf(b));
       for (const lock of byQueue) {
         if (request.left === 0) break;
         this.#enqueue(request, lock);
       }
-      if (request.left === 0) return true;
+      if (request.left === 0) return this.#confirm(m, request);
       request.ask = ask;
       return wait(m, ask, timeout, () => {
         this.#release(m, request);
@@ -79,6 +78,29 @@ export class MultiLocks implements Extension {
     for (const request of this.#byClient.of(client)) this.#release(m, request);
   }
 
+  /** See {@linkcode Extension.restore}. */
+  restore(m: SchedulerMachine, facts: StoredFacts): void {
+    for (const { id: [id], value: { locks } } of facts.of("multi-lock")) {
+      const request = this.#add(id, locks.length);
+      for (const lock of locks) this.#enqueue(request, lock);
+      if (leftOwnerOf(m, id) !== undefined) this.#release(m, request);
+    }
+  }
+
+  #add(id: string, count: number): Request {
+    const request: Request = { id, locks: new Set(), left: count, ask: null };
+    this.#byId.set(id, request);
+    this.#byClient.add(ownerOf(id), request);
+    return request;
+  }
+
+  /** Gives the journal the locks that a request has got. Returns the reply to the request. */
+  #confirm(m: SchedulerMachine, request: Request): true {
+    const isHeld = (lock: Key) => this.#queues.get(lock)?.values().next().value === request;
+    m.journal?.recordLater("multi-lock", [request.id], () => ({ locks: [...request.locks].filter(isHeld) }));
+    return true;
+  }
+
   #lengthOf(lock: Key): number {
     return this.#queues.get(lock)?.size ?? 0;
   }
@@ -97,6 +119,7 @@ export class MultiLocks implements Extension {
   #release(m: SchedulerMachine, request: Request): void {
     if (this.#byId.get(request.id) !== request) return; // already cancelled; this is its late timeout
     this.#byId.delete(request.id);
+    m.journal?.record("multi-lock", [request.id], null);
     this.#byClient.delete(ownerOf(request.id), request);
     for (const lock of request.locks) {
       const queue = this.#queues.get(lock);
@@ -112,7 +135,7 @@ export class MultiLocks implements Extension {
   /** Grants one lock to a request, and replies if the request now has all that it needs. */
   #grant(m: SchedulerMachine, request: Request): void {
     if (--request.left > 0 || request.ask === null) return;
-    m.reply(request.ask, true);
+    m.reply(request.ask, this.#confirm(m, request));
     request.ask = null;
   }
 }

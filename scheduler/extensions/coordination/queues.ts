@@ -20,7 +20,9 @@ import { ByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
 import { hold, releaseAllHeld, releaseHeld } from "./pseudo_clients.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
-import { checkOwner, ownerOf, shown, wait } from "./request_helpers.ts";
+import { checkOwner, leftOwnerOf, ownerOf, shown, wait } from "./request_helpers.ts";
+import type { StoredFacts } from "../../state/model/journal_facts.ts";
+import { assert } from "../../../internal/assert.ts";
 
 /** A pending `get` request. */
 interface PendingGet {
@@ -52,6 +54,8 @@ interface InFlight {
 }
 
 class Queue {
+  /** Name of the queue. */
+  readonly name: Key;
   /** Maximum number of items; 0 for no limit. */
   readonly capacity: number;
   /** Reference count: the number of client-side `Queue` objects. */
@@ -74,7 +78,8 @@ class Queue {
    */
   readonly held: Map<Key, number> = new StringMap();
 
-  constructor(capacity: number) {
+  constructor(name: Key, capacity: number) {
+    this.name = name;
     this.capacity = capacity;
   }
 
@@ -92,9 +97,17 @@ class Queue {
     return this.capacity > 0 && this.size >= this.capacity;
   }
 
-  /** Adds an item. */
-  add(stored: Stored): void {
-    this.#fresh.push({ heapIndex: -1, stored, number: this.#count++ });
+  /** Adds an item. `number` must exceed those of all earlier items. Default: the next number. */
+  add(stored: Stored, number = this.#count): Item {
+    const item = this.skip(stored, number);
+    this.#fresh.push(item);
+    return item;
+  }
+
+  /** Creates an item that is not in the queue, and uses up its number. */
+  skip(stored: Stored, number: number): Item {
+    this.#count = number + 1;
+    return { heapIndex: -1, stored, number };
   }
 
   /** Takes out the oldest item. */
@@ -118,10 +131,11 @@ export class Queues implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    queue_create: (_m, { name, maxsize }) => {
+    queue_create: (m, { name, maxsize }) => {
       let queue = this.#byName.get(name);
-      if (queue === undefined) this.#byName.set(name, queue = new Queue(maxsize));
+      if (queue === undefined) this.#byName.set(name, queue = new Queue(name, maxsize));
       queue.refCount++;
+      recordQueue(m, queue);
       return null;
     },
     queue_put: (m, { name, key, data, timeout, arrival }, ask) => {
@@ -159,13 +173,18 @@ export class Queues implements Extension {
   readonly clientStream: ExtensionHandlers = {
     "queue_release": (m, _cs, { name }) => {
       const queue = this.#byName.get(name);
-      if (queue === undefined || --queue.refCount > 0) return;
+      if (queue === undefined) return;
+      queue.refCount--;
+      recordQueue(m, queue);
+      if (queue.refCount > 0) return;
       this.#byName.delete(name);
       releaseAllHeld(m, "queue", name);
       const closed = new RequestError("RuntimeError", `Queue ${shown(name)} was closed`);
       for (const ask of [...queue.getting.keys(), ...queue.putting.keys()]) m.refuse(ask, closed);
       for (const getting of queue.getting.values()) this.#forget(getting);
-      for (const token of queue.sent.keys()) this.#takeInFlight(queue, token);
+      for (const token of queue.sent.keys()) this.#takeInFlight(m, queue, token);
+      while (queue.size > 0) recordItem(m, queue, queue.shift() as Item, "gone");
+      for (const key of queue.held.keys()) m.journal?.record("queue-task", [name, key], null);
     },
     "queue-get-ended": (m, _cs, { name, token, got }) => {
       const queue = this.#byName.get(name);
@@ -181,8 +200,30 @@ export class Queues implements Extension {
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
     for (const getting of this.#getting.of(client)) this.#endWait(m, getting);
     const lost = this.#sent.of(client);
-    for (const { queue, token } of lost) this.#returnItem(queue, token);
+    for (const { queue, token } of lost) this.#returnItem(m, queue, token);
     for (const { queue } of lost) this.#serve(m, queue);
+  }
+
+  /** Restores the queues. An unacknowledged item returns to its queue, unless its client can come back. */
+  restore(m: SchedulerMachine, facts: StoredFacts): void {
+    for (const { id: [name], value: { capacity, handles } } of facts.of("queue")) {
+      this.#byName.set(name, Object.assign(new Queue(name, capacity), { refCount: handles }));
+    }
+    const queueOf = (name: Key) => {
+      const queue = this.#byName.get(name);
+      assert(queue !== undefined, () => `Queue ${shown(name)} has items, but does not exist`);
+      return queue;
+    };
+    const items = facts.of("queue-item").toSorted((a, b) => a.id[1] - b.id[1]);
+    for (const { id: [name, number], value: { value, token } } of items) {
+      const queue = queueOf(name);
+      if (token === null || leftOwnerOf(m, token) !== undefined) queue.add(value, number);
+      else this.#addInFlight(m, { queue, token, item: queue.skip(value, number) });
+    }
+    for (const { id: [name, key], value: { count } } of facts.of("queue-task")) {
+      queueOf(name).held.set(key, count);
+      hold(m, "queue", name, [key]);
+    }
   }
 
   /** See {@linkcode Extension.keysAppeared}. */
@@ -208,7 +249,7 @@ export class Queues implements Extension {
       hold(m, "queue", name, [value.key]);
     }
     if (!queue.isFull) {
-      queue.add(value);
+      addItem(m, queue, value);
       this.#serve(m, queue);
       return null;
     }
@@ -225,7 +266,9 @@ export class Queues implements Extension {
 
   /** Decrements a task's reference count in a queue, and releases the task at zero. */
   #release(m: SchedulerMachine, name: Key, key: Key): void {
-    const held = this.#byName.get(name)?.held;
+    const queue = this.#byName.get(name);
+    if (queue !== undefined) recordTask(m, queue, key);
+    const held = queue?.held;
     const count = held?.get(key) ?? 0;
     if (count > 1) {
       held?.set(key, count - 1);
@@ -238,10 +281,10 @@ export class Queues implements Extension {
   /** Handles the acknowledgement or cancellation of a `get`. On cancellation, its item is requeued. */
   #endGet(m: SchedulerMachine, queue: Queue, token: string, wasReceived: boolean): void {
     if (wasReceived) {
-      this.#takeInFlight(queue, token);
+      this.#takeInFlight(m, queue, token);
       return;
     }
-    if (this.#returnItem(queue, token)) return this.#serve(m, queue);
+    if (this.#returnItem(m, queue, token)) return this.#serve(m, queue);
     const waiting = this.#getting.of(ownerOf(token)).find((own) =>
       own.queue === queue && own.token === token
     );
@@ -260,27 +303,31 @@ export class Queues implements Extension {
     if (getting.token !== undefined) this.#getting.delete(ownerOf(getting.token), getting);
   }
 
-  #addInFlight(sent: InFlight): void {
+  #addInFlight(m: SchedulerMachine, sent: InFlight): void {
     // Drop any earlier item with this token, because a peer may use a token twice.
-    this.#takeInFlight(sent.queue, sent.token);
+    this.#takeInFlight(m, sent.queue, sent.token);
+    recordItem(m, sent.queue, sent.item, sent);
     sent.queue.sent.set(sent.token, sent);
     this.#sent.add(ownerOf(sent.token), sent);
   }
 
   /** Removes and returns the unacknowledged item for a token, if there is one. */
-  #takeInFlight(queue: Queue, token: string): Item | undefined {
+  #takeInFlight(m: SchedulerMachine, queue: Queue, token: string): Item | undefined {
     const sent = queue.sent.get(token);
     if (sent === undefined) return undefined;
     queue.sent.delete(token);
+    recordItem(m, queue, sent.item, "gone");
     this.#sent.delete(ownerOf(token), sent);
     return sent.item;
   }
 
   /** Requeues the unacknowledged item for a token. Returns whether there was one. */
-  #returnItem(queue: Queue, token: string): boolean {
-    const item = this.#takeInFlight(queue, token);
-    if (item !== undefined) queue.requeue(item);
-    return item !== undefined;
+  #returnItem(m: SchedulerMachine, queue: Queue, token: string): boolean {
+    const item = this.#takeInFlight(m, queue, token);
+    if (item === undefined) return false;
+    queue.requeue(item);
+    recordItem(m, queue, item, "queued");
+    return true;
   }
 
   /** Serves pending `get` requests in order, and admits pending `put` requests as space frees up. */
@@ -292,10 +339,10 @@ export class Queues implements Extension {
       if (queue.size + queue.putting.size < count) return;
       this.#forget(getting);
       const item = queue.first;
-      if (token !== undefined && taken === "one" && item !== undefined) {
-        this.#addInFlight({ queue, token, item });
-      }
       const records = this.#take(m, queue, count);
+      if (token !== undefined && taken === "one" && item !== undefined) {
+        this.#addInFlight(m, { queue, token, item });
+      }
       m.reply(ask, taken === "one" ? records[0] : records);
     }
   }
@@ -304,7 +351,9 @@ export class Queues implements Extension {
     const records: SharedRecord[] = [];
     while (records.length < count) {
       for (let left = Math.min(count - records.length, queue.size); left > 0; left--) {
-        records.push(recordOf(m, (queue.shift() as Item).stored));
+        const item = queue.shift() as Item;
+        recordItem(m, queue, item, "gone");
+        records.push(recordOf(m, item.stored));
       }
       this.#refill(m, queue);
     }
@@ -315,8 +364,37 @@ export class Queues implements Extension {
     for (const [ask, value] of queue.putting) {
       if (queue.isFull) return;
       queue.putting.delete(ask);
-      queue.add(value);
+      addItem(m, queue, value);
       m.reply(ask, null);
     }
   }
+}
+
+function addItem(m: SchedulerMachine, queue: Queue, value: Stored): void {
+  recordItem(m, queue, queue.add(value), "queued");
+  if ("key" in value) recordTask(m, queue, value.key);
+}
+
+function recordQueue(m: SchedulerMachine, { name, capacity, refCount: handles }: Queue): void {
+  m.journal?.record("queue", [name], handles > 0 ? { capacity, handles } : null);
+}
+
+function recordItem(
+  m: SchedulerMachine,
+  queue: Queue,
+  item: Item,
+  place: "queued" | "gone" | InFlight,
+): void {
+  const token = typeof place === "string" ? null : place.token;
+  const value = place === "gone" ? null : { value: item.stored, token };
+  m.journal?.record("queue-item", [queue.name, item.number], value);
+}
+
+/** Gives the journal a task's reference count, without pending puts: clients repeat them after a restart. */
+function recordTask(m: SchedulerMachine, { name, held, putting }: Queue, key: Key): void {
+  m.journal?.recordLater("queue-task", [name, key], () => {
+    const pending = putting.values().filter((value) => "key" in value && value.key === key).toArray();
+    const count = (held.get(key) ?? 0) - pending.length;
+    return count > 0 ? { count } : null;
+  });
 }

@@ -37,7 +37,7 @@ export function ownerOf(id: string): ClientId | undefined {
 }
 
 /** Returns the client that created an id, if it has left. */
-function leftOwnerOf(m: SchedulerMachine, id: string): ClientId | undefined {
+export function leftOwnerOf(m: SchedulerMachine, id: string): ClientId | undefined {
   const client = ownerOf(id);
   return client === undefined || m.clients.has(client) ? undefined : client;
 }

@@ -17,6 +17,8 @@ import { RequestError } from "../../state/model/extension_requests.ts";
 import { ByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
 import { checkOwner, ownerOf, shown, wait } from "./request_helpers.ts";
+import type { StoredFacts } from "../../state/model/journal_facts.ts";
+import { assert } from "../../../internal/assert.ts";
 
 /**
  * A lease expires after this number of lease periods in which its client sent messages but did not renew it.
@@ -57,6 +59,8 @@ interface Waiter {
 }
 
 interface Semaphore {
+  /** Name of the semaphore. */
+  readonly name: Key;
   /** Maximum number of concurrent leases. */
   readonly most: number;
   /** Seconds after which a lease expires unless it is renewed; null: never. */
@@ -98,19 +102,12 @@ export class Semaphores implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    semaphore_register: (_m, { name, max_leases: most, lease_timeout: given }) => {
+    semaphore_register: (m, { name, max_leases: most, lease_timeout: given }) => {
       const leaseSeconds = given !== null && given > 0 ? given : null; // 0 means no timeout, as in Dask
       const known = this.#byName.get(name);
       if (known === undefined) {
-        this.#byName.set(name, {
-          most,
-          leaseSeconds,
-          leases: new Map(),
-          waiting: new Set(),
-          acquired: 0,
-          released: 0,
-          averageWait: 0,
-        });
+        this.#byName.set(name, newSemaphore(name, most, leaseSeconds));
+        m.journal?.record("semaphore", [name], { maxLeases: most, leaseSeconds });
       } else if (known.most !== most) {
         throw new RequestError("ValueError", `Inconsistent max leases: ${most}, expected: ${known.most}`);
       }
@@ -146,7 +143,7 @@ export class Semaphores implements Extension {
       if (semaphore === undefined || this.#takeExpired(m, id)) return null;
       const lease = semaphore.leases.get(id);
       if (lease === undefined) return this.#withdraw(m, semaphore, id);
-      this.#endLease(lease);
+      this.#endLease(m, lease);
       semaphore.released++;
       this.#serve(m, semaphore);
       return null;
@@ -165,6 +162,7 @@ export class Semaphores implements Extension {
         if (!semaphore.leases.has(id)) {
           if (ownerOf(id) !== undefined && !this.#takeExpired(m, id)) continue;
           if (semaphore.leases.size >= semaphore.most) {
+            if (m.journal !== null) continue; // a scheduler with a journal promises never to overbook
             m.emit({ event: "semaphore-overbooked", name, lease: id });
           }
         }
@@ -181,8 +179,8 @@ export class Semaphores implements Extension {
     semaphore_value: (_m, { name }) => this.#byName.get(name)?.leases.size ?? 0,
     semaphore_close: (m, { name }) => {
       const semaphore = this.#byName.get(name);
-      this.#byName.delete(name);
-      for (const lease of semaphore?.leases.values() ?? []) this.#endLease(lease);
+      if (this.#byName.delete(name)) m.journal?.record("semaphore", [name], null);
+      for (const lease of semaphore?.leases.values() ?? []) this.#endLease(m, lease);
       const closed = new RequestError("RuntimeError", `Semaphore or Lock \`${shown(name)}\` was closed.`);
       for (const waiter of semaphore?.waiting ?? []) {
         this.#endWait(waiter);
@@ -212,9 +210,21 @@ export class Semaphores implements Extension {
     }
     for (const lease of this.#leases.of(cs.id)) {
       if (lease.owner !== cs) continue;
-      this.#endLease(lease);
+      this.#endLease(m, lease);
       lease.semaphore.released++;
       this.#serve(m, lease.semaphore);
+    }
+  }
+
+  /** Restores the semaphores. Each lease gets a new term, because nobody could renew it during the outage. */
+  restore(m: SchedulerMachine, facts: StoredFacts): void {
+    for (const { id: [name], value } of facts.of("semaphore")) {
+      this.#byName.set(name, newSemaphore(name, value.maxLeases, value.leaseSeconds));
+    }
+    for (const { id: [name, id] } of facts.of("lease")) {
+      const semaphore = this.#byName.get(name);
+      assert(semaphore !== undefined, () => `Lease ${id} belongs to no semaphore`);
+      this.#renew(m, semaphore, id);
     }
   }
 
@@ -229,7 +239,7 @@ export class Semaphores implements Extension {
     while (expiryOf(this.#byExpiry.peek()) <= m.now) due.push(this.#byExpiry.pop() as Lease);
     for (const lease of due) {
       if (extendLease(m, lease)) this.#byExpiry.push(lease);
-      else this.#expire(lease);
+      else this.#expire(m, lease);
     }
     for (const { semaphore } of due) this.#serve(m, semaphore);
     this.#deadline = expiryOf(this.#byExpiry.peek());
@@ -260,14 +270,15 @@ export class Semaphores implements Extension {
     this.#waiters.delete(ownerOf(waiter.id), waiter);
   }
 
-  #endLease(lease: Lease): void {
+  #endLease(m: SchedulerMachine, lease: Lease): void {
+    m.journal?.record("lease", [lease.semaphore.name, lease.id], null);
     lease.semaphore.leases.delete(lease.id);
     this.#leases.delete(ownerOf(lease.id), lease);
     this.#byExpiry.remove(lease);
   }
 
-  #expire(lease: Lease): void {
-    this.#endLease(lease);
+  #expire(m: SchedulerMachine, lease: Lease): void {
+    this.#endLease(m, lease);
     const { id, owner } = lease;
     if (owner !== undefined) {
       this.#expired.set(owner, (this.#expired.get(owner) ?? new Set<string>()).add(id));
@@ -285,6 +296,7 @@ export class Semaphores implements Extension {
     if (lease === undefined) {
       lease = { heapIndex: -1, semaphore, id, owner: undefined, since: m.now, missed: 0 };
       semaphore.leases.set(id, lease);
+      m.journal?.record("lease", [semaphore.name, id], {});
       this.#leases.add(ownerOf(id), lease);
     } else {
       this.#byExpiry.remove(lease);
@@ -306,6 +318,11 @@ export class Semaphores implements Extension {
       m.reply(waiter.ask, true);
     }
   }
+}
+
+function newSemaphore(name: Key, most: number, leaseSeconds: number | null): Semaphore {
+  const statistics = { acquired: 0, released: 0, averageWait: 0 };
+  return { name, most, leaseSeconds, leases: new Map(), waiting: new Set(), ...statistics };
 }
 
 /** Returns the expiry time of a lease; `Infinity` if the lease has no timeout, or if no lease is given. */

@@ -11,9 +11,10 @@ import type { SharedRecord } from "../../../protocol/messages/requests/coordinat
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { kept, resumeRequest, shown, wait } from "./request_helpers.ts";
+import type { SharedValue } from "../../state/model/journal_facts.ts";
 
 /** A stored value: the key of a task, or plain data. */
-export type Stored = { readonly key: Key } | { readonly data: unknown };
+export type Stored = SharedValue;
 
 /** Converts the fields of a request to a stored value. */
 export function stored(key: Key | null, data: unknown): Stored {

@@ -16,6 +16,7 @@ import { CancelledRequests } from "./cancelled_requests.ts";
 import { hold, releaseAllHeld, releaseHeld } from "./pseudo_clients.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
 import { wait } from "./request_helpers.ts";
+import type { StoredFacts } from "../../state/model/journal_facts.ts";
 
 /** The sender of a `get` request. */
 interface Reader {
@@ -80,6 +81,7 @@ export class Variables implements Extension {
       if (variable === undefined) return;
       const old = variable.value;
       variable.value = null;
+      m.journal?.record("variable", [name], null);
       this.#releaseIfUnread(m, name, variable, old !== null && "key" in old ? old.key : null);
     },
   };
@@ -87,6 +89,20 @@ export class Variables implements Extension {
   /** See {@linkcode Extension.keysAppeared}. */
   keysAppeared(m: SchedulerMachine, keys: readonly Key[]): void {
     this.#arrivals.arrived(m, keys);
+  }
+
+  /** See {@linkcode Extension.restore}. */
+  restore(m: SchedulerMachine, facts: StoredFacts): void {
+    for (const { id: [name], value } of facts.of("variable")) {
+      this.#variable(name).value = value;
+      if ("key" in value) hold(m, "variable", name, [value.key]);
+    }
+    for (const { id: [name, token], value: { key, client } } of facts.of("variable-read")) {
+      if (m.clients.has(client)) {
+        this.#addRead({ name, token, key, client });
+        hold(m, "variable", name, [key]);
+      } else m.journal?.record("variable-read", [name, token], null);
+    }
   }
 
   /** Releases the tasks that the client read but did not claim. */
@@ -100,6 +116,7 @@ export class Variables implements Extension {
     const reading = variable?.readings.get(token);
     if (variable === undefined || reading === undefined) return false;
     variable.readings.delete(token);
+    m.journal?.record("variable-read", [name, token], null);
     this.#readings.delete(reading.client, reading);
     this.#releaseIfUnread(m, name, variable, reading.key);
     return true;
@@ -119,6 +136,7 @@ export class Variables implements Extension {
     const variable = this.#variable(name);
     const old = variable.value;
     variable.value = value;
+    m.journal?.record("variable", [name], value);
     if ("key" in value) hold(m, "variable", name, [value.key]);
     if (old !== null && "key" in old) this.#releaseIfUnread(m, name, variable, old.key);
     for (const [ask, reader] of variable.waiting) m.reply(ask, this.#read(m, name, value, reader));
@@ -133,10 +151,14 @@ export class Variables implements Extension {
     if (reader.token !== undefined && !m.clients.has(reader.client)) return record;
     const { client, token = `${client}-${this.#tokens++}` } = reader;
     this.#endRead(m, name, token); // Remove any earlier read with this token, in case the request is a retry.
-    const reading = { name, token, key: record.value, client };
-    this.#variable(name).readings.set(token, reading);
-    this.#readings.add(client, reading);
+    this.#addRead({ name, token, key: record.value, client });
+    m.journal?.record("variable-read", [name, token], { key: record.value, client });
     return { ...record, token };
+  }
+
+  #addRead(reading: UnclaimedRead): void {
+    this.#variable(reading.name).readings.set(reading.token, reading);
+    this.#readings.add(reading.client, reading);
   }
 
   /**

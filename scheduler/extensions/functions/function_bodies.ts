@@ -15,6 +15,7 @@ import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { StoredFacts } from "../../state/model/journal_facts.ts";
 
 /** The serialized body of one function, as a client sent it. */
 export class FunctionBody {
@@ -62,16 +63,39 @@ export class FunctionBodies implements Extension {
    * equal.
    */
   graphArrived(
-    _m: SchedulerMachine,
+    m: SchedulerMachine,
     cs: ClientState | null,
     { functions }: Pick<UpdateGraph, "functions">,
   ): void {
     for (const [hash, bytes] of functions) {
       let body = this.#bodies.get(hash);
-      if (body === undefined) this.#bodies.set(hash, body = new FunctionBody(hash, bytes));
+      if (body === undefined) {
+        this.#bodies.set(hash, body = new FunctionBody(hash, bytes));
+        m.journal?.record("function", [hash], { body: body.bytes });
+      }
       if (cs === null || body.owners.has(cs)) continue;
-      body.owners.add(cs);
-      addTo(this.#owned, cs, body);
+      this.#addOwner(body, cs);
+      if (cs.session?.isJournaled === true) m.journal?.record("function-owner", [hash, cs.id], {});
+    }
+  }
+
+  #addOwner(body: FunctionBody, cs: ClientState): void {
+    body.owners.add(cs);
+    addTo(this.#owned, cs, body);
+  }
+
+  /** See {@linkcode Extension.restore}. */
+  restore(m: SchedulerMachine, facts: StoredFacts): void {
+    for (const { id: [hash], value } of facts.of("function")) {
+      this.#bodies.set(hash, new FunctionBody(hash, value.body));
+    }
+    for (const { id } of facts.of("function-owner")) {
+      const [body, cs] = [this.#bodies.get(id[0]), m.clients.get(id[1])];
+      if (body !== undefined && cs !== undefined) this.#addOwner(body, cs);
+      else m.journal?.record("function-owner", id, null);
+    }
+    for (const body of [...this.#bodies.values()]) {
+      if (body.owners.size === 0 && !m.groups.hasFunction(body.hash)) this.#drop(m, body);
     }
   }
 
@@ -111,13 +135,14 @@ export class FunctionBodies implements Extension {
   }
 
   #release(m: SchedulerMachine, body: FunctionBody, cs: ClientState): void {
-    body.owners.delete(cs);
+    if (body.owners.delete(cs)) m.journal?.record("function-owner", [body.hash, cs.id], null);
     this.#owned.get(cs)?.delete(body);
     if (body.owners.size === 0 && !m.groups.hasFunction(body.hash)) this.#drop(m, body);
   }
 
   #drop(m: SchedulerMachine, body: FunctionBody): void {
     this.#bodies.delete(body.hash);
+    m.journal?.record("function", [body.hash], null);
     for (const ws of body.workers) {
       this.#given.get(ws)?.delete(body);
       m.outbox.sendToWorker(ws, { op: "free-functions", functions: [body.hash] });

@@ -114,7 +114,8 @@ function dropCopies(m: SchedulerMachine): void {
   for (const [ws, tasks] of drops) {
     // Other replicas of these results remain, and no task on this worker needs them. So dropping them causes
     // no fetch and no recomputation.
-    for (const ts of tasks) removeReplica(ts, ws);
+    for (const ts of tasks) removeReplica(m, ts, ws);
+    m.journal?.holdCommands(); // the journal must list the remaining replicas first
     m.replicasChanged = true;
     dropReplicas(m, ws, tasks.map(({ key }) => key));
   }

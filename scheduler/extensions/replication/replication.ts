@@ -321,6 +321,7 @@ function drop(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[
   for (const ws of workers) {
     if (!ts.whoHas.values().some((other) => other !== ws && stays(other))) continue;
     loseCopy(m, ws, ts.key);
+    m.journal?.holdCommands(); // the journal must list the remaining replicas first
     dropReplicas(m, ws, [ts.key]);
   }
 }

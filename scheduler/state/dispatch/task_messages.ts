@@ -161,6 +161,7 @@ function failedDependency(ts: TaskState, failure: TaskFailure): TaskState | unde
 /** Reports a task's result or error to a client, if it has one (`report_on_key`). */
 export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState): void {
   if (ts.state === State.MEMORY) {
+    if (m.journal?.isReportedLater(ts) === true) return;
     const report = inMemoryReport(ts);
     // Reorder the holders only for ordinary results. An actor lives on its first holder, which must stay
     // first.

@@ -25,6 +25,7 @@ export function addReplica(m: SchedulerMachine, ts: TaskState, ws: WorkerState):
   if (ws.needsWhat.size > 0 && ws.needsWhat.delete(ts)) subtractNetwork(ws, ts.size);
   assert(!ws.hasLeft, "Cannot add a replica to a removed worker");
   ts.addHolder(ws);
+  m.journal?.taskChanged(ts);
   if (ts.whoHas.size === 2) m.copied.add(ts);
   ws.nbytes += ts.size;
   const count = ws.hasWhat.size;
@@ -34,7 +35,8 @@ export function addReplica(m: SchedulerMachine, ts: TaskState, ws: WorkerState):
 }
 
 /** Records that a worker no longer holds a replica. */
-export function removeReplica(ts: TaskState, ws: WorkerState): void {
+export function removeReplica(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  m.journal?.taskChanged(ts);
   assert(ws.hasWhat.delete(ts), "The replica to remove is not in the worker's `hasWhat`");
   if (ws.actors.size > 0) ws.actors.delete(ts);
   ws.nbytes -= ts.size;
@@ -69,14 +71,19 @@ export function noteTakenOver(m: SchedulerMachine, ts: TaskState, ws: WorkerStat
 /** Tells all holders to free a result. The replicas count as gone immediately. */
 export function freeReplicas(m: SchedulerMachine, ts: TaskState): void {
   for (const ws of ts.whoHas.list) {
-    if (ts.isData) freeValue(m, ts.key, ws);
-    else m.outbox.freeKey(ws, ts.key, m.stimulusId, ws.pool.runtime === "deno");
+    if (m.journal?.freesLater(ts, ws) !== true) freeResult(m, ts, ws);
     ws.nbytes -= ts.size;
     assert(ws.hasWhat.delete(ts), "The replica to free is not in its holder's `hasWhat`");
     if (ws.actors.size > 0) ws.actors.delete(ts);
   }
   ts.clearHolders();
   if (m.copied.size > 0) m.copied.delete(ts);
+}
+
+/** Tells a worker to free a result that it no longer counts as holding. */
+export function freeResult(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
+  if (ts.isData) freeValue(m, ts.key, ws);
+  else m.outbox.freeKey(ws, ts.key, m.stimulusId, ws.pool.runtime === "deno");
 }
 
 /** Tells a worker to free a scattered value. The value may be scattered again before the order arrives. */
@@ -168,6 +175,7 @@ export function addToProcessing(m: SchedulerMachine, ts: TaskState, ws: WorkerSt
   ws.processing.add(ts);
   if (ts.isActor) ws.actors.add(ts);
   ts.processingOn = ws;
+  m.journal?.taskChanged(ts);
   countTask(ts, ws);
   if (ws.busy <= ws.nthreads) noteProgress(m, ws);
   if (ts.resources !== null) {

@@ -64,6 +64,7 @@ export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void 
   cs.lastHandled = cs.lastAcknowledged = cs.lastComplete;
   m.answer(ask, { op: "resume-client", heard: cs.lastComplete });
   m.emit({ event: "client-back", client });
+  if (session.isJournaled === true) m.outbox.sendToClient(cs, { op: "durable", number: cs.lastDurable });
   sendWantedKeys(m, cs);
 }
 
@@ -106,6 +107,7 @@ export function expireClient(m: SchedulerMachine, cs: ClientState, now: number):
   if (cs.hasLeft) return;
   m.begin(`client-gone-${now}`, now);
   m.away.giveUp(cs, now);
+  m.journal?.clientChanged(cs);
   cs.session = null; // too late to reconnect
   const keys: Key[] = [];
   for (const { key } of cs.wantsWhat) {

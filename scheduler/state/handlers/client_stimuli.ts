@@ -30,6 +30,7 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
   const parent = task === undefined ? undefined : m.tasks.get(task);
   if (parent !== undefined) m.turns.giveLead(cs, parent);
   m.clients.set(client, cs);
+  m.journal?.clientChanged(cs);
   m.answer(ask, { op: "add-client" });
   m.emit({ event: "client-added", client });
   m.extensions.logEvent(m, topicsOf(cs), { action: "add-client", client });
@@ -53,6 +54,7 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
     "A leaving client's `reconnectDeadline` disagrees with the set of disconnected clients",
   );
   m.clients.delete(id);
+  m.journal?.clientChanged(cs);
   m.away.delete(cs);
   m.stranded.graphs.delete(cs);
   if (!cs.isHolder) {
@@ -104,6 +106,7 @@ function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): void 
   assert(!cs.hasLeft, "A client releases a task after it has left");
   assert(cs.wantsWhat.delete(ts), "A client releases a task that it does not want");
   assert(ts.removeWanter(cs), "A released task does not list the client in `whoWants`");
+  m.journal?.taskChanged(ts);
   m.suspended.touch(ts);
   if (ts.whoWants.size > 0) return;
   if (ts.dependents.size === 0) {
@@ -193,6 +196,7 @@ export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: Cancel
     // Acknowledge last, so that the client has received all cancellations by then.
     cs.lastHandled = cs.lastComplete = number;
     m.outbox.confirm(cs);
+    m.journal?.hurry(cs);
   };
 }
 

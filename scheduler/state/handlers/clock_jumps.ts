@@ -33,6 +33,8 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   m.generationTime = Math.min(m.generationTime - seconds, m.latest);
   m.stealing.setBack(seconds);
   m.stranded.checkAt -= seconds;
+  m.rejoinDeadline -= seconds;
+  m.journal?.setBack(seconds);
   if (m.idleSince !== null) m.idleSince -= seconds;
   for (const ws of m.workers.values()) {
     ws.lastSeen -= seconds;

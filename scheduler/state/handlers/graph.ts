@@ -55,6 +55,7 @@ export function wantTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): v
   assert(!cs.hasLeft, "A removed client wants a task");
   ts.addWanter(cs);
   cs.wantsWhat.add(ts);
+  m.journal?.taskChanged(ts);
   m.promised.release(ts.key, cs); // or the client would want the task again when a waiting graph arrives
   m.suspended.touch(ts);
 }
@@ -81,7 +82,7 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
   // Created only when needed, so that a graph without new tasks does not advance `m.generation` here.
   let factory: TaskFactory | undefined;
   for (const group of message.groups) {
-    const refusal = m.extensions.refusal(group.function);
+    const refusal = m.journal?.refusal ?? m.extensions.refusal(group.function);
     for (const row of group.tasks) { // hot: per task
       const ts = m.tasks.get(row[0]);
       if (ts === undefined && refusal === "") {
@@ -122,7 +123,7 @@ function collectRows(
 ): GraphRow[] {
   const rows: GraphRow[] = [];
   for (const group of message.groups) {
-    const refusal = m.extensions.refusal(group.function);
+    const refusal = m.journal?.refusal ?? m.extensions.refusal(group.function);
     for (const row of group.tasks) {
       const ts = m.tasks.get(row[0]);
       if (ts !== undefined) known.push(ts);
@@ -264,6 +265,7 @@ function relinkInputs(m: SchedulerMachine, ts: TaskState): void {
   }
   for (const dts of inputs) ts.addDependency(dts);
   ts.lost = null;
+  m.journal?.inputsChanged(ts);
 }
 
 /**

@@ -24,7 +24,7 @@ import type { Place } from "../model/fair_share.ts";
 /** Registers the tasks that the client asked for, and their dependencies. */
 export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: PythonGraph): void {
   const rows = new StringMap(graph.rows.map((row) => [row.key, row]));
-  const found = neededKeys(m, graph.keys, rows);
+  const found = m.journal?.refusal ?? neededKeys(m, graph.keys, rows);
   if (typeof found === "string") {
     m.outbox.sendToClient(cs, { op: "cancelled-keys", keys: graph.keys, reason: found });
     settlePromises(m, graph.keys);

@@ -201,6 +201,7 @@ export function finishRetirement(m: SchedulerMachine, { retirement, stuck }: Out
   );
   retirement.asked.clear();
   m.begin(stimulusId, m.now);
+  m.journal?.holdCommands(); // the worker may close only when the journal lists the new replicas
   if (stuck > 0) {
     assert(
       !worker.hasLeft,

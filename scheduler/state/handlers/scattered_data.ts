@@ -35,6 +35,8 @@ import type { WorkerState } from "../model/worker_state.ts";
  */
 const FREEING_MAX = 100_000;
 
+const NO_HOLDER = "lost: each worker that received this scattered value has left, or was told to free it";
+
 /** Registers scattered values as wanted by the client. A value that no worker holds is cancelled. */
 export function updateData(
   m: SchedulerMachine,
@@ -44,20 +46,20 @@ export function updateData(
   for (const name in who_has) {
     const key = name as Key;
     const workers = holdersOf(m, key, who_has[key] ?? [], frees);
-    const ts = m.tasks.get(key) ?? (workers.length > 0 ? newData(m, key) : undefined);
-    if (ts === undefined) {
-      m.outbox.cancelKey(
-        cs,
-        key,
-        "lost: each worker that received this scattered value has left, or was told to free it",
-      );
+    const known = m.tasks.get(key);
+    const refusal = workers.length === 0 ? NO_HOLDER : m.journal?.refusal;
+    if (known === undefined && refusal !== undefined) {
+      for (const ws of workers) freeValue(m, key, ws);
+      m.outbox.cancelKey(cs, key, refusal);
       continue;
     }
+    const ts = known ?? newData(m, key);
+    if (known === undefined) m.journal?.reportLater(ts);
     wantTask(m, cs, ts);
     if (ts.state === State.MEMORY) keepValue(m, ts, workers, nbytes[key] ?? -1);
     else rejectValue(m, ts, workers);
     if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
-    if (workers.length > 0 && ts.state === State.MEMORY) {
+    if (workers.length > 0 && ts.state === State.MEMORY && m.journal?.isReportedLater(ts) !== true) {
       reportToWanters(m, ts, inMemoryReport(ts));
     } else {
       reportTask(m, ts, cs);
@@ -111,6 +113,7 @@ function holdersOf(
   addresses: readonly Address[],
   frees: Readonly<Record<Address, number>>,
 ): WorkerState[] {
+  m.journal?.valueReplaced(key, addresses);
   const found: WorkerState[] = [];
   for (const address of addresses) {
     const ws = m.workers.get(address);

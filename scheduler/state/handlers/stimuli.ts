@@ -20,14 +20,14 @@ import { cancelAll } from "./restart.ts";
 import { retire } from "./retire.ts";
 import { failGraph, updatePythonGraph } from "./python_graph.ts";
 import { noteGraphs } from "../model/unrunnable_tasks.ts";
-import type { ClientMessage, SchedulerStimulus } from "../model/stimulus.ts";
+import type { ClientMessage, JournalStimulus, SchedulerStimulus } from "../model/stimulus.ts";
 import { waitForWorkers, waitUntilFreed } from "./wait_for_workers.ts";
 import { loseCopy, refuseTask } from "./worker_stimuli.ts";
 
-/** All stimuli except message batches and {@linkcode Tick}. */
+/** All stimuli except message batches, those of the journal, and {@linkcode Tick}. */
 export type SingleStimulus = Exclude<
   SchedulerStimulus,
-  { readonly op: "client-messages" | "worker-messages" | "tick" }
+  JournalStimulus | { readonly op: "client-messages" | "worker-messages" | "tick" }
 >;
 
 /** Handles a stimulus. */
@@ -109,6 +109,7 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
       m.waits.delete(stimulus.ask);
       m.freeWaits.delete(stimulus.ask);
       m.begin(`forget-${now}`, now);
+      m.journal?.requestEnded(stimulus.ask);
       return m.requests.forget(stimulus.ask);
     default:
       return unreachable(stimulus);
@@ -119,6 +120,7 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
 export function handleClient(m: SchedulerMachine, cs: ClientState, message: ClientMessage): Afterwards {
   assert(!cs.hasLeft, "Received a message from a removed client");
   const { number, more } = message as { readonly number?: number; readonly more?: boolean };
+  if (number !== undefined) m.journal?.clientChanged(cs);
   if (number !== undefined && message.op !== "cancel-keys") {
     cs.lastHandled = number;
     if (more !== true) cs.lastComplete = number;
@@ -141,6 +143,7 @@ export function handleClient(m: SchedulerMachine, cs: ClientState, message: Clie
     case "report-key":
       return clients.reportKey(m, cs, message.key);
     case "heartbeat-client":
+      m.journal?.hurry(cs); // a client sends a heartbeat when it waits for an acknowledgement
       return m.outbox.sendToClient(cs, {
         op: "adjust-heartbeat-interval",
         interval: heartbeatInterval(m.clients.size) * 10,

@@ -38,14 +38,8 @@ export function addWorker(m: SchedulerMachine, { ask, worker }: AddWorker): void
   const refusal = refusalOf(m, worker);
   m.answer(ask, { op: "add-worker", ...refusal !== undefined && { refusal } });
   if (refusal !== undefined) return;
-  const ws = new WorkerState(worker, m.pool(worker.runtime ?? "deno"), m.now);
-  if (ws.metrics !== null) noteMemory(m, ws);
-  m.workers.set(ws.address, ws);
-  ws.pool.add(ws);
-  assert(ws.pool.nthreads >= ws.nthreads, "A pool has fewer threads than the worker that just joined it");
-  assert(ws.pool.workers.length <= m.workers.size, "A pool has more workers than are registered");
-  m.workersByName.add(ws);
-  m.replicasChanged = true;
+  const ws = enlistWorker(m, worker);
+  m.journal?.workerChanged(ws);
   m.emit({ event: "worker-added", worker: ws.address, name: ws.name });
   m.extensions.logEvent(m, [ws.address], { action: "add-worker" });
   m.extensions.logEvent(m, ["all"], { action: "add-worker", worker: ws.address });
@@ -55,6 +49,19 @@ export function addWorker(m: SchedulerMachine, { ask, worker }: AddWorker): void
   ws.pool.running.add(ws);
   checkIdleSaturated(m, ws);
   scheduleUnrunnable(m, ws);
+}
+
+/** Creates the record of a worker, and adds it to its pool and to the indexes. */
+export function enlistWorker(m: SchedulerMachine, worker: WorkerInfo): WorkerState {
+  const ws = new WorkerState(worker, m.pool(worker.runtime ?? "deno"), m.now);
+  if (ws.metrics !== null) noteMemory(m, ws);
+  m.workers.set(ws.address, ws);
+  ws.pool.add(ws);
+  assert(ws.pool.nthreads >= ws.nthreads, "A pool has fewer threads than the worker that just joined it");
+  assert(ws.pool.workers.length <= m.workers.size, "A pool has more workers than are registered");
+  m.workersByName.add(ws);
+  m.replicasChanged = true;
+  return ws;
 }
 
 /** Records the unmanaged memory from a worker's latest metrics. */
@@ -134,7 +141,7 @@ export function removeWorker(
   handOverInlined(m, held.filter((ts) => ts.whoHas.size === 1));
   for (const ts of held) {
     const isActorLost = isActorOf(ts, ws);
-    removeReplica(ts, ws);
+    removeReplica(m, ts, ws);
     if (ts.whoHas.size > 0 && !isActorLost) continue;
     unique.push(ts);
     m.recommendations.add(ts, ts.isData ? State.FORGOTTEN : State.RELEASED);
@@ -200,6 +207,7 @@ function unregister(m: SchedulerMachine, ws: WorkerState): void {
   m.workersByName.remove(ws);
   ws.status = "closed";
   ws.hasLeft = true;
+  m.journal?.workerChanged(ws);
   m.replicasChanged = true;
   ws.pool.running.delete(ws);
   ws.pool.remove(ws);
@@ -229,6 +237,8 @@ export function heartbeatWorker(
 ): HeartbeatWorkerReply {
   const ws = m.workers.get(worker);
   if (ws === undefined) return { status: "missing" };
+  // An absent worker that sends heartbeats has not noticed the restart yet.
+  if (ws.backlog !== null) return { status: "missing", lost: true };
   const share = 1 / m.workers.size;
   // The message parser does not validate this field, so its type is checked here.
   const bandwidth: unknown = metrics.bandwidth.total;

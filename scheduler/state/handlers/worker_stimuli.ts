@@ -215,7 +215,10 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     if (isBeforeHandOver(ws, key, stimulus_id)) continue;
     const ts = m.tasks.get(key);
     const isHeld = ts !== undefined && ts.state === State.MEMORY;
-    if (isHeld && ts.whoHas.has(ws)) continue;
+    if (isHeld && ts.whoHas.has(ws)) {
+      m.journal?.taskChanged(ts); // this report may confirm a result that the scheduler sent
+      continue;
+    }
     // The worker may have sent this report before it received an order to free the value. The replica must
     // not be recorded then, because the worker's confirmation of the order would not remove it from the
     // records.
@@ -264,7 +267,7 @@ export function loseCopy(m: SchedulerMachine, ws: WorkerState, key: Key): void {
   const ts = m.tasks.get(key);
   if (ts === undefined || !ts.whoHas.has(ws)) return;
   assert(ts.state === State.MEMORY, "A task with a holder is not in the state `memory`");
-  removeReplica(ts, ws);
+  removeReplica(m, ts, ws);
   m.replicasChanged = true;
   if (ts.whoHas.size > 0) {
     needAgain(m, ts, ws);

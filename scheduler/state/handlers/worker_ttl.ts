@@ -37,7 +37,7 @@ export function silentWorkers(m: SchedulerMachine, now: number): readonly Worker
   // not receive their messages.
   if (since >= 2 * m.workerTtl / CHECKS_PER_TTL) return [];
   const limit = Math.max(m.workerTtl, 10 * heartbeatInterval(m.workers.size));
-  return [...m.workers.values()].filter((ws) => now - ws.lastSeen > limit);
+  return [...m.workers.values()].filter((ws) => now - ws.lastSeen > limit && ws.backlog === null);
 }
 
 /**

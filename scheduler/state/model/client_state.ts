@@ -20,6 +20,8 @@ export interface ClientSession {
   readonly host: string;
   /** Grace period for reconnecting, in seconds. */
   readonly seconds: number;
+  /** Whether the session survives a restart of the scheduler. Default: false. */
+  readonly isJournaled?: boolean;
 }
 
 /** One client. Only code in `scheduler/state/` writes its fields. */
@@ -42,6 +44,8 @@ export class ClientState {
   lastAcknowledged = 0;
   /** Sequence number of the last message of which all parts were handled. */
   lastComplete = 0;
+  /** Sequence number of the last message that the journal reflects. */
+  lastDurable = 0;
   /** Credentials for reconnecting; null if the client can't reconnect. */
   session: ClientSession | null;
   /** Number of times that the client has reconnected. */

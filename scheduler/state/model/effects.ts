@@ -10,6 +10,7 @@ import type { Address, ClientId, Key } from "../../../protocol/messages/types/fi
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
 import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerDescription } from "./worker_state.ts";
+import type { FactChange } from "./journal_facts.ts";
 
 /** Whether a client was registered. */
 export interface ClientRegistration {
@@ -78,6 +79,14 @@ export interface Freed {
   readonly op: "wait-until-freed";
 }
 
+/** Answer to `wait-for-commit`. */
+export interface Committed {
+  /** Operation of the stimulus that is answered. */
+  readonly op: "wait-for-commit";
+  /** Why the state is not committed; absent if it is. */
+  readonly refusal?: string;
+}
+
 /** Answer of an extension. */
 export interface RequestAnswer {
   /** Operation of the stimulus that is answered. */
@@ -98,6 +107,7 @@ export type Answer =
   | Retired
   | RunningWorkers
   | Freed
+  | Committed
   | RequestAnswer;
 
 /** The answer to a stimulus with the operation `Op`. */
@@ -175,6 +185,15 @@ export type SchedulerEvent =
   | { readonly event: "task-redefined"; readonly client: ClientId; readonly key: Key }
   /** An expired lease was renewed, so the semaphore has more leases than it allows. */
   | { readonly event: "semaphore-overbooked"; readonly name: Key; readonly lease: string }
+  /** The scheduler continues from its journal, and waits for these numbers of clients and workers. */
+  | {
+    readonly event: "journal-restored";
+    readonly tasks: number;
+    readonly clients: number;
+    readonly workers: number;
+  }
+  /** Commits have begun to fail with this cause or, if there is none, succeed again. */
+  | { readonly event: "journal-status"; readonly failure: string | undefined }
   /** No task was waiting or running for `seconds`, so the scheduler shuts down. */
   | { readonly event: "idle"; readonly seconds: number };
 
@@ -194,6 +213,8 @@ export interface Effects {
   readonly toClient: readonly (readonly [to: ClientId, messages: readonly ClientReport[]])[];
   /** Events for the log and other observers. */
   readonly events: readonly SchedulerEvent[];
+  /** Changes to commit to the journal, all or none. The stimulus `commit-ended` must report the outcome. */
+  readonly commit?: readonly FactChange[] | undefined;
   /** Time at which `tick` is due, in seconds since the epoch; null if there is no deadline. */
   readonly nextDeadline: number | null;
 }

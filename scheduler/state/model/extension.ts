@@ -22,6 +22,7 @@ import { type ExtensionRequest, LATER, RequestError } from "./extension_requests
 import type { TaskGroup } from "./task_group.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
+import type { StoredFacts } from "./journal_facts.ts";
 
 /** Maximum number of keys listed in an event. Events are kept even after their tasks are forgotten. */
 export const EVENT_KEYS_MAX = 1000;
@@ -109,6 +110,8 @@ export interface Extension {
   needsWorker?(ws: WorkerState): boolean;
   /** A worker left; messages to it are not sent any more. */
   workerLeft?(m: SchedulerMachine, ws: WorkerState): void;
+  /** Restores the facts that the extension gave to the journal. Clients and tasks are restored already. */
+  restore?(m: SchedulerMachine, facts: StoredFacts): void;
   /** Checks the extension's invariants, which must hold between stimuli. */
   validate?(m: SchedulerMachine, check: Check): void;
 }
@@ -309,6 +312,11 @@ export class Extensions {
   workerLeft(m: SchedulerMachine, ws: WorkerState): void {
     assert(ws.hasLeft, "`workerLeft` was called for a worker that has not left");
     for (const extension of this.#all) extension.workerLeft?.(m, ws);
+  }
+
+  /** See {@linkcode Extension.restore}. */
+  restore(m: SchedulerMachine, facts: StoredFacts): void {
+    for (const extension of this.#all) extension.restore?.(m, facts);
   }
 
   /** See {@linkcode Extension.validate}. */

@@ -92,7 +92,14 @@ export const LATER: unique symbol = Symbol("later");
 export class RequestError extends Error {
   /** @param message What is wrong with the request. */
   constructor(
-    name: "CancelledError" | "KeyError" | "RuntimeError" | "TimeoutError" | "TypeError" | "ValueError",
+    name:
+      | "CancelledError"
+      | "KeyError"
+      | "OSError"
+      | "RuntimeError"
+      | "TimeoutError"
+      | "TypeError"
+      | "ValueError",
     message: string,
   ) {
     super(message);

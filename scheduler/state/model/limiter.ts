@@ -113,12 +113,17 @@ export class Limiter {
   grant(now: number): TaskState | undefined {
     const ts = this.waiting.peek();
     if (ts === undefined || this.opensAt > now) return undefined;
+    this.permit(ts, now);
+    return ts;
+  }
+
+  /** Gives a permit to a waiting task. */
+  permit(ts: TaskState, now: number): void {
     this.waiting.remove(ts);
     this.#permits.set(ts, { grantedAt: now, hasStarted: false });
     this.#unstarted++;
     const gap = this.rates.reduce((most, [count, seconds]) => Math.max(most, seconds / count), 0);
     this.#nextAt = Math.max(this.#nextAt, now - CATCH_UP_SECONDS) + gap;
-    return ts;
   }
 
   /**

@@ -53,6 +53,12 @@ export class Limiters implements Iterable<Limiter> {
     this.#schedule(limiter, -Infinity);
   }
 
+  /** Gives a permit to a task that a worker already has, whether or not there is room. */
+  addRunning(ts: TaskState, spec: LimitSpec, now: number): void {
+    this.add(ts, spec);
+    this.of(ts)?.permit(ts, now);
+  }
+
   /** See {@linkcode Limiter.noteStart}. */
   noteStart(ts: TaskState, at: number): void {
     const limiter = this.of(ts);

@@ -31,6 +31,9 @@ function added<Item>(list: Item[], item: Item): Item[] { // hot: per task
   return list;
 }
 
+/** Returns true if it takes over sending a worker's messages. */
+type KeepsCommands = (ws: WorkerState, commands: readonly SchedulerCommand[]) => boolean;
+
 /** Collects outgoing messages until the scheduler's I/O layer takes them. */
 export class OutboxBuilder {
   #workers: WorkerState[] = NOTHING;
@@ -92,16 +95,17 @@ export class OutboxBuilder {
     }
   }
 
-  /** Returns the collected messages, and clears them. */
-  take(): Pick<Effects, "toWorker" | "toClient"> { // hot: per batch
-    return { toWorker: this.#takeCommands(), toClient: this.#takeReports() };
+  /** Returns the collected messages, except those that `keeps` takes over, and clears them. */
+  take(keeps?: KeepsCommands): Pick<Effects, "toWorker" | "toClient"> { // hot: per batch
+    return { toWorker: this.#takeCommands(keeps), toClient: this.#takeReports() };
   }
 
-  #takeCommands(): Effects["toWorker"] {
-    if (this.#workers.length === 0) return NOTHING;
-    const taken = this.#workers.map(takeCommands);
+  #takeCommands(keeps: KeepsCommands | undefined): Effects["toWorker"] {
+    const workers = this.#workers;
+    if (workers.length === 0) return NOTHING;
     this.#workers = NOTHING;
-    return taken;
+    const taken = workers.map(takeCommands);
+    return keeps === undefined ? taken : taken.filter((one, i) => !keeps(workers[i] as WorkerState, one[1]));
   }
 
   #takeReports(): Effects["toClient"] {

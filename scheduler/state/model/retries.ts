@@ -47,6 +47,11 @@ export class RetryDelays {
     return this.#byTask.has(ts);
   }
 
+  /** Returns the time at which a task's retry delay ends; null if it has none. */
+  endOf(ts: TaskState): number | null {
+    return this.#byTask.get(ts)?.at ?? null;
+  }
+
   /** Delays a task until the time `at`. */
   add(ts: TaskState, at: number): void {
     assert(!this.#byTask.has(ts), () => `Task "${ts.key}" already has a retry delay`);

@@ -39,6 +39,7 @@ import { WorkerNames } from "./worker_names.ts";
 import type { WorkerState } from "./worker_state.ts";
 import { Limiters } from "./limiters.ts";
 import { SuspendedTasks } from "./suspended_tasks.ts";
+import type { Journal } from "./journal.ts";
 
 /** Options; the names follow Dask's configuration. */
 export interface SchedulerStateOptions {
@@ -255,6 +256,10 @@ export class SchedulerMachine {
   readonly limiters: Limiters = new Limiters();
   /** Unfinished tasks that only disconnected clients need. */
   readonly suspended: SuspendedTasks = new SuspendedTasks(this.away);
+  /** Collects the facts that survive a restart; null without a journal. */
+  journal: Journal | null = null;
+  /** Time at which the workers that a journal lists are removed, unless they have rejoined. */
+  rejoinDeadline = Infinity;
   /** Tasks and graphs that make no progress. */
   readonly stranded: StallWarnings = new StallWarnings();
   /** Times of work-stealing scans. */
@@ -343,12 +348,14 @@ export class SchedulerMachine {
   /** Answers a request that an extension handles. */
   reply(ask: number, reply: unknown): void {
     this.requests.end(ask);
+    this.journal?.requestEnded(ask, { reply });
     this.answer(ask, { op: "request", reply });
   }
 
   /** Sends an error as the answer to a request that an extension handles. */
   refuse(ask: number, { name, message }: RequestError): void {
     this.requests.end(ask);
+    this.journal?.requestEnded(ask);
     this.answer(ask, { op: "request", error: { name, message } });
   }
 
@@ -443,6 +450,7 @@ export class SchedulerMachine {
     const count = this.tasks.size;
     this.tasks.set(key, ts);
     assertTask(this.tasks.size > count, ts, "is created twice");
+    this.journal?.taskAdded(ts, details);
     if (this.awaitedKeys.size > 0 && this.awaitedKeys.delete(key)) this.appearedKeys.push(key);
     return ts;
   }

@@ -24,6 +24,7 @@ import type { ClientSession } from "./client_state.ts";
 import type { ExtensionRequest } from "./extension_requests.ts";
 import type { RetireOptions } from "./retirement.ts";
 import type { WorkerInfo } from "./worker_state.ts";
+import type { Fact, FactChange } from "./journal_facts.ts";
 
 /** A client registers. The answer has a refusal if it was not registered. */
 export interface AddClient {
@@ -96,6 +97,8 @@ export interface AddWorker {
   readonly ask: number;
   /** The worker's registration data. */
   readonly worker: WorkerInfo;
+  /** Whether the worker has kept its results and tasks from before a restart. Default: false. */
+  readonly isRejoining?: boolean;
 }
 
 /** A worker left, or has to leave. */
@@ -296,6 +299,51 @@ export interface ClockAhead {
   readonly seconds: number;
 }
 
+/** Gives the scheduler a journal, and restores the state that it describes. Must be the first stimulus. */
+export interface OpenJournal {
+  /** Operation name. */
+  readonly op: "open-journal";
+  /** Id of the scheduler. */
+  readonly id: string;
+  /** The stored facts; none for a new journal. */
+  readonly facts: readonly Fact[];
+}
+
+/** The commit that {@linkcode Effects.commit} started has ended. */
+export interface CommitEnded {
+  /** Operation name. */
+  readonly op: "commit-ended";
+  /** Why it failed, as a sentence; absent if it succeeded. */
+  readonly failure?: string;
+}
+
+/** Waits until the present state is committed, or a commit has failed. Without a journal: no wait. */
+export interface WaitForCommit {
+  /** Operation name. */
+  readonly op: "wait-for-commit";
+  /** Id under which the answer is returned. */
+  readonly ask: number;
+}
+
+/** A worker or nanny plugin was registered or removed. The scheduler's I/O layer keeps the plugins. */
+export interface PluginChanged {
+  /** Operation name. */
+  readonly op: "plugin-changed";
+  /** The change for the journal. */
+  readonly change: FactChange<"plugin">;
+}
+
+/** Asks for the changes of a last commit, even while one is in progress. Must be the last stimulus. */
+export interface CloseJournal {
+  /** Operation name. */
+  readonly op: "close-journal";
+  /** Whether the clients and workers stay in the journal, because they wait for the next scheduler. */
+  readonly keepsPeers: boolean;
+}
+
+/** A stimulus that concerns the journal. */
+export type JournalStimulus = OpenJournal | CommitEnded | WaitForCommit | PluginChanged | CloseJournal;
+
 /** Time has passed: handles deadlines that are due. */
 export interface Tick {
   /** Operation name. */
@@ -327,4 +375,5 @@ export type SchedulerStimulus =
   | GraphsWait
   | MakingGraphs
   | ClockAhead
+  | JournalStimulus
   | Tick;

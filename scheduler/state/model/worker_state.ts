@@ -43,6 +43,8 @@ export type WorkerInfo =
   >
   /** The runtime whose tasks the worker runs. Default: "deno". */
   & { readonly runtime?: Runtime }
+  /** Whether the worker keeps its results during a restart of the scheduler. Default: false. */
+  & { readonly mayRejoin?: boolean }
   /**
    * Identity in the worker's certificate. Workers with the same identity may all be controlled by one party.
    * Default: null, for unknown.
@@ -211,6 +213,8 @@ export class WorkerState {
   hasLeft = false;
   /** Messages to be sent. Owned by `Outbox`. */
   outbox: SchedulerCommand[] = [];
+  /** Messages that wait until the worker has rejoined a restarted scheduler; null unless it is absent. */
+  backlog: SchedulerCommand[] | null = null;
 
   constructor(info: WorkerInfo, pool: Pool, now: number) {
     this.address = info.address;

@@ -224,6 +224,7 @@ export function forget(m: SchedulerMachine, ts: TaskState): void {
     dts.lost ??= lost;
     if (dts.processingOn !== null) needLess(ts, dts.processingOn);
     dts.removeDependency(ts);
+    m.journal?.inputsChanged(dts);
     dts.removeWaitingOn(ts);
     if (dts.state !== State.MEMORY && dts.state !== State.ERRED) m.recommendations.add(dts, State.FORGOTTEN);
   }

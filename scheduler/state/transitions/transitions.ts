@@ -114,6 +114,7 @@ function noteTransition(
   const { story, stimulusId, now, recommendations } = m;
   story.add(ts.key, start, recommended, ts.state, stimulusId, now, TRANSITION, depth, recommendations.depth);
   noteStateChange(m, ts, start);
+  m.journal?.taskMoved(ts, start);
   if (m.validate) m.touched.add(ts);
   if (m.watched.size > 0 && m.watched.has(ts)) m.extensions.taskChanged(m, ts);
 }

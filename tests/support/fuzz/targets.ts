@@ -152,6 +152,9 @@ export class Targets {
       case "register-functions":
       case "free-functions":
       case "tell-console":
+      case "still-held":
+      case "still-assigned":
+      case "rejoined":
       case "close-stream":
         return;
       default:

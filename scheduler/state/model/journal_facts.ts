@@ -1,0 +1,234 @@
+/**
+ * The facts that a journal stores. These types are a file format: a later release must read what an earlier
+ * one wrote. Add only optional fields, and convert the old form when a field changes its meaning.
+ *
+ * @module
+ */
+
+import type {
+  Address,
+  ClientId,
+  FunctionHash,
+  Key,
+} from "../../../protocol/messages/types/field_validators.ts";
+import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
+import type {
+  OpaqueSpec,
+  Reference,
+  Runtime,
+  TaskArguments,
+} from "../../../protocol/messages/types/run_spec.ts";
+import type { LostValue } from "./lost_scattered_data.ts";
+import type { LimitSpec, TaskFailure } from "./task_options_and_failures.ts";
+
+/** The scheduler's identity, and counters that must not repeat after a restart. */
+export interface SchedulerFact {
+  /** `Scheduler-<uuid>`. */
+  readonly id: string;
+  /** The highest run id. */
+  readonly runs: number;
+  /** The highest count of keys that a worker was told to free. */
+  readonly frees: number;
+  /** The number of the next task. */
+  readonly sequence: number;
+  /** The generation of the latest graph. */
+  readonly generation: number;
+}
+
+/** A client's session. */
+export interface ClientFact {
+  /** SHA-256 of the session secret. */
+  readonly proof: string;
+  /** Identity in the client's certificate; null without TLS. */
+  readonly owner: string | null;
+  /** The host under which the client counts for per-host limits. */
+  readonly host: string;
+  /** Seconds that the client has to reconnect. */
+  readonly seconds: number;
+  /** Sequence number of the last message that the journal reflects. */
+  readonly handled: number;
+}
+
+/** A worker's registration. */
+export interface WorkerFact {
+  /** `Worker-<uuid>`, which the worker shows when it rejoins. */
+  readonly serverId: string;
+  /** Identity in the worker's certificate; null without TLS. */
+  readonly owner: string | null;
+  /** Name of the worker. */
+  readonly name: string;
+  /** Whether the name is a number. */
+  readonly isNumbered: boolean;
+  /** Number of tasks that the worker runs at once. */
+  readonly threads: number;
+  /** Memory limit in bytes; null for none. */
+  readonly memoryLimit: number | null;
+  /** Amounts of abstract resources. */
+  readonly resources: Readonly<Record<string, number>>;
+  /** Directory that the worker spills to. */
+  readonly directory: string;
+  /** Ports of HTTP services. */
+  readonly services: Readonly<Record<string, number>>;
+  /** Address of the worker's nanny; null for none. */
+  readonly nanny: Address | null;
+  /** Process id. */
+  readonly pid: number;
+}
+
+/** The options with which a task was submitted. `DetailedTask` describes the fields. */
+export interface TaskOptionsFact {
+  readonly submitter: ClientId | null;
+  readonly annotations: Readonly<Record<string, unknown>>;
+  readonly retries: number;
+  readonly retryPolicy: RetryPolicy | null;
+  readonly limit: LimitSpec | null;
+  readonly restrictions: readonly string[] | null;
+  readonly looseRestrictions: boolean;
+  readonly resources: Readonly<Record<string, number>> | null;
+  readonly isActor: boolean;
+}
+
+/** The definitions of a page of tasks. All fields but `optionSets` have one entry per task. */
+export interface TasksFact {
+  /** Numbers of the tasks, which are never reused. */
+  readonly numbers: readonly number[];
+  /** Keys of the tasks. */
+  readonly keys: readonly Key[];
+  /** Hashes of the functions; null for Python tasks and scattered values. */
+  readonly functions: readonly (FunctionHash | null)[];
+  /** Serialized arguments, or the pickles of Python tasks; null for scattered values. */
+  readonly arguments: readonly (TaskArguments | OpaqueSpec | null)[];
+  /** Where the results of other tasks go in the arguments. */
+  readonly references: readonly (readonly Reference[])[];
+  /** Numbers of the tasks whose results are the inputs. */
+  readonly inputs: readonly (readonly number[])[];
+  /** Negated user priority, generation, and position in the generation. */
+  readonly priorities: readonly (readonly [number, number, number])[];
+  /** Indexes into `optionSets`. */
+  readonly options: readonly number[];
+  /** The distinct options of the tasks. */
+  readonly optionSets: readonly TaskOptionsFact[];
+}
+
+/** What has changed about a task since it was submitted, apart from its result. */
+export interface TaskHistoryFact {
+  /** Number of retries left. */
+  readonly retries: number;
+  /** Number of runs that failed. */
+  readonly failures: number;
+  /** Number of workers that died while they ran the task. */
+  readonly deaths: number;
+  /** End of the delay before the next retry, in seconds since the epoch; null for none. */
+  readonly retryAt: number | null;
+  /** The error, if the task itself raised it. The errors of dependents follow from it. */
+  readonly failure: TaskFailure | null;
+  /** The lost scattered value without which the task can't run again. */
+  readonly lost: LostValue | null;
+  /** Whether the result is an actor. */
+  readonly isActor: boolean;
+  /** Whether Dask marked the task as a data producer. */
+  readonly producesData: boolean;
+}
+
+/**
+ * The progress of a page of tasks. All fields but `peers` and `types` are in the order of its `TasksFact`.
+ */
+export interface ProgressFact {
+  /** Indexes into `peers`: the clients that want each result. */
+  readonly wantedBy: readonly number[];
+  /** Indexes into `peers`: the workers that hold each result; -1 if there is no result. */
+  readonly heldBy: readonly number[];
+  /** Indexes into `peers`: the worker that each task is assigned to; -1 for none. */
+  readonly assignedTo: readonly number[];
+  /** Ids of the latest assignments; -1 for none. */
+  readonly runIds: readonly number[];
+  /** Bytes of the results; -1 if unknown. */
+  readonly sizes: readonly number[];
+  /** Indexes into `types`; -1 if unknown. */
+  readonly typeOf: readonly number[];
+  /** Null for a task to which nothing unusual has happened. */
+  readonly histories: readonly (TaskHistoryFact | null)[];
+  /** The distinct lists of client ids or worker addresses. */
+  readonly peers: readonly (readonly string[])[];
+  /** The distinct pickled types of the results. */
+  readonly types: readonly Uint8Array[];
+}
+
+/** The content of a variable or of a queue item: the key of a task, or plain data. */
+export type SharedValue = { readonly key: Key } | { readonly data: unknown };
+
+/** A fact whose existence says everything. */
+export type Marker = Readonly<Record<never, never>>;
+
+/** For each kind of fact, the parts of its id and its value. */
+export interface FactKinds {
+  "scheduler": [id: [], value: SchedulerFact];
+  "client": [id: [client: ClientId], value: ClientFact];
+  /** The reply to the last request in a slot that must not be handled twice. */
+  "reply": [id: [client: ClientId, slot: number], value: { number: number; reply: unknown }];
+  "worker": [id: [address: Address], value: WorkerFact];
+  "function": [id: [hash: FunctionHash], value: { body: Uint8Array }];
+  /** A client sent a function, and may use it again without sending it. */
+  "function-owner": [id: [hash: FunctionHash, client: ClientId], value: Marker];
+  "tasks": [id: [page: number], value: TasksFact];
+  "progress": [id: [page: number], value: ProgressFact];
+  "fire-and-forget": [id: [key: Key], value: Marker];
+  "dataset": [id: [name: Key], value: { data: unknown; keys: readonly Key[] }];
+  "variable": [id: [name: Key], value: SharedValue];
+  /** A client has read a task from a variable, and has no Future of it yet. */
+  "variable-read": [id: [name: Key, token: string], value: { key: Key; client: ClientId }];
+  "queue": [id: [name: Key], value: { capacity: number; handles: number }];
+  /** `token` is that of the request that got the item, until its client acknowledges the item. */
+  "queue-item": [id: [name: Key, number: number], value: { value: SharedValue; token: string | null }];
+  /** The number of times that a queue keeps a task alive. */
+  "queue-task": [id: [name: Key, key: Key], value: { count: number }];
+  "metadata": [id: [name: Key], value: { data: unknown }];
+  /** An event that is set. */
+  "event": [id: [name: Key], value: Marker];
+  "semaphore": [id: [name: Key], value: { maxLeases: number; leaseSeconds: number | null }];
+  "lease": [id: [name: Key, lease: string], value: Marker];
+  "multi-lock": [id: [request: string], value: { locks: readonly Key[] }];
+  /** `order` sorts plugins by the time of their registration. */
+  "plugin": [
+    id: [role: "worker" | "nanny", runtime: Runtime, name: string],
+    value: { plugin: Uint8Array; order: number },
+  ];
+}
+
+/** The name of a kind of fact. */
+export type FactKind = keyof FactKinds;
+
+/** Identifies a fact among those of its kind. */
+export type FactId<Kind extends FactKind> = Readonly<FactKinds[Kind][0]>;
+
+/** The value of a fact. */
+export type FactValue<Kind extends FactKind> = Readonly<FactKinds[Kind][1]>;
+
+/** A stored fact. */
+export interface Fact<Kind extends FactKind = FactKind> {
+  /** What the fact is about. */
+  readonly kind: Kind;
+  /** A new fact with the same kind and id replaces this one. */
+  readonly id: FactId<Kind>;
+  /** The content. */
+  readonly value: FactValue<Kind>;
+}
+
+/** A fact to store or, if its value is null, to delete. */
+export type FactChange<Kind extends FactKind = FactKind> = Omit<Fact<Kind>, "value"> & {
+  readonly value: FactValue<Kind> | null;
+};
+
+/** The facts of a journal, by kind. */
+export class StoredFacts {
+  readonly #byKind: ReadonlyMap<FactKind, readonly Fact[]>;
+
+  constructor(facts: readonly Fact[]) {
+    this.#byKind = Map.groupBy(facts, ({ kind }) => kind);
+  }
+
+  /** Returns the facts of one kind, in no particular order. */
+  of<Kind extends FactKind>(kind: Kind): readonly Fact<Kind>[] {
+    return (this.#byKind.get(kind) ?? []) as readonly Fact<Kind>[];
+  }
+}

@@ -1,0 +1,44 @@
+/**
+ * Waits for a scheduler that has a journal to come back, while the worker keeps its results and tasks.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
+import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_discovery.ts";
+import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
+
+/** Milliseconds before the next attempt, if a connection broke during the registration. */
+const PAUSE_MS = 200;
+
+/**
+ * Connects to the scheduler at `address` and calls `register`, until that succeeds.
+ *
+ * @param lost Why the last connection ended.
+ * @throws {DistributedError} With code `SCHEDULER_LOST`, if no scheduler answers within `options.timeout`.
+ * @throws {Error} Any other error of `register`, such as a refusal. The worker may then start over.
+ */
+export async function reachAgain<Reply>(
+  address: Address,
+  lost: Error,
+  options: SearchOptions,
+  register: (comm: Comm, signal: AbortSignal | undefined) => Promise<Reply>,
+): Promise<Reply> {
+  using search = new SchedulerSearch({ address, isPlainByDefault: false }, options);
+  try {
+    for (;;) {
+      try {
+        return await register(await search.reach(), search.signal);
+      } catch (error) {
+        if (!isConnectionLoss(error)) throw error;
+      }
+      await options.platform.clock.sleep(PAUSE_MS, search.signal);
+    }
+  } catch (cause) {
+    if (!(cause instanceof TimeoutError)) throw cause;
+    const text = `${lost.message}. Reconnecting failed: ${messageOf(cause)}`;
+    throw new DistributedError("SCHEDULER_LOST", text, { cause });
+  }
+}
