@@ -16,8 +16,11 @@ export function rejoin(m: WorkerMachine, { held, runs, frees, stimulus_id }: Rej
   m.frees = frees;
   m.reportedThreads = -1; // the scheduler has lost the last report
   const [results, runIds] = [new StringSet(held), new StringMap<Key, number>(runs)];
+  // A result may belong to an earlier assignment than the latest, and must not be reported as the latest's.
   const isAssigned = (ts: TaskState) =>
-    runIds.get(ts.key) === ts.runId && (ts.state === State.MEMORY || ts.isProcessing());
+    ts.state === State.MEMORY
+      ? runIds.get(ts.key) === ts.finishedRunId
+      : runIds.get(ts.key) === ts.runId && ts.isProcessing();
   for (const key of held) {
     if (m.tasks.get(key)?.state !== State.MEMORY) {
       m.instructions.push({ op: "release-worker-data", key, stimulus_id });
@@ -27,8 +30,10 @@ export function rejoin(m: WorkerMachine, { held, runs, frees, stimulus_id }: Rej
     const ts = m.tasks.get(key);
     if (ts === undefined || !isAssigned(ts)) {
       m.instructions.push({ op: "reschedule", key, run_id, stimulus_id });
-    } else if (ts.state === State.MEMORY) sendTaskFinished(m, ts, null);
-    else if (ts.state === State.LONG_RUNNING) sendLongRunning(m, ts, null);
+    } else if (ts.state === State.MEMORY) {
+      ts.runId = run_id;
+      sendTaskFinished(m, ts, null);
+    } else if (ts.state === State.LONG_RUNNING) sendLongRunning(m, ts, null);
   }
   for (const ts of m.tasks.values()) {
     const isResult = ts.state === State.MEMORY && results.has(ts.key);

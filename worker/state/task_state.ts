@@ -133,8 +133,10 @@ export class TaskState implements HeapItem {
   next: State = State.NONE;
   /** Whether the execution or transfer in progress has ended. */
   done: boolean = false;
-  /** ID of the latest assignment by the scheduler or, once there is a result, of the one that produced it. */
+  /** ID of the latest assignment by the scheduler. */
   runId: number = -1;
+  /** ID of the assignment under which the result was last reported. It can be older than `runId`. */
+  finishedRunId: number = -1;
   /** ID of the assignment that is in the executor, if any. It can be older than `runId`. */
   executingRunId: number | null = null;
   /** Time at which the task was sent to the executor. */

@@ -194,10 +194,8 @@ export function sendTaskFinished(m: WorkerMachine, ts: TaskState, payload: Paylo
   assertTask(ts.state === State.MEMORY, ts, "is reported as finished, but is not in memory");
   const success = payload?.op === "execute-success" ? payload : null;
   assertTask(success === payload, ts, "is reported as finished, but did not succeed");
-  // The result may belong to an earlier assignment than the latest, and must never be reported as the
-  // latest's.
-  if (success !== null) ts.runId = success.run_id;
-  const message = finishedMessage(ts, ts.runId, m.stimulusId);
+  ts.finishedRunId = success === null ? ts.runId : success.run_id;
+  const message = finishedMessage(ts, ts.finishedRunId, m.stimulusId);
   if (ts.inlineResult && success?.result !== undefined) message.result = success.result;
   m.instructions.push(message);
 }
