@@ -22,6 +22,7 @@ async function namedToDask(options: ScatterOptions): Promise<unknown[]> {
     isPython: true,
     platform,
     routes: {},
+    despiteRestarts: (attempt: () => Promise<unknown>) => attempt(),
     checkOpen: () => {},
     deadline: () => ({ [Symbol.dispose]: () => {} }),
     runningWorkers: () => Promise.resolve([WORKER]),
@@ -58,6 +59,7 @@ function onDask(parts: Partial<ScatterHost> = {}) {
     isPython: true,
     platform,
     routes: {},
+    despiteRestarts: (attempt: () => Promise<unknown>) => attempt(),
     checkOpen() {
       if (session.isClosed) throw new Error("This client is closed");
     },

@@ -285,6 +285,13 @@ function ownMessages(): unknown[] {
     }],
     [{ op: "lost-data", key: "inc-1" }, { op: "cancelled-keys", keys: ["inc-1"], reason: "r", msg: null }],
     [{ op: "still-wanted", status: "error", keys: ["inc-1"] }, { op: "resumed" }],
+    [{ op: "durable", number: 3 }, { op: "durable", number: 4, failure: "the disk is full" }],
+    [{ op: "still-held", keys: ["inc-0"] }, { op: "still-assigned", runs: [["inc-1", 1]] }, {
+      op: "rejoined",
+      frees: 7,
+    }],
+    { ...registration("tcp://127.0.0.1:9", "fuzz"), rejoin: true },
+    { op: "queue_get", name: "fuzz", timeout: 0.01, batch: false, request_id: ["Client-fuzz", 0, 1] },
     { op: "register-client", client: "Client-fuzz", versions: { host: {}, packages: {} }, reply: false },
     {
       op: "register-client",
