@@ -7,6 +7,8 @@
  * JSON. Keys that are equal in Python, such as `1`, `1.0` and `True`, have the same form. The message encoder
  * converts canonical forms back to the original keys.
  *
+ * Journals store keys in their canonical form, so it must not change.
+ *
  * @module
  */
 

@@ -1,6 +1,6 @@
 /**
  * Converts the values in decoded messages to JSON and back, for recordings and journals. Files keep this
- * form, so a tag must never change its meaning.
+ * form, so a tag must never change its meaning, and a new tag needs a new `SCHEMA_VERSION` of the journal.
  *
  * JSON has no bytes and no numbers such as `Infinity`. Such a value becomes an object with one key, its tag,
  * which begins with `$`. So does an object that has such a key itself.

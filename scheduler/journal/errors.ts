@@ -29,12 +29,16 @@ export function journalInUse(name: string): DistributedError {
   );
 }
 
-/** Returns an error with the code `JOURNAL_VERSION`, for a `part` with a version above `known`. */
-export function journalTooNew(name: string, part: string, found: number, known: number): DistributedError {
+/**
+ * Returns an error with the code `JOURNAL_VERSION`, for a journal of a newer release.
+ *
+ * @param why What shows that, as a clause without a full stop.
+ */
+export function journalTooNew(name: string, why: string): DistributedError {
   return new DistributedError(
     "JOURNAL_VERSION",
-    `The journal ${name} was written by a newer release: its ${part} version is ${found}, and this release ` +
-      `reads up to ${known}. Use that release, or move the file away to start empty, which loses its work`,
+    `The journal ${name} was written by a newer release: ${why}. Use that release, or move the file away to ` +
+      `start empty, which loses its work`,
   );
 }
 

@@ -28,7 +28,7 @@ export class JournalWriter {
   /**
    * Returns the stored facts.
    *
-   * @throws {DistributedError} With code `JOURNAL_DAMAGED`, if they can't be read.
+   * @throws {DistributedError} With code `JOURNAL_DAMAGED`, if they can't be read, or `JOURNAL_VERSION`.
    */
   async read(): Promise<Fact[]> {
     return decodeRows(this.name, await this.#store.read());

@@ -10,8 +10,8 @@
 
 import { messageOf } from "../../internal/errors.ts";
 import { type BytesCodec, fromTagged, toTagged } from "../../protocol/values/tagged_json.ts";
-import type { Fact, FactChange } from "../state/model/journal_facts.ts";
-import { journalDamaged } from "./errors.ts";
+import { type Fact, FACT_KINDS, type FactChange } from "../state/model/journal_facts.ts";
+import { journalDamaged, journalTooNew } from "./errors.ts";
 import type { JournalRow, RowChange } from "./store.ts";
 
 const HEADER_BYTES = 4;
@@ -46,10 +46,14 @@ function encodeValue(value: object): Uint8Array {
 /**
  * Returns the facts in the rows of the journal `name`. Their byte arrays are views of the rows.
  *
- * @throws {DistributedError} With code `JOURNAL_DAMAGED`, if a row is no fact.
+ * @throws {DistributedError} With code `JOURNAL_DAMAGED`, if a row is no fact, or `JOURNAL_VERSION`, if its
+ * kind is unknown: to skip it would lose what a newer release has acknowledged.
  */
 export function decodeRows(name: string, rows: readonly JournalRow[]): Fact[] {
   return rows.map(({ kind, key, value }) => {
+    if (!FACT_KINDS.has(kind)) {
+      throw journalTooNew(name, `it has facts of the kind "${kind}", which this release does not know`);
+    }
     try {
       return { kind, id: JSON.parse(key), value: decodeValue(value) } as Fact;
     } catch (cause) {
@@ -62,7 +66,9 @@ function decodeValue(encoded: Uint8Array): unknown {
   const end = HEADER_BYTES + new DataView(encoded.buffer, encoded.byteOffset).getUint32(0, true);
   const read: BytesCodec["read"] = (place) => {
     const [offset, length] = place as [number, number];
-    return encoded.subarray(end + offset, end + offset + length);
+    const bytes = encoded.subarray(end + offset, end + offset + length);
+    if (bytes.length !== length) throw new RangeError("a byte array is cut off");
+    return bytes;
   };
   return fromTagged(JSON.parse(decoder.decode(encoded.subarray(HEADER_BYTES, end))), { read });
 }

@@ -173,7 +173,9 @@ function transaction<T>(db: DatabaseSync, mode: "DEFERRED" | "IMMEDIATE", body: 
 
 function versionsOf(name: string, db: DatabaseSync): Omit<JournalContents, "rows"> {
   const checked = (part: string, found: number, known: number): number => {
-    if (found > known) throw journalTooNew(name, part, found, known);
+    if (found > known) {
+      throw journalTooNew(name, `its ${part} version is ${found}, and this release reads up to ${known}`);
+    }
     if (!(found >= 1)) throw journalDamaged(name, `its ${part} version is missing`);
     return found;
   };

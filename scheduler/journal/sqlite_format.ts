@@ -1,15 +1,28 @@
 /**
  * The format of a journal file: its versions, tables and checksums.
  *
+ * Every release opens the journals of all earlier ones. A release that raises a version converts the old form
+ * when it reads a journal, and stores the new version with its first commit, so that older releases refuse
+ * the file from then on. It also adds a golden journal (`tests/support/journal/write_golden.ts`).
+ *
  * @module
  */
 
 import { crc32 } from "node:zlib";
 
-/** Version of the tables, and of the facts in them. It is stored as SQLite's `user_version`. */
+/**
+ * Version of the tables, the rows (`rows.ts`, `protocol/values/tagged_json.ts`) and the facts
+ * (`scheduler/state/model/journal_facts.ts`). It is stored as SQLite's `user_version`.
+ */
 export const SCHEMA_VERSION = 1;
 
-/** Version of the serialized functions, arguments and values inside the facts. */
+/**
+ * Version of the bytes that the scheduler stores without reading them: function bodies and their hashes,
+ * arguments, errors, datasets and plugins (`protocol/values/`, and "Function bodies" in `docs/wire.md`).
+ * Workers and clients of a later release read them. Raise it if existing bytes get another meaning; a new
+ * kind of body or value needs no new version. It does not cover Python's pickles, or the tasks of a Bag,
+ * which run only on workers of their client's release.
+ */
 export const PAYLOAD_VERSION = 1;
 
 /** SQLite's `application_id` of a journal: "Dask" in ASCII. */

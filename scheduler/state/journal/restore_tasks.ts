@@ -14,9 +14,10 @@ import { ActorLost } from "../model/errors.ts";
 import type { ProgressFact, StoredFacts, TaskHistoryFact, TasksFact } from "../model/journal_facts.ts";
 import { joinSpans } from "../model/spans.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
-import { TaskDetails, type TaskFailure } from "../model/task_options_and_failures.ts";
+import type { TaskFailure } from "../model/task_options_and_failures.ts";
 import { State, type TaskState, tickOf } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { restoredFailure, restoredOptions } from "./option_facts.ts";
 
 /** The tasks of a page, in the order of its facts. */
 interface RestoredPage {
@@ -40,7 +41,7 @@ export function restoreTasks(m: SchedulerMachine, facts: StoredFacts): void {
 }
 
 function createTasks(m: SchedulerMachine, page: TasksFact): TaskState[] {
-  const options = page.optionSets.map((fields) => Object.assign(new TaskDetails(), fields));
+  const options = page.optionSets.map(restoredOptions);
   const tasks = page.keys.map((key, i) => {
     const [hash, work] = [at(page.functions, i), at(page.arguments, i)];
     const spec = (hash === null ? work : [hash, work, at(page.references, i)]) as RunSpec | null;
@@ -85,7 +86,7 @@ function restoreHistory(m: SchedulerMachine, ts: TaskState, history: TaskHistory
   ts.isActor = history.isActor;
   ts.producesData = history.producesData;
   if (history.retryAt !== null) m.pauses.add(ts, history.retryAt);
-  if (history.failure !== null) fail(m, ts, history.failure);
+  if (history.failure !== null) fail(m, ts, restoredFailure(ts.key, history.failure));
 }
 
 /** Restores a result on those of its holders that can rejoin. */

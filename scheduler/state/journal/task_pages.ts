@@ -18,6 +18,7 @@ import type {
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { TaskDetails } from "../model/task_options_and_failures.ts";
 import { State, type TaskState } from "../model/task_state.ts";
+import { failureFact, optionsFact } from "./option_facts.ts";
 
 /** Number of task numbers per page. It is part of the file format. */
 export const PAGE_TASKS = 64;
@@ -165,24 +166,8 @@ function definitionsOf(entries: readonly Entry[]): TasksFact {
     references: entries.map(({ ts }) => ts.references),
     inputs: entries.map(({ ts }) => ts.dependencies.list.map(({ sequence }) => sequence)),
     priorities: entries.map(({ ts }) => ts.priority),
-    options: entries.map(({ details }) => options.indexOf(details, optionsOf)),
+    options: entries.map(({ details }) => options.indexOf(details, optionsFact)),
     optionSets: options.values,
-  };
-}
-
-function optionsOf(details: TaskDetails): TaskOptionsFact {
-  const { submitter, annotations, retries, retryPolicy, limit } = details;
-  const { restrictions, looseRestrictions, resources, isActor } = details;
-  return {
-    submitter,
-    annotations,
-    retries,
-    retryPolicy,
-    limit,
-    restrictions,
-    looseRestrictions,
-    resources,
-    isActor,
   };
 }
 
@@ -219,8 +204,9 @@ function holdersIndex(peers: Distinct<readonly string[]>, { key, whoHas }: TaskS
 }
 
 function historyOf(m: SchedulerMachine, { ts, details }: Entry): TaskHistoryFact | null { // hot: per task
-  const { retries, failures, suspicious: deaths, lost, isActor, producesData } = ts;
-  const failure = ts.failure?.culprit === ts.key ? ts.failure : null;
+  const { retries, failures, suspicious: deaths, isActor, producesData } = ts;
+  const lost = ts.lost === null ? null : { key: ts.lost.key, worker: ts.lost.worker };
+  const failure = ts.failure?.culprit === ts.key ? failureFact(ts.failure) : null;
   const isUsual = failures === 0 && deaths === 0 && failure === null && lost === null && !producesData &&
     isActor === details.isActor;
   if (isUsual) return null;

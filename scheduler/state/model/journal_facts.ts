@@ -1,6 +1,10 @@
 /**
  * The facts that a journal stores. These types are a file format: a later release must read what an earlier
- * one wrote. Add only optional fields, and convert the old form when a field changes its meaning.
+ * one wrote. So they are declared here, and not shared with the state machine, whose types may change freely.
+ * Keys and names are stored in the form of `protocol/msgpack/canonical_keys.ts`.
+ *
+ * An older release refuses a kind that it does not know, and ignores such a field. For any other change, and
+ * for a field that must not be ignored, raise `SCHEMA_VERSION` in `scheduler/journal/sqlite_format.ts`.
  *
  * @module
  */
@@ -11,15 +15,7 @@ import type {
   FunctionHash,
   Key,
 } from "../../../protocol/messages/types/field_validators.ts";
-import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
-import type {
-  OpaqueSpec,
-  Reference,
-  Runtime,
-  TaskArguments,
-} from "../../../protocol/messages/types/run_spec.ts";
-import type { LostValue } from "./lost_scattered_data.ts";
-import type { LimitSpec, TaskFailure } from "./task_options_and_failures.ts";
+import type { Pickled, Serialized } from "../../../protocol/msgpack/serialized.ts";
 
 /** The scheduler's identity, and counters that must not repeat after a restart. */
 export interface SchedulerFact {
@@ -75,13 +71,37 @@ export interface WorkerFact {
   readonly pid: number;
 }
 
+/** Which errors are retried, and after what delay. `RetryPolicy` describes the fields. */
+export interface RetryPolicyFact {
+  readonly delay: number;
+  readonly factor: number;
+  readonly maxDelay: number;
+  readonly jitter: number;
+  readonly errors: readonly string[] | null;
+}
+
+/** The limit on the starts of a task. `TaskLimit` describes the fields. */
+export interface LimitFact {
+  readonly name: string | null;
+  readonly rate: readonly [count: number, seconds: number] | null;
+  readonly concurrency: number | null;
+}
+
+/** The error that a task raised. `TaskFailure` describes the fields. */
+export interface FailureFact {
+  readonly exception: Serialized | Uint8Array | string | null;
+  readonly traceback: unknown;
+  readonly worker: Address | null;
+  readonly attempt: number | null;
+}
+
 /** The options with which a task was submitted. `DetailedTask` describes the fields. */
 export interface TaskOptionsFact {
   readonly submitter: ClientId | null;
   readonly annotations: Readonly<Record<string, unknown>>;
   readonly retries: number;
-  readonly retryPolicy: RetryPolicy | null;
-  readonly limit: LimitSpec | null;
+  readonly retryPolicy: RetryPolicyFact | null;
+  readonly limit: LimitFact | null;
   readonly restrictions: readonly string[] | null;
   readonly looseRestrictions: boolean;
   readonly resources: Readonly<Record<string, number>> | null;
@@ -97,9 +117,9 @@ export interface TasksFact {
   /** Hashes of the functions; null for Python tasks and scattered values. */
   readonly functions: readonly (FunctionHash | null)[];
   /** Serialized arguments, or the pickles of Python tasks; null for scattered values. */
-  readonly arguments: readonly (TaskArguments | OpaqueSpec | null)[];
+  readonly arguments: readonly (Uint8Array | Serialized | Pickled | null)[];
   /** Where the results of other tasks go in the arguments. */
-  readonly references: readonly (readonly Reference[])[];
+  readonly references: readonly (readonly (readonly [key: Key, ...path: (string | number)[]])[])[];
   /** Numbers of the tasks whose results are the inputs. */
   readonly inputs: readonly (readonly number[])[];
   /** Negated user priority, generation, and position in the generation. */
@@ -121,9 +141,9 @@ export interface TaskHistoryFact {
   /** End of the delay before the next retry, in seconds since the epoch; null for none. */
   readonly retryAt: number | null;
   /** The error, if the task itself raised it. The errors of dependents follow from it. */
-  readonly failure: TaskFailure | null;
+  readonly failure: FailureFact | null;
   /** The lost scattered value without which the task can't run again. */
-  readonly lost: LostValue | null;
+  readonly lost: { readonly key: Key; readonly worker: Address | null } | null;
   /** Whether the result is an actor. */
   readonly isActor: boolean;
   /** Whether Dask marked the task as a data producer. */
@@ -190,13 +210,40 @@ export interface FactKinds {
   "multi-lock": [id: [request: string], value: { locks: readonly Key[] }];
   /** `order` sorts plugins by the time of their registration. */
   "plugin": [
-    id: [role: "worker" | "nanny", runtime: Runtime, name: string],
+    id: [role: "worker" | "nanny", runtime: "deno" | "python", name: string],
     value: { plugin: Uint8Array; order: number },
   ];
 }
 
 /** The name of a kind of fact. */
 export type FactKind = keyof FactKinds;
+
+/** All kinds of facts. */
+export const FACT_KINDS: ReadonlySet<string> = new Set(Object.keys(
+  {
+    "scheduler": true,
+    "client": true,
+    "reply": true,
+    "worker": true,
+    "function": true,
+    "function-owner": true,
+    "tasks": true,
+    "progress": true,
+    "fire-and-forget": true,
+    "dataset": true,
+    "variable": true,
+    "variable-read": true,
+    "queue": true,
+    "queue-item": true,
+    "queue-task": true,
+    "metadata": true,
+    "event": true,
+    "semaphore": true,
+    "lease": true,
+    "multi-lock": true,
+    "plugin": true,
+  } satisfies Record<FactKind, true>,
+));
 
 /** Identifies a fact among those of its kind. */
 export type FactId<Kind extends FactKind> = Readonly<FactKinds[Kind][0]>;

@@ -5,6 +5,9 @@
  * Source is compiled with an indirect `eval`. A `data:` import takes 30 times as long and is never unloaded,
  * and code in `node:vm` can't use `import()`.
  *
+ * Journals store function bodies, so every body that an earlier release wrote must still load: see
+ * `PAYLOAD_VERSION` in `scheduler/journal/sqlite_format.ts`.
+ *
  * @module
  */
 
