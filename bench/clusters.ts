@@ -5,6 +5,7 @@
  * @module
  */
 
+import { dirname } from "node:path";
 import { Security } from "../mod.ts";
 import { rolePermissions, runToEnd, type StartOptions, TestProcess } from "../tests/support/processes.ts";
 import { inspectFlag } from "./inspector.ts";
@@ -57,6 +58,8 @@ export interface ClusterOptions {
   readonly nannies?: boolean;
   /** Memory limit and spill folder of each worker. Default: the workers' own defaults. */
   readonly memory?: { readonly limit: string; readonly folder: string };
+  /** Path of the scheduler's journal; only for this package. Default: no journal. */
+  readonly journal?: string;
   /** Whether to start the processes with V8's inspector; only for this package. */
   readonly inspect?: boolean;
   /** Folder of the package to run, with a slash at the end. Default: this checkout. */
@@ -69,10 +72,12 @@ export interface ClusterOptions {
 export interface Cluster extends AsyncDisposable {
   /** Address of its scheduler. */
   readonly address: string;
-  /** The scheduler's process. */
+  /** The process of its first scheduler. */
   readonly scheduler: TestProcess;
   /** The workers' processes. */
   readonly workers: readonly TestProcess[];
+  /** Starts a scheduler at the same address, after the last one has ended. Waits until it listens. */
+  startSchedulerAgain(): Promise<TestProcess>;
   /**
    * Returns the command line of a client program of `bench/`, with the address and the client's certificate.
    */
@@ -144,7 +149,8 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     ...inspect ? [inspectFlag] : [],
     ...rolePermissions,
   ] as const;
-  const { memory } = options;
+  const { memory, journal } = options;
+  const schedulerFlags = journal === undefined ? [] : [`--allow-write=${dirname(journal)}`];
   const workerFlags = [
     ...options.nannies === true ? ["--allow-run", "--allow-env"] : [],
     ...memory === undefined ? [] : [`--allow-write=${memory.folder}`],
@@ -156,7 +162,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       ? [python, "-m", `distributed.cli.dask_${role}`, "--no-dashboard", ...args, ...tls] as const
       : [
         ...deno,
-        ...role === "worker" ? workerFlags : [],
+        ...role === "worker" ? workerFlags : schedulerFlags,
         new URL(`${role}.ts`, root).href,
         ...args,
         ...tls,
@@ -165,8 +171,15 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     return stack.use(new TestProcess({ command: on(machine, command), name, env: { PYTHONPATH } }));
   };
   const [first = LOOPBACK] = machines;
-  const scheduler = start("scheduler", first, ["--host", first.host, "--port", "0", "--protocol", protocol]);
-  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(t\S+)/);
+  const startScheduler = async (port: string) => {
+    const scheduler = start("scheduler", first, [
+      ...["--host", first.host, "--port", port, "--protocol", protocol],
+      ...journal === undefined ? [] : ["--journal", journal],
+    ]);
+    const [, address = ""] = await scheduler.line(/Scheduler at:\s+(t\S+)/);
+    return { scheduler, address };
+  };
+  const { scheduler, address } = await startScheduler("0");
   const workers: TestProcess[] = [];
   for (let i = 0; i < (options.nworkers ?? 2); i++) {
     const worker = start("worker", machines[1 + i] ?? LOOPBACK, [
@@ -187,6 +200,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     address,
     scheduler,
     workers,
+    startSchedulerAgain: async () => (await startScheduler(new URL(address).port)).scheduler,
     clientCommand: (program, machine = LOOPBACK) => {
       const path = new URL(`bench/${program}`, root).pathname;
       return on(machine, [...kind === "python" ? [python] : deno, path, ...connection]);

@@ -41,6 +41,7 @@ export const BENCHMARKS = {
   profile: program("bench/profile.ts", "CPU and allocation profiles of scheduler, worker and client"),
   leak: program("bench/leak.ts", "Memory that is retained after a million tasks"),
   tls: program("bench/tls_cost.ts", "The overhead of TLS for map and gather"),
+  journal: program("bench/journal/main.ts", "The overhead of a journal, and the time of a restart from it"),
   hostile: program("bench/hostile.ts", "The slowdown of a cluster under attack"),
   stops: program("bench/stopping_tasks.ts", "The time to stop a running task, and the rate of actor calls"),
   dashboard: program("bench/dashboard.ts", "The scheduler's CPU time for open dashboards"),

@@ -204,6 +204,66 @@ async function scatter(client: Client, sizes: Sizes): Promise<number[]> {
   return seconds;
 }
 
+/**
+ * Waits until scheduler and workers have handled all earlier releases, and a journal has committed them.
+ * Otherwise that work would be done after the measurement.
+ */
+async function settle(client: Client): Promise<void> {
+  const runTasks = async () => {
+    const futures = client.map((x: number) => x, distinct(2));
+    await client.gather(futures);
+    release(futures);
+  };
+  await runTasks();
+  await client.variable<number>("settled").set(used);
+  await runTasks();
+}
+
+/** Measures a map of `f`, which adds 1, from its submission until its results are freed. */
+async function wholeMap(client: Client, f: (x: number) => number, tasks: number): Promise<number[]> {
+  const inputs = distinct(tasks);
+  const start = performance.now();
+  const futures = client.map(f, inputs);
+  const values = await client.gather(futures);
+  release(futures);
+  await settle(client);
+  const seconds = since(start);
+  check(values.length === tasks && values.every((v, i) => v === (inputs[i] ?? NaN) + 1), "map");
+  return [seconds];
+}
+
+/** Number of tasks in a map of tasks that take 5 ms. */
+export const BUSY_TASKS = 400;
+
+function busyFor5Ms(x: number): number {
+  for (const end = performance.now() + 5; performance.now() < end;);
+  return x + 1;
+}
+
+/** Measures `sizes.calls` calls of `step`, one after the other. */
+async function repeated(sizes: Sizes, step: (x: number) => Promise<void>): Promise<number[]> {
+  const seconds: number[] = [];
+  for (const x of distinct(sizes.calls)) {
+    const start = performance.now();
+    await step(x);
+    seconds.push(since(start));
+  }
+  return seconds;
+}
+
+async function putAndGet(client: Client, sizes: Sizes): Promise<number[]> {
+  const queue = await client.queue<number>("numbers");
+  return await repeated(sizes, async (x) => {
+    await queue.put(x);
+    check(await queue.get() === x, "the queue");
+  });
+}
+
+function lockAndRelease(client: Client, sizes: Sizes): Promise<number[]> {
+  const lock = client.lock("lock");
+  return repeated(sizes, async () => await (await lock.acquire()).release());
+}
+
 /** Workloads that are also measured with Python's Dask. */
 export const workloads = { mapGather, tree, latency, rpc, gatherBulk, workerToWorker };
 
@@ -214,4 +274,8 @@ export const allWorkloads: Readonly<Record<string, Workload>> = {
   newFunction,
   chain,
   scatter,
+  trivialMap: (client, sizes) => wholeMap(client, (x: number) => x + 1, sizes.tasks),
+  busyMap: (client) => wholeMap(client, busyFor5Ms, BUSY_TASKS),
+  putAndGet,
+  lockAndRelease,
 };
