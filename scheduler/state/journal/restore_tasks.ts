@@ -43,7 +43,7 @@ export function restoreTasks(m: SchedulerMachine, facts: StoredFacts): void {
 function createTasks(m: SchedulerMachine, page: TasksFact): TaskState[] {
   const options = page.optionSets.map(restoredOptions);
   const tasks = page.keys.map((key, i) => {
-    const [hash, work] = [at(page.functions, i), at(page.arguments, i)];
+    const [hash, work] = [at(page.functionHashes, at(page.functions, i)), at(page.arguments, i)];
     const spec = (hash === null ? work : [hash, work, at(page.references, i)]) as RunSpec | null;
     const group = hash === null ? m.groups.ofName(key) : m.groups.ofFunction(hash, key);
     m.sequence = at(page.numbers, i);

@@ -7,6 +7,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import { isNative } from "../../../protocol/messages/types/run_spec.ts";
 import type {
   FactChange,
@@ -156,10 +157,11 @@ class Distinct<Value> {
 
 function definitionsOf(entries: readonly Entry[]): TasksFact {
   const options = new Distinct<TaskOptionsFact>();
+  const hashes = new Distinct<FunctionHash | null>();
   return {
     numbers: entries.map(({ ts }) => ts.sequence),
     keys: entries.map(({ ts }) => ts.key),
-    functions: entries.map(({ ts }) => ts.group.function),
+    functions: entries.map(({ ts }) => hashes.indexOf(ts.group, (group) => group.function)),
     arguments: entries.map(({ ts: { runSpec } }) =>
       runSpec !== null && isNative(runSpec) ? runSpec[1] : runSpec
     ),
@@ -168,6 +170,7 @@ function definitionsOf(entries: readonly Entry[]): TasksFact {
     priorities: entries.map(({ ts }) => ts.priority),
     options: entries.map(({ details }) => options.indexOf(details, optionsFact)),
     optionSets: options.values,
+    functionHashes: hashes.values,
   };
 }
 

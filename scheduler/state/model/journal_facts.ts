@@ -108,14 +108,14 @@ export interface TaskOptionsFact {
   readonly isActor: boolean;
 }
 
-/** The definitions of a page of tasks. All fields but `optionSets` have one entry per task. */
+/** The definitions of a page of tasks. All fields but the last two have one entry per task. */
 export interface TasksFact {
   /** Numbers of the tasks, which are never reused. */
   readonly numbers: readonly number[];
   /** Keys of the tasks. */
   readonly keys: readonly Key[];
-  /** Hashes of the functions; null for Python tasks and scattered values. */
-  readonly functions: readonly (FunctionHash | null)[];
+  /** Indexes into `functionHashes`. */
+  readonly functions: readonly number[];
   /** Serialized arguments, or the pickles of Python tasks; null for scattered values. */
   readonly arguments: readonly (Uint8Array | Serialized | Pickled | null)[];
   /** Where the results of other tasks go in the arguments. */
@@ -128,6 +128,8 @@ export interface TasksFact {
   readonly options: readonly number[];
   /** The distinct options of the tasks. */
   readonly optionSets: readonly TaskOptionsFact[];
+  /** Hashes of the functions that the tasks share; null for Python tasks and scattered values. */
+  readonly functionHashes: readonly (FunctionHash | null)[];
 }
 
 /** What has changed about a task since it was submitted, apart from its result. */
