@@ -119,7 +119,7 @@ export const WORKER_FLAGS: Flags = {
   "death-timeout": {
     type: "string",
     value: "TIME",
-    help: "Time to wait for a scheduler, such as 60s [no limit], also after a lost connection [30s]",
+    help: "Time to wait for a scheduler [no limit], also after a lost connection [30s; 5m with a journal]",
   },
   nanny: {
     type: "boolean",

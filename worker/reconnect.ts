@@ -116,6 +116,7 @@ export class ReconnectingWorker {
       : undefined;
     stack.use(monitor);
     const all = {
+      rejoinTimeout: options.deathTimeout,
       ...parts,
       ...http !== undefined && { services: http.services },
       ...monitor !== undefined && { monitor },

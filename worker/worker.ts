@@ -51,7 +51,8 @@ export class Worker implements AsyncDisposable {
   /**
    * Resolves when the worker has closed at the request of `close` or of its scheduler. Rejects if it failed.
    * If the connection to the scheduler breaks, the worker drops its tasks and results, and tries to register
-   * as a new worker for `deathTimeout` (default: 30 s). If that fails, this promise rejects with a
+   * as a new worker for `deathTimeout` (default: 30 s). If the scheduler has a journal, the worker keeps
+   * them instead, and waits for five minutes by default. If no scheduler answers, this promise rejects with a
    * {@linkcode DistributedError} whose `code` is `"SCHEDULER_LOST"`.
    */
   readonly finished: Promise<void>;

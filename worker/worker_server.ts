@@ -104,6 +104,11 @@ export interface WorkerParts {
   readonly services?: Readonly<Record<string, number>>;
   /** Address of the nanny that supervises this process. Default: none. */
   readonly nanny?: Address;
+  /**
+   * Time to wait for a scheduler that has a journal. It is separate from the option `deathTimeout`, which
+   * callers shorten to the time that is left for one start. Default: five minutes.
+   */
+  readonly rejoinTimeout?: WorkerOptions["deathTimeout"];
 }
 
 /** The resources that start-up creates and hands over to the {@linkcode WorkerShell}. */
@@ -206,7 +211,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
     this.#platform = platform;
     this.#links = links;
-    this.#rejoinMs = timeoutMs(options.deathTimeout ?? JOURNAL_WAIT_MS);
+    this.#rejoinMs = timeoutMs(parts.rejoinTimeout ?? JOURNAL_WAIT_MS);
     this.#listener = resources.listener;
     this.#server = resources.server;
     this.#executor = executor;

@@ -173,7 +173,7 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
   security?: Security;
   /**
    * Time to wait for a scheduler, at start-up (default: no limit) and after losing the connection (default:
-   * 30 s): milliseconds, or a string such as `"60s"`.
+   * 30 s, or five minutes if the scheduler has a journal): milliseconds, or a string such as `"60s"`.
    */
   deathTimeout?: number | string;
   /**

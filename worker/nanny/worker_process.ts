@@ -54,7 +54,7 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
       ...deathTimeout !== undefined && { deathTimeout },
       config,
       signal: end.signal,
-    }, { nanny });
+    }, { nanny, rejoinTimeout: options.deathTimeout });
     void handleCommands(parent, starting, end, task.followsSignalled);
     worker = await starting;
   } catch (error) {
