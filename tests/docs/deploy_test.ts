@@ -2,6 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { parse } from "@std/yaml/parse";
+import { rm } from "node:fs/promises";
 import { Certificates } from "../support/clusters/process_cluster.ts";
 import { type Image, runHelmChart, runOperator } from "../support/dask_launchers.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
@@ -21,6 +22,8 @@ const FILES = [
 ];
 /** Listens where a test may. */
 const HERE = ["--host", "127.0.0.1", "--port", "0"];
+/** Listens where an earlier scheduler did. */
+const sameAddress = (address: string) => ["--host", "127.0.0.1", "--port", new URL(address).port];
 
 Deno.test("docs/deploy/ refers to the version of this checkout", async () => {
   const { version } = await readManifest();
@@ -67,7 +70,7 @@ function settingsOf(unit: string): (name: string) => string[] {
   return (name) => lines.flatMap((line) => line.startsWith(`${name}=`) ? [line.slice(name.length + 1)] : []);
 }
 
-Deno.test("the units of docs/deploy/systemd/ start a scheduler and a worker as written", async () => {
+Deno.test("the units of docs/deploy/systemd/ start a cluster whose scheduler can be restarted", async () => {
   await using machine = await Machine.start();
   const credentials = `${machine.cwd}/certs`;
   await runToEnd({
@@ -88,7 +91,14 @@ Deno.test("the units of docs/deploy/systemd/ start a scheduler and a worker as w
     const [program, ...args] = line
       .replaceAll("${CREDENTIALS_DIRECTORY}", credentials)
       .replaceAll("/var/cache/dask-worker", machine.cwd)
+      .replaceAll("/var/lib/", `${machine.cwd}/`)
       .split(/\s+/);
+    // With DynamicUser, systemd makes the state directory a link.
+    for (const state of setting("StateDirectory")) {
+      await Deno.mkdir(`${machine.cwd}/private/${state}`, { recursive: true });
+      await rm(`${machine.cwd}/${state}`, { force: true });
+      await Deno.symlink(`private/${state}`, `${machine.cwd}/${state}`);
+    }
     assertEquals(program, "/usr/local/bin/deno");
     return new TestProcess({ command: [Deno.execPath(), ...args, ...more], ...machine, name });
   };
@@ -96,10 +106,15 @@ Deno.test("the units of docs/deploy/systemd/ start a scheduler and a worker as w
   const [, scheduler = ""] = await first.line(/Scheduler at:\s+(tls:\S+)/, { deadline: 120 });
   await using second = await start("dask-worker", scheduler);
   await second.line(/Registered to:\s+tls:/, { deadline: 120 });
-  for (const role of [second, first]) {
+  const stop = async (role: TestProcess) => {
     role.kill("SIGTERM");
     assertEquals((await role.ended).code, 0, role.stderr);
-  }
+  };
+  await stop(first);
+  await using restarted = await start("dask-scheduler", ...sameAddress(scheduler));
+  await second.line(/Rejoined the scheduler/, { deadline: 120 });
+  await stop(second);
+  await stop(restarted);
 });
 
 /** Whether a program is on this machine. */
@@ -189,12 +204,13 @@ async function runManifests({ command, cwd, env }: Image): Promise<void> {
   const manifests = (await read("kubernetes/dask.yaml")).split(/^---$/m).map((one) =>
     parse(one)
   ) as Manifest[];
-  assertEquals(manifests.map(({ kind }) => kind), ["Service", "Deployment", "Deployment"]);
+  assertEquals(manifests.map(({ kind }) => kind), ["Service", "StatefulSet", "Deployment"]);
   const [scheduler, worker] = manifests.flatMap(({ spec }) => spec.template?.spec.containers ?? []);
   assert(scheduler !== undefined && worker !== undefined);
   const places: [string, string][] = [
     ["/tls/", `${certificates.folder}/`],
     ["/spill", cwd],
+    ["=/journal", `=${await Deno.makeTempDir({ dir: cwd })}`],
     ["$(POD_NAME)", "worker-1"],
     ["$(CPUS)", "1"],
     ["$(MEMORY)", "4294967296"],
@@ -235,6 +251,16 @@ async function runManifests({ command, cwd, env }: Image): Promise<void> {
   await using second = run(worker);
   await second.line(/Registered to:\s+tls:/, { deadline: 120 });
   assertEquals(await probe(worker, second), ["ok", "ready", "ok"]);
+
+  first.kill("SIGKILL");
+  const [, seconds] = await second.line(/waiting for it for (\S+) s/, { deadline: 120 });
+  assertEquals(seconds, "300");
+  assertEquals(await probe(worker, second), ["ok", "", "ok"], "A waiting worker is alive, but not ready");
+  await using restarted = run(scheduler, ...sameAddress(address));
+  await second.line(/Rejoined the scheduler/, { deadline: 120 });
+  assertEquals(await probe(scheduler, restarted), ["ok", "ready", "ok"]);
+  assertEquals(await probe(worker, second), ["ok", "ready", "ok"]);
+
   second.kill("SIGTERM");
   assertEquals((await second.ended).code, 0, second.stderr);
   assertEquals(await probe(worker, second), ["", "", ""], "The probes find a worker that has ended");

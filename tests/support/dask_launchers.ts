@@ -1,7 +1,7 @@
 /**
  * Runs a scheduler and a worker with the command lines, variables and probes that Dask's Helm chart
  * (dask/helm-chart, June 2026) and Kubernetes operator (dask/dask-kubernetes) derive from a user's file. Only
- * the ports and the scheduler's host are replaced.
+ * the ports, the scheduler's host and the journal's folder are replaced.
  *
  * @module
  */
@@ -99,16 +99,20 @@ export async function runHelmChart(image: Image, values: string): Promise<void> 
 
 /** Runs the roles as the operator does for this `DaskCluster`, and calls the HTTP API as it does. */
 export async function runOperator(image: Image, manifest: string): Promise<void> {
-  const { metadata, spec } = parse(manifest) as {
+  const { metadata, spec } = parse(manifest.split(/^---$/m).at(-1) ?? "") as {
     metadata: Record<"name" | "namespace", string>;
     spec: Record<"scheduler" | "worker", { spec: { containers: [Container] } }>;
   };
   const [[scheduler], [worker]] = [spec.scheduler.spec.containers, spec.worker.spec.containers];
+  const volume = await Deno.makeTempDir({ dir: image.cwd });
+  const mounted = (word: string) => word.replace("=/journal", `=${volume}`);
   await using first = new Pod(image, {
     ...scheduler,
-    args: scheduler.args.flatMap((word) => word === "--host=0.0.0.0" ? HERE : [word]),
+    args: scheduler.args.flatMap((word) => word === "--host=0.0.0.0" ? HERE : [mounted(word)]),
+    env: scheduler.env.map(({ name, value }) => ({ name, value: mounted(value) })),
   });
   const [, address = ""] = await first.line(/Scheduler at:\s+(\S+)/);
+  await Deno.stat(`${volume}/journal.db`);
   const added = [{ name: "DASK_WORKER_NAME", value: "w-1" }, {
     name: "DASK_SCHEDULER_ADDRESS",
     value: address,

@@ -13,17 +13,22 @@ metadata:
   labels: { app: dask, role: scheduler }
 spec:
   selector: { app: dask, role: scheduler }
+  # A restarted scheduler waits only 30 s for its clients and workers, so they must not wait for its probes.
+  publishNotReadyAddresses: true
   ports:
     - { name: scheduler, port: 8786, targetPort: scheduler }
 ---
 apiVersion: apps/v1
-kind: Deployment
+kind: StatefulSet # it ends the old scheduler before it starts a new one, and gives both the same journal
 metadata:
   name: dask-scheduler
   labels: { app: dask, role: scheduler }
 spec:
   replicas: 1 # there is one state of all tasks
-  strategy: { type: Recreate }
+  serviceName: dask-scheduler
+  volumeClaimTemplates:
+    - metadata: { name: journal }
+      spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 10Gi } } }
   selector:
     matchLabels: { app: dask, role: scheduler }
   template:
@@ -42,18 +47,22 @@ spec:
           image: registry.example/dask:0.2.0
           args:
             - scheduler
+            - --journal=/journal/journal.db
             - --require-encryption
             - --tls-ca-file=/tls/ca.pem
             - --tls-cert=/tls/scheduler.pem
             - --tls-key=/tls/scheduler.key
             - --probe-address=:8080
+          env:
+            - { name: DENO_FLAGS, value: --allow-write=/journal }
           ports:
             - { name: scheduler, containerPort: 8786 }
             - { name: health, containerPort: 8080 }
-          # Without a certificate one learns there whether it lives, and nothing else.
+          # The probe port needs no certificate. It opens after the journal is restored, which may take 10
+          # minutes here.
           startupProbe: {
             httpGet: &alive { path: /health, port: health, scheme: HTTPS },
-            failureThreshold: 12,
+            failureThreshold: 60,
           }
           readinessProbe: { httpGet: { path: /health/ready, port: health, scheme: HTTPS }, periodSeconds: 5 }
           livenessProbe: { httpGet: *alive, timeoutSeconds: 5, failureThreshold: 6 }
@@ -67,6 +76,7 @@ spec:
           }
           volumeMounts:
             - { name: tls, mountPath: /tls, readOnly: true }
+            - { name: journal, mountPath: /journal }
       volumes:
         - name: tls
           secret: { secretName: dask-scheduler-tls, defaultMode: 0440 }
@@ -78,6 +88,8 @@ metadata:
   labels: { app: dask, role: worker }
 spec:
   replicas: 3
+  # Replaces one worker at a time, so that the others can take its results.
+  strategy: { rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }
   selector:
     matchLabels: { app: dask, role: worker }
   template:
@@ -121,7 +133,7 @@ spec:
           ports:
             - { name: worker, containerPort: 8788 }
             - { name: health, containerPort: 8080 }
-          # Ready when it has a scheduler that may give it tasks. One that loses its scheduler ends by itself.
+          # A worker that waits for its scheduler is alive but not ready, so it keeps its results.
           startupProbe: {
             httpGet: &running { path: /health, port: health, scheme: HTTPS },
             failureThreshold: 12,

@@ -1,6 +1,7 @@
 # Values for Dask's Helm chart, with the image of ../container:
 #   helm install --repo https://helm.dask.org --values helm-values.yaml my-dask dask
 # Like the chart, this uses plain text: whoever can reach the pods can run code on them. dask.yaml uses TLS.
+# The scheduler has no journal, because the chart starts a new scheduler before it ends the old one.
 scheduler:
   image: { repository: registry.example/dask, tag: 0.2.0 }
   # These follow the chart's own flags, and replace them.

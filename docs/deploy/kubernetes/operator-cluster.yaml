@@ -1,26 +1,43 @@
 # A cluster for Dask's Kubernetes operator, with the image of ../container:
 #   kubectl apply --filename operator-cluster.yaml
 # The operator connects in plain text: whoever can reach the pods can run code on them. dask.yaml uses TLS.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: simple-journal, namespace: default }
+spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 10Gi } } }
+---
 apiVersion: kubernetes.dask.org/v1
 kind: DaskCluster
 metadata: { name: simple, namespace: default }
 spec:
   scheduler:
     spec:
+      securityContext: { fsGroup: 1000 }
+      volumes:
+        - { name: journal, persistentVolumeClaim: { claimName: simple-journal } }
       containers:
         - name: scheduler
           image: registry.example/dask:0.2.0
-          args: [dask-scheduler, --host=0.0.0.0, --protocol=tcp, "--dashboard-address=http://0.0.0.0:8787"]
+          args:
+            - dask-scheduler
+            - --host=0.0.0.0
+            - --protocol=tcp
+            - --dashboard-address=http://0.0.0.0:8787
+            - --journal=/journal/journal.db
+          volumeMounts:
+            - { name: journal, mountPath: /journal }
           env:
-            - { name: DENO_FLAGS, value: --allow-env=DASK_* }
+            - { name: DENO_FLAGS, value: --allow-env=DASK_* --allow-write=/journal }
             # The operator calls the HTTP API at NAME-scheduler.NAMESPACE.
             - name: DASK_DISTRIBUTED__SCHEDULER__DASHBOARD__BOKEH_APPLICATION__ALLOW_WEBSOCKET_ORIGIN
               value: '["simple-scheduler.default"]'
           ports:
             - { name: tcp-comm, containerPort: 8786 }
             - { name: http-dashboard, containerPort: 8787 }
+          # The port opens after the journal is restored, which may take 10 minutes here.
+          startupProbe: { httpGet: { path: /health, port: 8787 }, periodSeconds: 2, failureThreshold: 300 }
           livenessProbe: { httpGet: { path: /health, port: 8787 } }
-          readinessProbe: { httpGet: { path: /health/ready, port: 8787 } }
+          readinessProbe: { httpGet: { path: /health/ready, port: 8787 }, periodSeconds: 2 }
     service:
       type: ClusterIP
       selector: { dask.org/cluster-name: simple, dask.org/component: scheduler }
