@@ -117,7 +117,7 @@ ${rows.join("\n")}
 ${others.join("\n")}
 
 With TLS, both roles also have \`…_certificate_expiry_timestamp_seconds\`, \`…_certificate_reloads_total\` and
-\`…_refused_peers_total\`.
+\`…_refused_peers_total\`. A scheduler with a journal has \`dask_scheduler_journal_writable\`.
 `;
   return [page, problems];
 }

@@ -22,7 +22,7 @@ export interface MetricsHost {
   /** The state machine, for reading only. */
   readonly state: Pick<
     SchedulerState,
-    "tally" | "prefixStates" | "clientCount" | "isIdle" | "transitionCount"
+    "tally" | "prefixStates" | "clientCount" | "isIdle" | "transitionCount" | "isJournalWritable"
   >;
   /** Counts of clients and workers that connected and left. */
   readonly connectionCounters: ConnectionCounters;
@@ -81,6 +81,8 @@ export interface Measured {
   readonly clientCount: number;
   /** Number of workers that the current workload could keep busy. */
   readonly wantedWorkers: number;
+  /** Whether the journal's last commit succeeded; undefined without a journal. */
+  readonly isJournalWritable: boolean | undefined;
   /** Counts of clients and workers that connected and left. */
   readonly connectionCounters: ConnectionCounters;
   /** Measures the event-loop delay. */
@@ -89,7 +91,8 @@ export interface Measured {
 
 /** Returns all metrics of a scheduler. */
 function schedulerMetrics(measured: Measured): Metric[] {
-  const { identity, tally, prefixStates, runTotals, clientCount, wantedWorkers } = measured;
+  const { identity, tally, prefixStates, runTotals, clientCount, wantedWorkers, isJournalWritable } =
+    measured;
   const maker = metricsWith("dask_scheduler");
   const { gauge, counter } = maker;
   const byName = (values: Readonly<Record<string, number>>) => samplesBy("task_prefix_name", values);
@@ -121,6 +124,13 @@ function schedulerMetrics(measured: Measured): Metric[] {
     gauge("threads", "Number of tasks that can run at once", identity.total_threads),
     gauge("memory_limit_bytes", "Sum of the workers' memory limits", identity.total_memory),
     gauge("memory_bytes", "Memory of the workers", samplesBy("type", memoryOf(identity))),
+    ...isJournalWritable === undefined ? [] : [
+      gauge(
+        "journal_writable",
+        "1 if the journal's last commit succeeded, else 0",
+        Number(isJournalWritable),
+      ),
+    ],
     ...semaphoreMetrics(measured.semaphores),
     ...stealingMetrics(tally.moves),
     ...measured.ticks.metrics(maker),
@@ -200,6 +210,7 @@ export async function metricsOf(
     tally: state.tally(),
     prefixStates: state.prefixStates(),
     clientCount: state.clientCount,
+    isJournalWritable: state.isJournalWritable,
     wantedWorkers: await wantedWorkers(scheduler, signal),
   });
 }

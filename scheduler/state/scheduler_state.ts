@@ -207,6 +207,12 @@ export class SchedulerState {
     return this.#machine.journal !== null;
   }
 
+  /** Whether the journal's last commit succeeded; undefined without a journal. */
+  get isJournalWritable(): boolean | undefined {
+    const { journal } = this.#machine;
+    return journal === null ? undefined : journal.refusal === undefined;
+  }
+
   /** Number of registered workers. */
   get workerCount(): number {
     return this.#machine.workers.size;

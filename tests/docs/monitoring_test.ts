@@ -1,10 +1,10 @@
 /** The files of docs/deploy/monitoring/ name only metrics that roles serve, and pass `promtool`. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { parse } from "@std/yaml/parse";
 import { get } from "node:https";
 import { fileURLToPath } from "node:url";
-import { Scheduler, Security, Worker } from "../../mod.ts";
+import { Client, Scheduler, Security, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
 import { MANUAL_PAGES, readPage } from "../../tools/manual_pages.ts";
 
@@ -55,11 +55,19 @@ async function served(port: unknown, security: Security): Promise<string[]> {
   return [...(await promise).matchAll(/^# TYPE (\S+)/gm)].map(([, name = ""]) => name);
 }
 
+/** Returns the path of a journal in a temporary folder, which `stack` removes. */
+async function journalPath(stack: AsyncDisposableStack): Promise<string> {
+  const made = await Deno.makeTempDir({ prefix: "dask-metrics-" });
+  stack.defer(() => Deno.remove(made, { recursive: true }));
+  return `${made}/journal.db`;
+}
+
 Deno.test("Alerts, the Grafana dashboard and the manual use only metrics that /metrics serves", async () => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
   const options = { security, dashboardAddress: "127.0.0.1:0" };
-  const scheduler = stack.use(await Scheduler.start({ ...options, host: "127.0.0.1", port: 0 }));
+  const journal = await journalPath(stack);
+  const scheduler = stack.use(await Scheduler.start({ ...options, host: "127.0.0.1", port: 0, journal }));
   stack.use(await Worker.start(scheduler.address, { ...options, nthreads: 1 }));
   const { services, workers } = scheduler.identity();
   const [worker] = Object.values(workers);
@@ -72,6 +80,25 @@ Deno.test("Alerts, the Grafana dashboard and the manual use only metrics that /m
   const used = [...inFiles, ...await inManual()];
   assertEquals(used.filter((name) => !names.includes(name)), []);
   assert(new Set(inFiles).size > 15);
+});
+
+Deno.test("dask_scheduler_journal_writable is 0 while commits fail, and absent without a journal", async () => {
+  await using stack = new AsyncDisposableStack();
+  const journal = await journalPath(stack);
+  const start = async (more: { journal?: string }) =>
+    stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, dashboardAddress: ":0", ...more }));
+  const writable = async (scheduler: Scheduler) => {
+    const response = await fetch(`http://127.0.0.1:${scheduler.identity().services["dashboard"]}/metrics`);
+    return /^dask_scheduler_journal_writable (\S+)$/m.exec(await response.text())?.[1];
+  };
+  assertEquals(await writable(await start({})), undefined);
+  assertEquals(Number(await writable(await start({ journal: `${journal}-other` }))), 1);
+
+  const scheduler = await start({ journal });
+  const client = stack.use(await Client.connect(scheduler.address));
+  await Deno.rename(journal, `${journal}-moved`);
+  await assertRejects(() => client.variable("x").set(1), Error, "journal");
+  assertEquals(Number(await writable(scheduler)), 0);
 });
 
 const promtool = await runToEnd({ command: ["promtool", "--version"] }).then(

@@ -31,6 +31,15 @@ groups:
           summary: "A certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
           description: "{{ $labels.name }}. Replace its file: roles read it within seconds, without a restart."
 
+      - alert: DaskJournalNotWritable
+        expr: dask_scheduler_journal_writable == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The scheduler can't write its journal, and refuses new work"
+          description: "Usually its disk is full. The scheduler's log has the cause."
+
       - alert: DaskWorkerLost
         expr: sum by (job, instance) (increase(dask_scheduler_tasks_suspicious_total[10m])) > 0
         labels:

@@ -16,7 +16,18 @@ tests:
         values: "0x5 3x25"
       - series: 'dask_scheduler_tasks_suspicious_total{task_prefix_name="hog"}'
         values: "0x20 1x10"
+      - series: "dask_scheduler_journal_writable"
+        values: "1x10 0x20"
     alert_rule_test:
+      - eval_time: 10m
+        alertname: DaskJournalNotWritable
+      - eval_time: 13m
+        alertname: DaskJournalNotWritable
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: "The scheduler can't write its journal, and refuses new work"
+              description: "Usually its disk is full. The scheduler's log has the cause."
       - eval_time: 1m # the certificate ends in 14 days less a minute
         alertname: DaskCertificateEnds
         exp_alerts:
