@@ -172,7 +172,12 @@ export class Driver {
    * @throws {Error} If the facts contradict each other.
    */
   openJournal(id: string, facts: readonly Fact[]): void {
+    const { clock } = this.#parts;
+    const start = clock.now();
     this.#perform(this.#step([{ op: "open-journal", id, facts }]));
+    // No peer can reconnect or renew a lease during a long restore. So its duration counts as a jump of the
+    // clock, which postpones all deadlines.
+    this.#clockOffset -= (clock.now() - start) / 1000;
   }
 
   /**

@@ -1,0 +1,96 @@
+/** What may wait for a slow journal, and what may not. */
+
+import { assertEquals } from "@std/assert";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import { Client, Worker } from "../../mod.ts";
+import type { JournalRow, JournalStore, RowChange } from "../../scheduler/journal/store.ts";
+import { type SchedulerParts, SchedulerShell } from "../../scheduler/scheduler_server.ts";
+
+/** A store in memory, whose commits can be held up. */
+class SlowStore implements JournalStore {
+  readonly name = "the slow store";
+  readonly #rows = new Map<string, JournalRow>();
+  #hold: { readonly reached: PromiseWithResolvers<void>; readonly end: Promise<void> } | undefined;
+
+  /** Makes commits hang until the result is disposed of. `reached` resolves when the first one hangs. */
+  hold(): Disposable & { readonly reached: Promise<void> } {
+    const [reached, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    this.#hold = { reached, end: end.promise };
+    return { reached: reached.promise, [Symbol.dispose]: () => end.resolve() };
+  }
+
+  read(): Promise<JournalRow[]> {
+    return Promise.resolve([...this.#rows.values()]);
+  }
+
+  async commit(changes: readonly RowChange[]): Promise<void> {
+    this.#hold?.reached.resolve();
+    await this.#hold?.end;
+    for (const { kind, key, value } of changes) {
+      if (value === null) this.#rows.delete(kind + key);
+      else this.#rows.set(kind + key, { kind, key, value });
+    }
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+}
+
+async function startScheduler(store: JournalStore, port = 0, parts: SchedulerParts = {}) {
+  const shell = await SchedulerShell.start(
+    { host: "127.0.0.1", port, protocol: "tcp", journal: store.name, validate: true },
+    { ...parts, openJournal: () => Promise.resolve(store) },
+  );
+  return { address: shell.address, [Symbol.asyncDispose]: () => shell.close() };
+}
+
+Deno.test("Tasks run and return their results while a commit hangs, but a write to a variable waits", async () => {
+  const store = new SlowStore();
+  await using scheduler = await startScheduler(store);
+  await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
+  await using client = await Client.connect(scheduler.address);
+  const variable = client.variable<number>("v");
+  let isSet = false;
+  let setting: Promise<unknown>;
+  {
+    using hold = store.hold();
+    setting = variable.set(1).then(() => isSet = true);
+    await hold.reached;
+    // The second round reuses the keys of the first, which no commit has listed.
+    for (let round = 0; round < 2; round++) {
+      using bytes = client.submit((length: number) => new Uint8Array(length), 100_000);
+      using length = client.submit((input: Uint8Array) => input.length, bytes);
+      assertEquals(await length.result(), 100_000);
+      assertEquals((await bytes.result()).length, 100_000);
+    }
+    assertEquals(isSet, false);
+  }
+  await setting;
+  assertEquals(await variable.get(), 1);
+});
+
+Deno.test("The time that a restore takes does not count against the clients and workers that wait", async () => {
+  const store = new SlowStore();
+  await using stack = new AsyncDisposableStack();
+  const first = stack.use(await startScheduler(store));
+  const later = stack.use(new AsyncDisposableStack()); // closes after the client and the worker
+  stack.use(await Worker.start(first.address, { nthreads: 1 }));
+  const client = stack.use(await Client.connect(first.address));
+  const scattered = await client.scatter(20);
+  await first[Symbol.asyncDispose]();
+
+  let skipped = 0;
+  const clock: Clock = {
+    ...systemClock,
+    now: () => systemClock.now() + 1000 * skipped,
+    time: () => systemClock.time() + skipped,
+  };
+  // A stimulus is recorded after the clock is read, and before it is handled.
+  const onRecord = (line: string) => void (line.includes('"open-journal"') && (skipped = 120));
+  const parts = { platform: { ...systemPlatform, clock }, onRecord };
+  later.use(await startScheduler(store, Number(new URL(first.address).port), parts));
+  assertEquals(skipped, 120);
+  assertEquals(await client.submit((x: number) => x + 1, scattered).result(), 21);
+});
