@@ -85,6 +85,11 @@ export class Driver {
     return this.#state.get(key);
   }
 
+  /** Number of keys that this client holds Futures of. */
+  get keyCount(): number {
+    return this.#state.keyCount;
+  }
+
   /** Why the scheduler could not commit this client's latest messages; undefined if it could. */
   get commitFailure(): string | undefined {
     return this.#state.commitFailure;

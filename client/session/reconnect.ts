@@ -35,6 +35,11 @@ const PAUSE_MS = 200;
  * scheduler may only be busy.
  */
 const ANSWER_MS = 2000;
+/**
+ * Milliseconds more for each key of the client. The scheduler resumes all of them before it replies, and an
+ * attempt that is given up makes it suspend and resume them again.
+ */
+const ANSWER_MS_PER_KEY = 0.02;
 
 /** What a {@linkcode Reconnector} needs from its session. */
 interface ReconnectHost {
@@ -140,7 +145,9 @@ export class Reconnector {
     this.#pool.dropIdle(address);
     try {
       const { signal } = this.#host;
-      const found = await reconnectWithRetries(address, registration, { signal, links, platform, logger });
+      const answerMs = ANSWER_MS + ANSWER_MS_PER_KEY * driver.keyCount;
+      const search = { signal, links, platform, logger };
+      const found = await reconnectWithRetries(address, registration, answerMs, search);
       driver.connection = this.connection = this.#wrap(found);
       this.id = found.client;
       this.pending = undefined;
@@ -167,12 +174,13 @@ export class Reconnector {
 async function reconnectWithRetries(
   address: Address,
   registration: Registration,
+  firstAnswerMs: number,
   options: Omit<SearchOptions, "timeout">,
 ): Promise<RegisteredConnection> {
   const { platform: { clock, ids } } = options;
   const limited = { ...options, timeout: registration.reconnectMs };
   using search = new SchedulerSearch({ address, isPlainByDefault: false }, limited);
-  for (let answerMs = ANSWER_MS;; answerMs *= 2) {
+  for (let answerMs = firstAnswerMs;; answerMs *= 2) {
     try {
       const comm = await search.reach();
       using answer = new Deadline(

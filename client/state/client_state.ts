@@ -169,6 +169,11 @@ export class ClientState {
     ) as KeyState[];
   }
 
+  /** Number of keys that the client holds. */
+  get keyCount(): number {
+    return this.#keys.size;
+  }
+
   /** Why the scheduler could not commit this client's latest messages; undefined if it could. */
   get commitFailure(): string | undefined {
     return this.#commitFailure;
