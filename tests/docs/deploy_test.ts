@@ -252,7 +252,8 @@ async function runManifests({ command, cwd, env }: Image): Promise<void> {
   await second.line(/Registered to:\s+tls:/, { deadline: 120 });
   assertEquals(await probe(worker, second), ["ok", "ready", "ok"]);
 
-  first.kill("SIGKILL");
+  first.kill("SIGTERM");
+  assertEquals((await first.ended).code, 0, first.stderr);
   const [, seconds] = await second.line(/waiting for it for (\S+) s/, { deadline: 120 });
   assertEquals(seconds, "300");
   assertEquals(await probe(worker, second), ["ok", "", "ok"], "A waiting worker is alive, but not ready");
