@@ -93,14 +93,16 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   void Promise.race([stopped, ended]).then(() =>
     over.abort(new SchedulerClosed(place.scheduler as Address, STOPPED))
   );
+  const task = place.task()?.key as Key | undefined;
   const session = await Session.open(place.scheduler, {
     ...wait,
     timeout: options.timeout ?? Infinity,
     signal: options.signal === undefined ? over.signal : AbortSignal.any([over.signal, options.signal]),
     config,
-    task: place.task()?.key as Key | undefined,
+    task,
     hasHeartbeatThread: false,
-    reconnect: 0, // Never reconnect, because the worker restarts its tasks if it loses the scheduler.
+    // This applies only with a journal. The worker limits the wait: it stops its tasks when it gives up.
+    reconnect: task === undefined ? 0 : Infinity,
   }, platform).finally(() => over.signal.aborted && spare());
   const client = clientOf(session);
   // When the task is stopped, make its client fail. The task can then end by itself, and the worker does not

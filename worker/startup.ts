@@ -21,6 +21,7 @@ import type { PluginWorker } from "../runtime/plugins/plugins.ts";
 import { taskClientSettings } from "../runtime/config/task_client_settings.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { coreCount } from "../runtime/processes/cgroup_limits.ts";
+import type { DespiteRestarts } from "./registration/rejoin.ts";
 import { TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
 import { chooseExecutor } from "./driver/executor_selection.ts";
@@ -92,6 +93,8 @@ export async function startWorkerShell(
   const listener = await listenForPeers(server, comm, addresses);
   const contact = await contactOf(listener, options, platform.clock);
 
+  const despiteRestarts: DespiteRestarts = (attempt, signal) =>
+    self.shell?.despiteRestarts(attempt, signal) ?? attempt();
   const startThreads: StartExecutor = (given) =>
     startExecutor({
       address: contact,
@@ -102,7 +105,7 @@ export async function startWorkerShell(
       scheduler: comm.peerAddress,
       clientSettings: taskClientSettings(config),
       startProxy: (answer, permissions) =>
-        new TaskConnectionProxy(() => credentials.ofTasks.options(), answer, permissions),
+        new TaskConnectionProxy(() => credentials.ofTasks.options(), answer, permissions, despiteRestarts),
       callActor: (...args) => self.shell?.actorRoutes.call(...args),
       onConsole: (line) => self.shell?.forwardConsole(line),
       ...given,

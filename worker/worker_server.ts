@@ -69,10 +69,9 @@ import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";
 import { TaskSpans } from "./driver/task_spans.ts";
 import { WorkerPlugins } from "./worker_plugins.ts";
 import type { Transfers } from "./driver/outgoing_transfers.ts";
-import { reachAgain } from "./registration/rejoin.ts";
+import { type DespiteRestarts, reachAgain, repeatUntilAnswered } from "./registration/rejoin.ts";
 import { isConnectionLoss } from "../comm/rpc/disconnect_reason.ts";
 import { JOURNAL_WAIT_MS } from "../protocol/messages/types/journal.ts";
-import type { RegisterWorkerReply } from "../protocol/messages/requests/membership.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -168,6 +167,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #links: CommOptions;
   /** Milliseconds to wait for a scheduler that has a journal. */
   readonly #rejoinMs: number;
+  /** Whether the scheduler has a journal, which this worker may rejoin. */
+  #hasJournal = false;
   readonly #listener: Listener;
   readonly #server: Server;
   readonly #pool: ConnectionPool;
@@ -252,6 +253,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       taskLinks: resources.credentials.ofTasks,
       scheduler: comm.peerAddress,
       pool: this.#pool,
+      despiteRestarts: this.despiteRestarts,
     });
     this.driver = new WorkerDriver({
       clock: platform.clock,
@@ -308,6 +310,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     );
     this.#heartbeats = this.#newHeartbeats();
   }
+
+  /** See {@linkcode DespiteRestarts}. */
+  readonly despiteRestarts: DespiteRestarts = (attempt, signal) => {
+    if (!this.#hasJournal) return attempt();
+    return repeatUntilAnswered(attempt, AbortSignal.any([signal, this.#scope.signal]), this.#platform.clock);
+  };
 
   #newHeartbeats(): Heartbeats {
     return new Heartbeats({
@@ -427,7 +435,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     const reply = await this.#stream.register(this.#report.registration(), this.#pool, deadline.signal);
     this.#isRegistered = true;
     logStart(this, String(this.#memory ?? "no limit"));
-    this.#scope.add(() => this.#read(reply));
+    this.#hasJournal = reply.journal === true;
+    this.#scope.add(() => this.#read());
     this.#heartbeats.start(reply);
     await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
     this.#sendStatus("running"); // the scheduler sends tasks from now on
@@ -484,7 +493,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#stream.send({ op: "log-event", topic: [CONSOLE_TOPIC], msg: { ...line, key: keyText(line.key) } });
   }
 
-  async #read({ journal = false }: RegisterWorkerReply): Promise<void> {
+  async #read(): Promise<void> {
     const commands = new Commands(this.driver, {
       onClose: (reason) => {
         this.#isRegistered = false;
@@ -505,7 +514,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         const { error } = await this.#stream.read(commands.receive);
         this.#isRegistered = false;
         if (this.#closing !== undefined) break;
-        const mayRejoin = journal && this.#leaving === undefined && isConnectionLoss(error);
+        const mayRejoin = this.#hasJournal && this.#leaving === undefined && isConnectionLoss(error);
         if (!mayRejoin) this.#onLost(error);
         if (!mayRejoin || !await this.#rejoin(error)) break;
         commands.expectLists();

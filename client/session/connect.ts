@@ -114,7 +114,9 @@ export async function connectAndRegister(
   });
   const ticket = ticketOf(first.start);
   const isDefault = options.reconnect === undefined && !config.isGiven(RECONNECT);
-  const waitMs = isDefault && ticket?.isJournaled === true ? JOURNAL_WAIT_MS : reconnectMs;
+  let waitMs = reconnectMs;
+  if (ticket?.isJournaled !== true && task !== undefined) waitMs = 0;
+  else if (ticket?.isJournaled === true && isDefault) waitMs = JOURNAL_WAIT_MS;
   const registration = { name, client: first.client, task, reconnectMs: waitMs, ticket };
   const limits = { heartbeatMs, largeBytes, collectsGarbage };
   const settings = { registration, links, hasHeartbeatThread, ...limits, isDirect, config, platform };

@@ -27,6 +27,9 @@ import { clientId, register, type RegisteredConnection, type Registration } from
 
 const logger = getLogger("distributed.client");
 
+/** Discards the progress messages of a search for the scheduler. */
+const QUIET = { info() {}, warning() {} };
+
 /** Milliseconds before the next attempt, if the scheduler accepted a connection and then closed it. */
 const PAUSE_MS = 200;
 /**
@@ -43,7 +46,7 @@ const ANSWER_MS_PER_KEY = 0.02;
 
 /** What a {@linkcode Reconnector} needs from its session. */
 interface ReconnectHost {
-  /** Aborted when the client closes, which stops a reconnect. */
+  /** Aborted when the client closes or is halted, which stops a reconnect. */
   readonly signal: AbortSignal;
   /** Whether the session is still open, so that a broken connection should be replaced. */
   needsConnection(): boolean;
@@ -139,19 +142,22 @@ export class Reconnector {
     const then = isPython
       ? "All Futures are cancelled, because Dask's scheduler forgets them"
       : "Futures are kept";
-    logger.warning(`${reason}. ${then}. Trying to reconnect for ${registration.reconnectMs / 1000} s`);
+    // A worker can have thousands of tasks with clients, and logs the outage itself.
+    const level = registration.task === undefined ? "warning" : "debug";
+    const searchLog = level === "warning" ? logger : QUIET;
+    logger[level](`${reason}. ${then}. Trying to reconnect for ${registration.reconnectMs / 1000} s`);
     if (isPython && this.#host.hasUnconfirmedFireAndForget()) warnOfFireAndForget(cause);
     driver.handle([{ op: "interrupt", keeps: !isPython, reason }]);
     this.#pool.dropIdle(address);
     try {
       const { signal } = this.#host;
       const answerMs = ANSWER_MS + ANSWER_MS_PER_KEY * driver.keyCount;
-      const search = { signal, links, platform, logger };
+      const search = { signal, links, platform, logger: searchLog };
       const found = await reconnectWithRetries(address, registration, answerMs, search);
       driver.connection = this.connection = this.#wrap(found);
       this.id = found.client;
       this.pending = undefined;
-      logger.warning(`Reconnected to the scheduler at "${address}"`);
+      logger[level](`Reconnected to the scheduler at "${address}"`);
       driver.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
       for (const [topic, heard] of driver.listeners.heard) {
         this.#host.resubscribe({ op: "subscribe-topic", topic, ...!isPython && { heard } });

@@ -111,7 +111,7 @@ export class Session implements FutureOwner {
   #owned: Set<Disposable> | undefined = new Set();
   readonly #noWorkerWarning = new NoWorkerWarning(this);
   #closing: Promise<void> | undefined;
-  /** Aborted when the client closes. */
+  /** Aborted when the client closes or is halted. */
   readonly #closed = new AbortController();
   /** Set while requests must wait for the scheduler to acknowledge a message that `sayAhead` sent. */
   #ahead: Promise<void> | undefined;
@@ -605,6 +605,7 @@ export class Session implements FutureOwner {
     if (!this.#needsConnection) return;
     this.#driver.handle([{ op: "flush" }]);
     this.#giveUp(reason);
+    this.#closed.abort(this.#lost); // stops a reconnect
     void this.pool.close();
     this.#disposeOwned();
   }

@@ -69,7 +69,7 @@ export interface SearchOptions extends DeadlineOptions {
   /** Clock, randomness and network. */
   readonly platform: Platform;
   /** Receives warnings when the search takes long. */
-  readonly logger: Logger;
+  readonly logger: Pick<Logger, "info" | "warning">;
 }
 
 /**

@@ -102,8 +102,10 @@ export class Streams {
       await departed.removed;
     }
     const seconds = Math.min(request.reconnect ?? 0, this.#host.clientTtl);
-    const mayReconnect = seconds > 0 && comm.receivedBytes !== undefined; // in-process connections can't break
-    const isJournaled = mayReconnect && this.#survivesRestart(comm) && !mayOnlyLook(comm);
+    const wouldReconnect = seconds > 0 && comm.receivedBytes !== undefined; // in-process connections can't break
+    const isJournaled = wouldReconnect && this.#survivesRestart(comm) && !mayOnlyLook(comm);
+    // The client of a task needs a session only to outlive a restart of the scheduler, as its task does.
+    const mayReconnect = request.task === undefined ? wouldReconnect : isJournaled;
     const peer = clientPeer(comm, clock, backlogs, ids.uuid(), mayReconnect, isJournaled);
     let [isRegistered, isBroken] = [false, false];
     try {

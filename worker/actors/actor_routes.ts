@@ -20,6 +20,7 @@ import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LocalCaller } from "../../security/live/inproc_peer_check.ts";
 import type { Actors } from "./actors.ts";
 import type { CallActor, TaskCalls } from "../executor/executor.ts";
+import type { DespiteRestarts } from "../registration/rejoin.ts";
 import type { TaskCredentials } from "./task_credentials.ts";
 import { checkNet } from "./task_connection_proxy.ts";
 
@@ -52,6 +53,8 @@ export interface ActorRoutesParts {
   readonly scheduler: Address;
   /** The worker's own connection pool, for requests to the scheduler. */
   readonly pool: Pick<ConnectionPool, "call">;
+  /** Repeats a request to the scheduler while that restarts. */
+  readonly despiteRestarts: DespiteRestarts;
 }
 
 type OnPart = (part: ActorReplies) => void;
@@ -123,8 +126,9 @@ export class ActorRoutes {
   ): Promise<void> {
     const { context } = await this.#parts.taskLinks.options();
     if (!this.#members.has(worker)) { // ask the scheduler first, to avoid dialling a dead host
-      const { pool, scheduler } = this.#parts;
-      const holders = await pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
+      const { pool, scheduler, despiteRestarts } = this.#parts;
+      const ask = () => pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
+      const holders = await despiteRestarts(ask, signal);
       if (!Object.values(holders).flat().includes(worker)) return onPart(NONE_STARTED);
       this.#members.add(worker);
     }

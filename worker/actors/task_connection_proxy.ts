@@ -7,13 +7,16 @@
 
 import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
 import { dialBytes } from "../../comm/core/dial.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
 import { probePort } from "../../comm/core/tcp_probe.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import { messageOf } from "../../internal/errors.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
+import { DistributedError, messageOf } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { freeChunk, type ProxyMessage, type ProxyServer, Receipts } from "../executor/connection_proxy.ts";
+import type { DespiteRestarts } from "../registration/rejoin.ts";
 import { ConnectionRelay } from "./connection_relay.ts";
 
 /** Connect timeout, in milliseconds. */
@@ -36,18 +39,22 @@ export class TaskConnectionProxy implements ProxyServer {
   readonly #links: () => Promise<CommOptions>;
   readonly #answer: (message: ProxyMessage) => void;
   readonly #permissions: Permissions;
+  readonly #despiteRestarts: DespiteRestarts;
   readonly #connections = new Map<number, ProxiedConnection>();
 
   /**
    * @param links Returns the options to dial with; not called until a task opens a connection.
    * @param answer Sends a message to the thread or process.
    * @param permissions The tasks' permissions. Default: whatever the worker may reach.
+   * @param despiteRestarts Repeats a dial of the scheduler while that restarts. Default: one attempt.
    */
   constructor(
     links: () => Promise<CommOptions>,
     answer: (message: ProxyMessage) => void,
     permissions: Permissions = { net: true },
+    despiteRestarts: DespiteRestarts = (attempt) => attempt(),
   ) {
+    this.#despiteRestarts = despiteRestarts;
     this.#links = links;
     this.#answer = answer;
     this.#permissions = permissions;
@@ -88,15 +95,17 @@ export class TaskConnectionProxy implements ProxyServer {
     const { id, address, expect } = message;
     try {
       checkNet(address, this.#permissions);
-      const signal = AbortSignal.any([connection.closed.signal, AbortSignal.timeout(DIAL_MS)]);
+      const { signal } = connection.closed;
       if (expect === "machine") {
         // Probe with plain TCP instead of TLS. A busy peer would not answer a TLS handshake. An idle peer
         // would answer, and then mistake our disconnect for a rejection of its certificate.
-        await probePort(address as Address, signal, (await this.#links()).route);
+        await probePort(address as Address, limited(signal), (await this.#links()).route);
         return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
       }
-      const stream = connection.stream = await dialBytes(address, { ...await this.#links(), expect }, signal);
-      if (connection.closed.signal.aborted) return stream.abort();
+      const dial = () => this.#dial(address, expect, signal);
+      const stream = connection.stream =
+        await (expect === "scheduler" ? this.#despiteRestarts(dial, signal) : dial());
+      if (signal.aborted) return stream.abort();
       connection.dialled.resolve();
       this.#answer({ kind: "opened", id, local: stream.localAddr, remote: stream.remoteAddr });
       await connection.relay.run(stream);
@@ -106,6 +115,17 @@ export class TaskConnectionProxy implements ProxyServer {
       if (this.#connections.get(id) !== connection) return;
       this.#connections.delete(id);
       this.#answer({ kind: "end", id, error: messageOf(error) });
+    }
+  }
+
+  async #dial(address: string, expect: "scheduler" | "worker", closed: AbortSignal): Promise<ByteStream> {
+    const links = await this.#links();
+    try {
+      return await dialBytes(address, { ...links, expect }, limited(closed));
+    } catch (cause) {
+      const isFinal = cause instanceof TlsRefusedError ? cause.final : cause instanceof DistributedError;
+      if (closed.aborted || isFinal) throw cause;
+      throw new CommClosed(address as Address, messageOf(cause), { cause });
     }
   }
 
@@ -129,6 +149,11 @@ export class TaskConnectionProxy implements ProxyServer {
     if (isOrderly) connection.stream?.close().catch(() => {}); // the task no longer listens for errors
     else connection.stream?.abort();
   }
+}
+
+/** Returns a signal that is also aborted when the time for a dial is over. */
+function limited(signal: AbortSignal): AbortSignal {
+  return AbortSignal.any([signal, AbortSignal.timeout(DIAL_MS)]);
 }
 
 /**

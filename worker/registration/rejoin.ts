@@ -5,6 +5,8 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
+import { CommAuthError, isConnectionFailure } from "../../comm/core/errors.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_discovery.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
@@ -12,6 +14,7 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 
 /** Milliseconds before the next attempt, if a connection broke during the registration. */
 const PAUSE_MS = 200;
+const PAUSE_MAX_MS = 2000;
 
 /**
  * Connects to the scheduler at `address` and calls `register`, until that succeeds.
@@ -40,5 +43,27 @@ export async function reachAgain<Reply>(
     if (!(cause instanceof TimeoutError)) throw cause;
     const text = `${lost.message}. Reconnecting failed: ${messageOf(cause)}`;
     throw new DistributedError("SCHEDULER_LOST", text, { cause });
+  }
+}
+
+/**
+ * Calls `attempt`, which contacts the scheduler for a task. If the scheduler has a journal, calls it again
+ * while the scheduler can't be reached, until `signal` is aborted or the worker closes.
+ */
+export type DespiteRestarts = <Reply>(attempt: () => Promise<Reply>, signal: AbortSignal) => Promise<Reply>;
+
+/** Calls `attempt` until it ends otherwise than by a connection failure, or `signal` is aborted. */
+export async function repeatUntilAnswered<Reply>(
+  attempt: () => Promise<Reply>,
+  signal: AbortSignal,
+  clock: Pick<Clock, "sleep">,
+): Promise<Reply> {
+  for (let pauseMs = PAUSE_MS;; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isConnectionFailure(error) || error instanceof CommAuthError) throw error;
+    }
+    await clock.sleep(pauseMs, signal);
   }
 }
