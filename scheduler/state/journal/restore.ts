@@ -46,6 +46,7 @@ export function openJournal(m: SchedulerMachine, { id, facts: all }: OpenJournal
   restoreTasks(m, facts);
   journal.isRestoring = false;
   const frees = restoreCounters(m, own.value);
+  for (const { id: [limit], value } of facts.of("rate")) m.limiters.restore(limit, value.nextAt);
   journal.requests.restore(facts);
   m.extensions.restore(m, facts);
   const clients = m.away.size;

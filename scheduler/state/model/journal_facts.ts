@@ -210,6 +210,8 @@ export interface FactKinds {
   "semaphore": [id: [name: Key], value: { maxLeases: number; leaseSeconds: number | null }];
   "lease": [id: [name: Key, lease: string], value: Marker];
   "multi-lock": [id: [request: string], value: { locks: readonly Key[] }];
+  /** A rate limit lets its next task start at `nextAt`, in seconds since the epoch. */
+  "rate": [id: [limit: string], value: { nextAt: number }];
   /** `order` sorts plugins by the time of their registration. */
   "plugin": [
     id: [role: "worker" | "nanny", runtime: "deno" | "python", name: string],
@@ -243,6 +245,7 @@ export const FACT_KINDS: ReadonlySet<string> = new Set(Object.keys(
     "semaphore": true,
     "lease": true,
     "multi-lock": true,
+    "rate": true,
     "plugin": true,
   } satisfies Record<FactKind, true>,
 ));

@@ -53,9 +53,21 @@ export class Limiter {
   #history: Rate = [0, 0];
   /** Earliest time of the next permit, so that starts are evenly spaced. */
   #nextAt = -Infinity;
+  /** The `nextAt` of the previous scheduler, which stands for the starts that this one has not seen. */
+  #restoredAt = -Infinity;
 
   constructor(id: string) {
     this.id = id;
+  }
+
+  /** Earliest time of the next permit that keeps the starts evenly spaced. */
+  get nextAt(): number {
+    return this.#nextAt;
+  }
+
+  /** Continues the spacing of the starts from before a restart of the scheduler. */
+  restore(nextAt: number): void {
+    this.#nextAt = this.#restoredAt = nextAt;
   }
 
   /** Number of tasks that wait or have a permit. */
@@ -96,7 +108,7 @@ export class Limiter {
 
   /** Time from which past starts no longer matter, so that a limiter without tasks can be dropped. */
   get expiresAt(): number {
-    return (this.#starts.at(-1) ?? -Infinity) + this.#history[1] + MARGIN_SECONDS;
+    return Math.max((this.#starts.at(-1) ?? -Infinity) + this.#history[1] + MARGIN_SECONDS, this.#restoredAt);
   }
 
   /** Adds a ready task to the waiting ones. */
@@ -153,6 +165,7 @@ export class Limiter {
   setBack(seconds: number): void {
     this.dueAt -= seconds;
     this.#nextAt -= seconds;
+    this.#restoredAt -= seconds;
     this.#starts = this.#starts.map((at) => at - seconds);
     for (const permit of this.#permits.values()) permit.grantedAt -= seconds;
   }

@@ -8,6 +8,7 @@ import { Heap } from "../../../internal/collections/heap.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
+import type { Journal } from "./journal.ts";
 import { Limiter } from "./limiter.ts";
 import type { LimitSpec } from "./task_options_and_failures.ts";
 import type { TaskState } from "./task_state.ts";
@@ -59,6 +60,14 @@ export class Limiters implements Iterable<Limiter> {
     this.of(ts)?.permit(ts, now);
   }
 
+  /** See {@linkcode Limiter.restore}. */
+  restore(id: string, nextAt: number): void {
+    const limiter = this.#byId.get(id) ?? new Limiter(id);
+    this.#byId.set(id, limiter);
+    limiter.restore(nextAt);
+    this.#schedule(limiter, -Infinity);
+  }
+
   /** See {@linkcode Limiter.noteStart}. */
   noteStart(ts: TaskState, at: number): void {
     const limiter = this.of(ts);
@@ -75,16 +84,23 @@ export class Limiters implements Iterable<Limiter> {
     this.#schedule(limiter, -Infinity);
   }
 
-  /** Grants all permits that there is room for now. Returns their tasks. */
-  grant(now: number): TaskState[] {
+  /** Grants all permits that there is room for now, and tells `journal` of them. Returns their tasks. */
+  grant(now: number, journal: Pick<Journal, "record"> | null = null): TaskState[] {
     const granted: TaskState[] = [];
     while (this.deadline <= now) {
       const limiter = this.#byTime.pop() as Limiter;
+      const before = granted.length;
       for (let ts = limiter.grant(now); ts !== undefined; ts = limiter.grant(now)) granted.push(ts);
+      if (granted.length > before && limiter.nextAt > now) {
+        journal?.record("rate", [limiter.id], { nextAt: limiter.nextAt });
+      }
       if (limiter.waiting.size > 0) this.#schedule(limiter, limiter.opensAt);
       else if (limiter.size > 0) this.#schedule(limiter, Infinity);
       else if (limiter.expiresAt > now) this.#schedule(limiter, limiter.expiresAt);
-      else this.#byId.delete(limiter.id);
+      else {
+        this.#byId.delete(limiter.id);
+        journal?.record("rate", [limiter.id], null);
+      }
     }
     return granted;
   }
