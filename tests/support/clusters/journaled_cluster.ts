@@ -1,0 +1,128 @@
+/**
+ * A cluster whose scheduler has a journal, and can be stopped and started again at the same address.
+ *
+ * @module
+ */
+
+import { existsSync } from "node:fs";
+import {
+  Client,
+  type ClientOptions,
+  Scheduler,
+  type SchedulerOptions,
+  Worker,
+  type WorkerOptions,
+} from "../../../mod.ts";
+import { pollUntil } from "../poll.ts";
+import { startRole, TestProcess } from "../processes.ts";
+import { Certificates } from "./process_cluster.ts";
+
+/** Where the scheduler runs. A process is stopped with SIGKILL, and one in this process with `close()`. */
+export type SchedulerPlace = "process" | "in-process";
+
+/** A scheduler with a journal, over mutual TLS. Disposing of it closes everything that it started. */
+export class JournaledCluster implements AsyncDisposable {
+  /** The certificates of all roles. */
+  readonly certificates: Certificates;
+  /** A folder for the journal and for files that tasks read and write. */
+  readonly folder: string;
+  /** Path of the journal. */
+  readonly journal: string;
+  /** The scheduler's address. */
+  address = "";
+  /** The latest scheduler, which may have stopped. */
+  scheduler: Scheduler | TestProcess | undefined;
+  readonly #place: SchedulerPlace;
+  readonly #peers = new AsyncDisposableStack();
+
+  private constructor(place: SchedulerPlace, certificates: Certificates) {
+    this.#place = place;
+    this.certificates = certificates;
+    this.folder = certificates.folder;
+    this.journal = `${this.folder}/journal`;
+  }
+
+  /** Starts a scheduler without workers. */
+  static async start(place: SchedulerPlace, options: SchedulerOptions = {}): Promise<JournaledCluster> {
+    await using stack = new AsyncDisposableStack();
+    const cluster = stack.use(new JournaledCluster(place, await Certificates.make()));
+    await cluster.startScheduler(options);
+    stack.move();
+    return cluster;
+  }
+
+  /** Starts the next scheduler. `options` apply only in this process; a `journal` of null means none. */
+  async startScheduler(
+    { journal = this.journal, ...options }: Omit<SchedulerOptions, "journal"> & { journal?: string | null } =
+      {},
+  ): Promise<void> {
+    const port = this.address === "" ? 0 : Number(new URL(this.address).port);
+    if (this.#place === "in-process") {
+      const { security } = this.certificates;
+      const all = { host: "127.0.0.1", port, security, validate: true, ...journal !== null && { journal } };
+      this.scheduler = await Scheduler.start({ ...all, ...options });
+      this.address = this.scheduler.address;
+      return;
+    }
+    const flags = ["--host=127.0.0.1", `--port=${port}`, "--no-dashboard"];
+    if (journal !== null) flags.push(`--journal=${journal}`);
+    this.scheduler = startRole("scheduler.ts", [...flags, ...this.certificates.flags("scheduler")], [
+      `--allow-write=${this.folder}`,
+    ]);
+    [, this.address = ""] = await this.scheduler.line(/Scheduler at:\s+(tls:\S+)\n/);
+  }
+
+  /** Stops the scheduler, and waits until it is gone. `signal` applies only to a process. */
+  async stopScheduler(signal: Deno.Signal = "SIGKILL"): Promise<void> {
+    if (!(this.scheduler instanceof TestProcess)) return await this.scheduler?.close();
+    this.scheduler.kill(signal);
+    await this.scheduler.ended;
+  }
+
+  /** Connects a client. */
+  async connect(options: ClientOptions = {}): Promise<Client> {
+    const { security } = this.certificates;
+    return this.#peers.use(await Client.connect(this.address, { security, ...options }));
+  }
+
+  /** Starts a worker with one thread, in this process. */
+  async addWorker(name: string, options: WorkerOptions = {}): Promise<Worker> {
+    const { security } = this.certificates;
+    const all = { name, nthreads: 1, validate: true, security, ...options };
+    return this.#peers.use(await Worker.start(this.address, all));
+  }
+
+  /** Creates the file `name`, for which a task may be waiting. */
+  touch(name: string): void {
+    Deno.writeTextFileSync(`${this.folder}/${name}`, "");
+  }
+
+  /** Resolves when the file `name` exists. */
+  async untilExists(name: string): Promise<void> {
+    await pollUntil(() => existsSync(`${this.folder}/${name}`));
+  }
+
+  /** Closes the clients and workers, then the scheduler, and removes the files. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#peers.disposeAsync();
+    await this.stopScheduler();
+    await this.certificates[Symbol.asyncDispose]();
+  }
+}
+
+/**
+ * A task that adds a character to the file `PATH.runs`, waits until the file `PATH.go` exists, and returns
+ * how often it has started.
+ */
+export async function countedTask(path: string): Promise<number> {
+  await Deno.writeTextFile(`${path}.runs`, "x", { append: true });
+  while (!await Deno.stat(`${path}.go`).then(() => true, () => false)) {
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+  return (await Deno.readTextFile(`${path}.runs`)).length;
+}
+
+/** Resolves when the scheduler has committed everything that `client` has seen or sent so far. */
+export async function committed(client: Client): Promise<void> {
+  using _marker = await client.scatter(crypto.randomUUID());
+}
