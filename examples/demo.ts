@@ -1,8 +1,9 @@
 #!/usr/bin/env -S deno run -A
 /**
  * A cluster over mutual TLS on this machine: one scheduler and two workers as processes of their own, with
- * certificates that live as long as they do. Counts the words of a folder, draws a fractal, shows where each
- * task ran and what each link looks like, and lets an intruder try.
+ * certificates that live as long as they do. Counts the words of a folder and draws a fractal. In the middle
+ * of that job, it kills the scheduler, and starts a new one from the journal. Then it shows where each task
+ * ran and what each link looks like, and lets an intruder try.
  *
  * ```sh
  * deno task demo [--out PICTURE.png] [FOLDER…]
@@ -14,8 +15,8 @@
 import { fileURLToPath } from "node:url";
 import { parseFlags, UsageError } from "../cli/flags.ts";
 import { table } from "../cli/table.ts";
-import { Client, type Future } from "../mod.ts";
-import { startCluster } from "./demo/cluster.ts";
+import { asCompleted, Client, type Future } from "../mod.ts";
+import { type DemoCluster, startCluster } from "./demo/cluster.ts";
 import { textFiles } from "./demo/files.ts";
 import { fractal, joinRows, SEAHORSES } from "./demo/fractal.ts";
 import { intrude } from "./demo/intruder.ts";
@@ -68,10 +69,35 @@ function futuresOf({ leaves, levels, bands, picture }: Job): Future<unknown>[] {
   return [...leaves, ...levels.flat(), ...bands, picture];
 }
 
-/** Waits for all tasks. Returns the seconds that they took. */
-async function finish(client: Client, job: Job, signal: AbortSignal): Promise<number> {
+/** Waits until half of the tasks have ended. */
+async function halfway(futures: readonly Future<unknown>[], signal: AbortSignal): Promise<void> {
+  let ended = 0;
+  for await (const _ of asCompleted(futures, { signal })) if (++ended >= futures.length / 2) return;
+}
+
+/** Kills the scheduler, starts it again, and waits until the client has reconnected by itself. */
+async function killScheduler(
+  cluster: DemoCluster,
+  client: Client,
+  job: Job,
+  signal: AbortSignal,
+): Promise<void> {
+  const futures = futuresOf(job);
+  const done = futures.filter(({ status }) => status === "finished").length;
+  print(
+    `\nKilling the scheduler with SIGKILL after ${done} of ${futures.length} tasks, and restarting it:\n`,
+  );
+  print(`  new scheduler: ${await cluster.killAndRestartScheduler(signal)}`);
+  await client.waitForWorkers(2, { signal });
+  print("\nThe job continues:\n");
+}
+
+/** Waits for all tasks, and kills the scheduler meanwhile. Returns the seconds that they took. */
+async function finish(cluster: DemoCluster, client: Client, job: Job, signal: AbortSignal): Promise<number> {
   const started = performance.now();
   using progress = new Progress(futuresOf(job), signal);
+  await Promise.race([halfway(futuresOf(job), signal), progress.finished]); // the latter if a task fails
+  await progress.pauseFor(() => killScheduler(cluster, client, job, signal));
   await progress.finished;
   await client.gather([job.levels.at(-1), job.picture], { signal });
   return (performance.now() - started) / 1000;
@@ -110,7 +136,7 @@ async function run(
   await using client = await Client.connect(cluster.address, { security: cluster.security, signal });
   await client.waitForWorkers(2, { signal });
   const job = submit(client, files);
-  const seconds = await finish(client, job, signal);
+  const seconds = await finish(cluster, client, job, signal);
   print("\nNumber of tasks on each worker:\n");
   const names = await cluster.workerNames(client);
   const whoHas = await client.whoHas(futuresOf(job), { signal });

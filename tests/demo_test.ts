@@ -1,9 +1,11 @@
 /** The demo as a user runs it: to its end, and interrupted. */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { inflateSync } from "node:zlib";
 import { fileURLToPath } from "node:url";
+import { textFiles } from "../examples/demo/files.ts";
 import { fractal, SEAHORSES } from "../examples/demo/fractal.ts";
+import { countWords, mergeStatistics } from "../examples/demo/words.ts";
 import { runToEnd, TestProcess } from "./support/processes.ts";
 
 const demo = new URL("../examples/demo.ts", import.meta.url).href;
@@ -58,7 +60,7 @@ function pixelsOf(file: Uint8Array): { width: number; height: number; rows: Uint
   return { width, height, rows };
 }
 
-Deno.test("demo exits with code 0 after showing word counts, a picture, task placement, connections and a refused intruder", async () => {
+Deno.test("demo exits with code 0 after a restart of the scheduler, and shows word counts, a picture, task placement, connections and a refused intruder", async () => {
   await using scratch = new Scratch();
   const out = `${scratch.path}/seahorses.png`;
   await using process = startDemo(scratch, "--out", out, sources);
@@ -68,6 +70,11 @@ Deno.test("demo exits with code 0 after showing word counts, a picture, task pla
   for (const prefix of ["countWords", "mergeStatistics", "fractal", "joinRows"]) {
     assertMatch(stdout, new RegExp(`^${prefix} +█{30} (\\d+)/\\1$`, "m"));
   }
+  const [, done, all] = /^Killing the scheduler with SIGKILL after (\d+) of (\d+) tasks/m.exec(stdout) ?? [];
+  assert(0 < Number(done) && Number(done) < Number(all), stdout);
+  assertMatch(stdout, /^ {2}new scheduler: Restored \d+ tasks from the journal.* 1 clients and 2 workers/m);
+  const total = mergeStatistics(await Promise.all((await textFiles(sources)).map(countWords)));
+  assertStringIncludes(stdout, `\n${total.words.toLocaleString("en")} words, `);
   // How the workers share the bands depends on the machine: one may draw all before the other's thread runs.
   assertMatch(stdout, /^task +(worker-1 +worker-2|worker-2 +worker-1)$/m);
   const [, first, second] = /^draw a band of the picture +(\d+) +(\d+)$/m.exec(stdout) ?? [];
@@ -79,7 +86,7 @@ Deno.test("demo exits with code 0 after showing word counts, a picture, task pla
 
   const { width, height, rows } = pixelsOf(await Deno.readFile(out));
   assertEquals([width, height], [SEAHORSES.width, SEAHORSES.height]);
-  assertEquals(rows[333], fractal(SEAHORSES, 333, 1));
+  for (let row = 0; row < height; row += 16) assertEquals(rows[row], fractal(SEAHORSES, row, 1)); // each band
   assertEquals(scratch.names(), ["seahorses.png"]);
   assertEquals(await processesOf(scratch.path), []);
 });
@@ -90,6 +97,7 @@ const MOMENTS: readonly [when: string, line: RegExp][] = [
   ["while it starts", /^Starting a scheduler/m],
   ["when a role runs", /^ {2}scheduler at/m],
   ["when it computes", /^fractal +[█░]+ /m],
+  ["while the scheduler is down", /^Killing the scheduler/m],
 ];
 
 for (const [when, line] of MOMENTS) {

@@ -8,6 +8,46 @@ import { type Address, type Client, Security } from "../../mod.ts";
 import type { Link } from "./rows.ts";
 import { startRole, type TestProcess } from "../../tests/support/processes.ts";
 
+/** The scheduler's process. It has a journal, so that a new process can continue its work. */
+class SchedulerProcess implements AsyncDisposable {
+  /** The newest process. */
+  process: TestProcess;
+  #folder: string;
+  #tlsFlags: readonly string[];
+
+  /** Starts the scheduler on a free port, with its journal in `folder`. */
+  constructor(folder: string, tlsFlags: readonly string[]) {
+    this.#folder = folder;
+    this.#tlsFlags = tlsFlags;
+    this.process = this.#start("0");
+  }
+
+  #start(port: string): TestProcess {
+    const flags = ["--host", "127.0.0.1", "--port", port, "--journal", `${this.#folder}/journal.db`];
+    return startRole("scheduler.ts", [...flags, ...this.#tlsFlags], [`--allow-write=${this.#folder}`]);
+  }
+
+  /** Waits until the scheduler listens, and returns its address. */
+  async address(signal: AbortSignal): Promise<string> {
+    const [, address = ""] = await this.process.line(/Scheduler at:\s+(tls:\S+)/, { signal });
+    return address;
+  }
+
+  /** Kills the process, and starts another with the same port and journal. */
+  async replace(signal: AbortSignal): Promise<void> {
+    const { port } = new URL(await this.address(signal));
+    this.process.kill("SIGKILL");
+    await this.process.ended;
+    signal.throwIfAborted();
+    this.process = this.#start(port);
+  }
+
+  /** Ends the process. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await stop(this.process);
+  }
+}
+
 /** Processes of one cluster and the certificates that they trust. */
 export class DemoCluster implements AsyncDisposable {
   /** Where the scheduler listens. */
@@ -16,14 +56,14 @@ export class DemoCluster implements AsyncDisposable {
   readonly security: Security;
   /** First lines of each role, to be shown. */
   readonly lines: readonly string[];
-  #scheduler: TestProcess;
+  #scheduler: SchedulerProcess;
   #resources: AsyncDisposableStack;
 
   constructor(
     address: string,
     security: Security,
     lines: readonly string[],
-    scheduler: TestProcess,
+    scheduler: SchedulerProcess,
     resources: AsyncDisposableStack,
   ) {
     this.address = address;
@@ -53,13 +93,20 @@ export class DemoCluster implements AsyncDisposable {
     return found;
   }
 
-  /** The scheduler's log line about a peer that it refused. */
-  async refusalSeen(signal: AbortSignal): Promise<string> {
-    const [line] = await this.#scheduler.line(/^.*Refused a connection.*$/m, { signal });
+  /** Kills the scheduler and starts it again. Returns its log line about what it found in the journal. */
+  async killAndRestartScheduler(signal: AbortSignal): Promise<string> {
+    await this.#scheduler.replace(signal);
+    const [, line = ""] = await this.#scheduler.process.line(/(Restored \d+ tasks.*)\n/, { signal });
     return line;
   }
 
-  /** Ends all processes and removes the certificates. */
+  /** The scheduler's log line about a peer that it refused. */
+  async refusalSeen(signal: AbortSignal): Promise<string> {
+    const [line] = await this.#scheduler.process.line(/^.*Refused a connection.*$/m, { signal });
+    return line;
+  }
+
+  /** Ends all processes and removes the certificates and the journal. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#resources.disposeAsync();
   }
@@ -83,26 +130,13 @@ export async function startCluster(nWorkers: number, signal: AbortSignal): Promi
     await pem(`${folder}/${role}.key`, role === "worker" ? security.tlsWorkerKey : security.tlsSchedulerKey),
   ];
 
-  const start = (module: string, args: readonly string[]): TestProcess => {
-    const role = startRole(module, args);
-    resources.defer(async () => {
-      role.kill("SIGTERM");
-      await role.ended;
-    });
-    return role;
-  };
-  const scheduler = start("scheduler.ts", [
-    "--host",
-    "127.0.0.1",
-    "--port",
-    "0",
-    ...await flags("scheduler"),
-  ]);
-  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/, { signal });
-  const workerFlags = await flags("worker");
+  await Deno.mkdir(`${folder}/journal`);
+  const scheduler = resources.use(new SchedulerProcess(`${folder}/journal`, await flags("scheduler")));
+  const address = await scheduler.address(signal);
+  const workerFlags = [address, "--nthreads", "1", ...await flags("worker")];
   const workers = Array.from(
     { length: nWorkers },
-    (_, i) => start("worker.ts", [address, "--nthreads", "1", "--name", `worker-${i + 1}`, ...workerFlags]),
+    (_, i) => resources.adopt(startRole("worker.ts", [...workerFlags, "--name", `worker-${i + 1}`]), stop),
   );
   const lines = [`scheduler at ${address}`];
   for (const [i, worker] of workers.entries()) {
@@ -110,6 +144,11 @@ export async function startCluster(nWorkers: number, signal: AbortSignal): Promi
     lines.push(`worker-${i + 1} at ${at}`);
   }
   return new DemoCluster(address, security, lines, scheduler, resources.move());
+}
+
+async function stop(role: TestProcess): Promise<void> {
+  role.kill("SIGTERM");
+  await role.ended;
 }
 
 async function pem(path: string, text: string | undefined): Promise<string> {

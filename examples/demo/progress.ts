@@ -21,6 +21,7 @@ export class Progress implements Disposable {
   readonly finished: Promise<void>;
   #bars = new Map<string, Bar>();
   #drawn = "";
+  #isPaused = false;
   #isTerminal = Deno.stdout.isTerminal();
   #timer: ReturnType<typeof setInterval>;
 
@@ -48,6 +49,7 @@ export class Progress implements Disposable {
   }
 
   #draw(): void {
+    if (this.#isPaused) return;
     const bars = [...this.#bars.values()];
     const width = Math.max(...bars.map(({ name }) => name.length));
     const text = bars.map((bar) => `${line(bar, width)}\n`).join("");
@@ -55,6 +57,16 @@ export class Progress implements Disposable {
     const back = this.#isTerminal && this.#drawn !== "" ? `\x1b[${bars.length}A` : "";
     Deno.stdout.writeSync(encoder.encode(back + text));
     this.#drawn = text;
+  }
+
+  /** Draws nothing while `act` runs, so that it can print. The bars then continue below its output. */
+  async pauseFor(act: () => Promise<void>): Promise<void> {
+    this.#draw();
+    this.#isPaused = true;
+    await act();
+    this.#isPaused = false;
+    this.#drawn = "";
+    this.#draw();
   }
 
   /** Stops drawing. */
