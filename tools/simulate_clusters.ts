@@ -19,7 +19,7 @@ const { text, on } = toolFlags(Deno.args, {
   profile: {
     type: "string",
     value: "LIST",
-    help: "Fixed values for random parameters, such as churn=1,latency=0.03",
+    help: "Fixed values for random parameters, such as churn=1,latency=0.03 or journal=1",
   },
   log: { type: "boolean", help: "Print what happens in the first run" },
   record: {
@@ -52,18 +52,24 @@ const started = performance.now();
 let events = 0;
 let transitions = 0;
 let digest = "";
+const outages = { crashes: 0, crashesInRecovery: 0, closes: 0 };
 try {
   for (let run = 0; run < runs; run++) {
     const report = await runSimulation({ seed: seed + run, steps, workers, profile });
     events += report.events;
     transitions += report.transitions;
     digest = report.digest;
+    for (const name of ["crashes", "crashesInRecovery", "closes"] as const) outages[name] += report[name];
   }
   const seconds = (performance.now() - started) / 1000;
   printLine(
     `${runs} schedules from seed ${seed} in ${seconds.toFixed(1)} s, ${(runs / seconds).toPrecision(3)}/s: ` +
       `${events} events, ${transitions} transitions, nothing wrong; record of the last: ${digest}`,
   );
+  const { crashes, crashesInRecovery, closes } = outages;
+  if (crashes > 0) {
+    printLine(`${crashes} scheduler crashes, ${crashesInRecovery} during recovery; ${closes} graceful restarts`);
+  }
 } catch (error) {
   if (!(error instanceof SimulationFailure)) throw error;
   printLine(error.message);

@@ -61,6 +61,14 @@ export interface Profile {
   readonly largeShare: number;
   /** Number of tasks that are submitted before the first fault, so that every seed has that much work. */
   readonly firstMap: number;
+  /** 1 if the scheduler has a journal, and crashes at least once. The next three fields need it. */
+  readonly journal: number;
+  /** Chance that the scheduler ends soon after an action of a program. */
+  readonly crashes: number;
+  /** Chance that the disk fills up at an action of a program. */
+  readonly diskFaults: number;
+  /** Mean seconds of a commit. */
+  readonly commitSeconds: number;
 }
 
 /**
@@ -69,7 +77,7 @@ export interface Profile {
  * @param changes What is not left to chance.
  */
 export function makeProfile(random: Random, changes: Partial<Profile>): Profile {
-  const profile = { ...profileByLot(random), ...changes };
+  const profile = { ...profileByLot(random), ...(changes.journal ?? 0) > 0 && journalByLot(random), ...changes };
   // As in Dask, Python's roles wait for ever for who does not answer.
   return profile.pythonShare > 0 ? { ...profile, aloof: 0 } : profile;
 }
@@ -117,6 +125,22 @@ function profileByLot(random: Random): Profile {
     manyInputs: random.pick([1, 2, 4, 32]),
     largeShare: 0,
     firstMap: 0,
+    journal: 0,
+    crashes: 0,
+    diskFaults: 0,
+    commitSeconds: 0,
+  };
+}
+
+/** What is different with a journal. Python's roles are rarer, because they don't survive a restart. */
+function journalByLot(random: Random): Partial<Profile> {
+  return {
+    crashes: random.pick([0.03, 0.06, 0.15]),
+    diskFaults: random.chance(0.2) ? 0.05 : 0,
+    commitSeconds: random.pick([0.001, 0.005, 0.015]),
+    sharing: random.pick([0, 0.2, 0.4, 0.7]),
+    pythonShare: random.chance(0.1) ? random.next() : 0,
+    aloof: random.chance(0.03) ? 0.7 * random.next() : 0,
   };
 }
 
@@ -130,17 +154,20 @@ export function profileFor(workers: number): Partial<Profile> {
 
 /**
  * Seconds for which a client whose links broke is waited for: each end notices that at another time. The
- * client looks for its scheduler for as long.
+ * client looks for its scheduler for as long, or with a journal for {@linkcode OUTAGE_SECONDS}.
  */
-export function absenceOf({ silence }: Profile): number {
-  return 4 * silence;
+export function absenceOf({ silence, journal }: Profile): number {
+  return (journal > 0 ? 6 : 4) * silence;
 }
+
+/** Seconds for which clients and workers wait for a scheduler that has a journal. */
+export const OUTAGE_SECONDS = 60;
 
 /** What the roles of a run are configured with. */
 export function configOf(profile: Profile): Config {
   return new Config().with({
     "distributed.client.heartbeat": "1s",
-    "distributed.client.reconnect": `${absenceOf(profile)}s`,
+    "distributed.client.reconnect": `${profile.journal > 0 ? OUTAGE_SECONDS : absenceOf(profile)}s`,
     "distributed.scheduler.client-ttl": `${absenceOf(profile)}s`,
     "distributed.comm.timeouts.connect": "5s",
     "distributed.comm.timeouts.tcp": `${profile.silence}s`,

@@ -14,7 +14,7 @@ import { ownStates } from "../../../client/submit/submit.ts";
 import { pythonTask } from "../../../client/submit/python_task.ts";
 import type { ClientState } from "../../../client/state/client_state.ts";
 import type { KeyState } from "../../../client/state/key_state.ts";
-import { CommClosed } from "../../../comm/core/errors.ts";
+import { CommClosed, isConnectionFailure } from "../../../comm/core/errors.ts";
 import type {
   ClientStreamMessage,
   GraphAnnotations,
@@ -32,7 +32,9 @@ import type { Role } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS, type SchedulerMember } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";
 import { bodyOf, type Definition, errorTextOf, PYTHON_FUNCTION, unpackValue } from "./workload.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check, SimulationFailure } from "../../../testing/world/simulation_loop.ts";
+import { SideTasks } from "./side_tasks.ts";
+import { DISK_FULL } from "./virtual_disk.ts";
 
 const ARGUMENTS = Uint8Array.of(0x90);
 
@@ -67,6 +69,8 @@ export class Program {
   #scatterer: Scatterer | undefined;
   /** What it does with what programs share. */
   #member: Member | undefined;
+  /** Undefined unless its session survives a restart of the scheduler. */
+  #side: SideTasks | undefined;
   /** Keys that it ever asked for, or named to the scheduler. */
   readonly #named: Set<Key> = new Set();
   /** Whether it ever took something that may not be there any more. */
@@ -142,6 +146,10 @@ export class Program {
       return;
     }
     this.#scatterer = new Scatterer(this.#session);
+    const { journal } = this.#setting;
+    if (journal !== undefined && !this.isOfPython) {
+      this.#side = new SideTasks(this.#setting, journal, this.#session, name);
+    }
     this.#member = new Member(world, this.#setting.commons, {
       host: this.#session,
       name,
@@ -215,8 +223,8 @@ export class Program {
     this.handles.push(this.#hold(definition, this.#given.desire(definition.key), { isUncertain: true }));
   }
 
-  /** Puts a value on workers. */
-  scatter(broadcast: boolean): void {
+  /** Puts a value on workers. `then` gets its handle. */
+  scatter(broadcast: boolean, then?: (handle: Handle) => void): void {
     const scatterer = this.#scatterer;
     if (scatterer === undefined || this.isOfPython) return;
     const { catalogue, isPeaceful } = this.#setting;
@@ -225,8 +233,60 @@ export class Program {
       const future = await scatterer.scatter(value, { broadcast, timeout: isPeaceful ? "100s" : "20s" });
       if (this.#isClosed) return future.release();
       const definition = catalogue.addData(future.key, unpackValue(value), nbytes);
-      this.handles.push(this.#hold(definition, stateOf(future), {}, future));
+      const handle = this.#hold(definition, stateOf(future), {}, future);
+      this.handles.push(handle);
+      then?.(handle);
     });
+  }
+
+  /** Scatters a value, submits tasks that take it, and releases it before they have run. */
+  scatterAndUse(): void {
+    this.scatter(false, (handle) => {
+      const chain = this.#setting.catalogue.makeChain(handle.definition);
+      this.#setting.world.note(`${this.role.name} submits ${chain.map(({ key }) => key).join(" ")}`);
+      this.submit(chain.slice(-1), {}, 0);
+      this.release([handle]);
+    });
+  }
+
+  /** Submits another task under its reused key, or checks that key's result. */
+  reuseKey(): void {
+    const side = this.#side;
+    if (side === undefined) return;
+    const { random } = this.#setting.world;
+    if (random.chance(0.8)) side.redefine();
+    if (random.chance(0.5)) this.#run("fetch", () => side.checkReused());
+  }
+
+  /** Submits a task that must run although nobody waits for it. */
+  fireAndForget(): void {
+    this.#side?.fireAndForget();
+  }
+
+  /** Checks and releases its side tasks, once there are no more faults. */
+  endSideTasks(): void {
+    const side = this.#side;
+    side?.noteAcknowledged();
+    if (side !== undefined) this.#run("fetch", () => side.checkReused().finally(() => side.release()));
+  }
+
+  /** Checks that no acknowledged write to the queue or the variable is lost. Empties the queue. */
+  auditShared(): void {
+    const member = this.#member;
+    if (member !== undefined) this.#run("share", () => member.audit());
+  }
+
+  /** Notes the results that must survive the outage that begins now. */
+  noteOutage(): void {
+    const { journal, forced, profile } = this.#setting;
+    // A result that nobody can fetch is computed again on purpose.
+    if (this.#side === undefined || profile.aloof > 0 || profile.gatherFailures > 0) return;
+    for (const handle of this.handles) {
+      const { definition: { key, closure }, since, state } = handle;
+      if (state.status !== "finished") continue;
+      const isHeld = () => this.isOpen && this.handles.includes(handle) && isAlive(handle);
+      journal?.noteHeld(key, since, () => isHeld() && closure.isDisjointFrom(forced));
+    }
   }
 
   /**
@@ -314,6 +374,7 @@ export class Program {
   /** Has a worker emptied and sent away. */
   retireWorker(address: Address, closeWorkers: boolean): void {
     this.#setting.world.note(`${this.role.name} retires ${address}`);
+    this.#setting.journal?.retired.add(address);
     const request = { workers: [address], close_workers: closeWorkers };
     this.#run("retire", () => {
       return this.#given.ask(SCHEDULER_OPERATIONS.retire_workers, request, undefined, "retire_workers");
@@ -342,12 +403,15 @@ export class Program {
 
   /** The network breaks its stream, or all of its links go dead. A client of this package comes back. */
   breakLinks(isMute: boolean): void {
-    this.#wasCut = true;
-    this.#isCutOff = this.isOfPython;
-    this.#leaveCommons();
+    const repeatsRequests = this.#side !== undefined;
+    if (!repeatsRequests) {
+      this.#wasCut = true;
+      this.#isCutOff = this.isOfPython;
+      this.#leaveCommons();
+    }
     for (const comm of [...this.role.comms]) {
       if (isMute) comm.goMute();
-      else if (comm.isStream) comm.cut();
+      else if (repeatsRequests ? this.#setting.world.random.chance(0.7) : comm.isStream) comm.cut();
     }
   }
 
@@ -375,6 +439,7 @@ export class Program {
 
   async #close(): Promise<void> {
     await this.#session?.close();
+    this.#side?.noteAcknowledged();
     this.#drop();
     this.#isClosing = false;
     this.#endIfDone();
@@ -392,6 +457,7 @@ export class Program {
   #drop(): void {
     for (const { future } of this.handles) future.release();
     this.handles = [];
+    this.#side?.release();
   }
 
   /** A batch left for the scheduler. */
@@ -432,7 +498,11 @@ export class Program {
 
   /** Whether a future may be cancelled though this program did not cancel it. */
   #mayBeCancelled({ definition, isUncertain, since, state }: Handle): boolean {
-    const { forced, scattered, unmade } = this.#setting;
+    const { forced, scattered, unmade, journal } = this.#setting;
+    if (journal !== undefined && journal.disk.failedAt > -Infinity) {
+      // A refused task takes its dependents with it.
+      if (state.reason?.includes(DISK_FULL) === true || state.reason === "lost dependencies") return true;
+    }
     // As in Dask, one lost input cancels the whole graph of a client of Python's.
     const isGraphLost = state.reason === "lost dependencies";
     if (isGraphLost && (this.#hasDoubts || unmade.size + forced.size + scattered.size > 0)) return true;
@@ -440,7 +510,9 @@ export class Program {
     for (const key of definition.closure) {
       if ((forced.get(key) ?? -Infinity) >= since) return true;
       // It can't be made again.
-      if (scattered.has(key) && !this.#scheduler.machine.tasks.has(key)) return true;
+      if (!scattered.has(key)) continue;
+      if (journal === undefined) { if (!this.#scheduler.machine.tasks.has(key)) return true; }
+      else if (journal.wasBehind || journal.mayBeLost(definition.closure)) return true;
     }
     return isUncertain;
   }
@@ -484,9 +556,11 @@ export class Program {
     const wasPeaceful = this.#setting.isPeaceful;
     this.#pending++;
     request().catch((error) => {
+      if (error instanceof SimulationFailure && this.#side !== undefined) this.#setting.world.fail(error);
       if (this.#isClosed || this.#isCutOff) return;
       this.#setting.world.note(`${this.role.name} can't ${what}: ${String(error)}`);
-      if (wasPeaceful || what === "fetch") this.#setting.world.fail(error);
+      const isRepeated = this.#side !== undefined && what === "share" && isConnectionFailure(error);
+      if (wasPeaceful || what === "fetch" || isRepeated) this.#setting.world.fail(error);
     }).finally(() => {
       this.#pending--;
       this.#endIfDone();
@@ -550,7 +624,7 @@ export class Program {
 
   #checkReport(key: Key, result: Uint8Array | undefined): void {
     const definition = this.#setting.catalogue.get(key);
-    if (definition !== undefined && result !== undefined) {
+    if (definition !== undefined && result !== undefined && this.#side?.reusedKey !== key) {
       this.#checkValue(definition, deserializeInline(result));
     }
   }

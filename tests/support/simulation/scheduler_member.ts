@@ -17,6 +17,7 @@ import type { Random } from "../../../internal/random.ts";
 import type { Role } from "../../../testing/world/simulated_process.ts";
 import type { Setting } from "./setting.ts";
 import { check } from "../../../testing/world/simulation_loop.ts";
+import { JOURNAL_NAME } from "./virtual_disk.ts";
 
 /** Host of the scheduler. */
 const HOST = "10.1.0.1";
@@ -32,10 +33,10 @@ export const SCHEDULER_ADDRESS: Address = `tcp://${HOST}:${PORT}` as Address;
 
 /** The scheduler. */
 export class SchedulerMember {
-  /** What it runs on. */
-  readonly role: Role;
+  /** What it runs on. A restart replaces it. */
+  role: Role;
   /** The bodies that it keeps. */
-  readonly functions: FunctionBodies = new FunctionBodies();
+  functions: FunctionBodies = new FunctionBodies();
   /** When it was told of a copy of each result. */
   readonly #copies: Map<Key, number> = new Map();
   /** When a worker last said that a run of each task had ended. */
@@ -73,12 +74,16 @@ export class SchedulerMember {
 
   /** Listens. */
   async start(): Promise<void> {
-    const { parts, config, world, onRecord } = this.#setting;
-    this.#shell = await SchedulerShell.start({ host: HOST, port: PORT, protocol: "tcp", config }, {
-      platform: this.role.platform,
+    const { parts, config, world, onRecord, journal } = this.#setting;
+    const { role } = this;
+    const options = { host: HOST, port: PORT, protocol: "tcp", config } as const;
+    this.#shell = await SchedulerShell.start({ ...options, ...journal && { journal: JOURNAL_NAME } }, {
+      platform: role.platform,
+      ...journal && { openJournal: () => Promise.resolve(journal.disk.open(role)) },
       ...onRecord !== undefined && { onRecord },
       makeState: (options) => {
         const checked = { ...options, validate: true, transitionCounterMax: 1_000_000 };
+        this.functions = new FunctionBodies();
         const state = parts.makeScheduler(...standardArguments(checked, this.functions));
         this.#watch(state);
         this.#state = state;
@@ -86,6 +91,13 @@ export class SchedulerMember {
       },
     });
     this.#shell.finished.catch((error) => world.fail(error));
+  }
+
+  /** Starts a new process at the same address, after the last one has ended. */
+  restart(): Promise<void> {
+    this.#setting.world.note("S starts");
+    this.role = this.#setting.makeRole("scheduler", HOST);
+    return this.start();
   }
 
   /** Ends. */

@@ -24,6 +24,7 @@ import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
 import type { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import type { Catalogue } from "./workload.ts";
 import type { World } from "../../../testing/world/simulation_loop.ts";
+import type { JournalPromises } from "./journal_checks.ts";
 
 /** Virtual time begins at this time of all clocks that are right. */
 const EPOCH = 1000;
@@ -99,6 +100,8 @@ export interface Setting {
   readonly pythonConfig: Config;
   /** What programs share. */
   readonly commons: Commons;
+  /** The scheduler's journal, and what it promises; undefined if the scheduler has none. */
+  readonly journal?: JournalPromises | undefined;
   /** Makes somebody new, with an emulation if it is one of Python's roles. */
   makeRole(kind: Role["kind"], host: string, emulation?: PeerEmulation): Role;
   /** When the scheduler was last told to cancel a key for everybody, in virtual seconds. */

@@ -39,6 +39,9 @@ interface Writing {
   ended: number;
 }
 
+/** One `put` of a mark. */
+type Put = Omit<Writing, "text">;
+
 /** A lock that a program has. */
 interface Hold {
   readonly name: string;
@@ -52,6 +55,11 @@ export class Commons {
   #holds: readonly Hold[] = [];
   readonly #taken = new Set<string>();
   readonly #writings: Writing[] = [];
+  readonly #puts = new Map<string, Put>();
+  /** Calls of `get` that have not ended. Those of a dead program never do. */
+  getting = 0;
+  /** Whether a call of `get` was given up, so that its item may return to the queue late. */
+  hasAbandonedGet = false;
   /** Programs that have taken part. */
   members = 0;
   /** Times that the queue was opened, as far as programs know. */
@@ -82,6 +90,32 @@ export class Commons {
   /** A program died, or lost its scheduler: its locks are taken from it after some time. */
   forget(member: Member): void {
     this.#holds = this.#holds.filter((other) => other.member !== member);
+  }
+
+  /** A program puts an item into the queue. */
+  put(item: string): Put {
+    const put = { began: this.#world.now, ended: Infinity };
+    this.#puts.set(item, put);
+    return put;
+  }
+
+  /** Whether the queue must deliver the item `first` before `second`. */
+  mustPrecede(first: string, second: string): boolean {
+    if (this.getting > 0 || this.hasAbandonedGet) return false;
+    return (this.#puts.get(first)?.ended ?? Infinity) < (this.#puts.get(second)?.began ?? 0);
+  }
+
+  /** Checks, when the queue is empty, that each acknowledged item was taken, unless its taker died. */
+  checkAllTaken(): void {
+    const missing = [...this.#puts].filter(([item, { ended }]) => ended < Infinity && !this.#taken.has(item));
+    check(missing.length <= this.getting, () => {
+      return `The queue has lost the acknowledged items ${missing.map(([item]) => item).join(", ")}`;
+    });
+  }
+
+  /** Whether a write of the variable was acknowledged before the time `at`. */
+  wasWritten(at: number): boolean {
+    return this.#writings.some(({ ended }) => ended < at);
   }
 
   /** An item was taken out of the queue. */
@@ -195,12 +229,18 @@ export class Member {
       );
       return new Queue<Shared>(host, QUEUE);
     };
-    return this.#queue ??= open();
+    return this.#queue ??= open().catch((error) => {
+      if (this.#parts.host.isJournaled) this.#queue = undefined; // the disk may be full only for a while
+      throw error;
+    });
   }
 
   async #put(): Promise<void> {
     const queue = await this.#open();
-    await queue.put(this.#something(), { timeout: "2s" });
+    const item = this.#something();
+    const put = isMark(item) ? this.#commons.put(textOf(item)) : undefined;
+    await queue.put(item, { timeout: "2s" });
+    if (put !== undefined) put.ended = this.#world.now;
   }
 
   async #get(): Promise<void> {
@@ -208,16 +248,42 @@ export class Member {
     if (this.#isTaking) return; // one after the other, to see their order
     this.#isTaking = true;
     try {
-      const item = await queue.get({ timeout: "2s" });
+      const item = await this.#take(queue);
       if (!isMark(item)) return this.#parts.takeFuture(item);
       const [program, count] = item;
       this.#commons.take(item.join("-"));
       const last = this.#last.get(program) ?? -1;
-      check(count > last, () => `${this} got item ${program}-${count} of the queue after ${program}-${last}`);
+      // Concurrent requests that are repeated can overtake each other.
+      const isInOrder = count > last ||
+        (this.#parts.host.isJournaled && !this.#commons.mustPrecede(textOf(item), `${program}-${last}`));
+      check(isInOrder, () => `${this} got item ${program}-${count} of the queue after ${program}-${last}`);
       this.#last.set(program, count);
     } finally {
       this.#isTaking = false;
     }
+  }
+
+  async #take(queue: Queue<Shared>): Promise<Shared> {
+    this.#commons.getting++;
+    try {
+      const item = await queue.get({ timeout: "2s" });
+      if (this.#parts.host.isJournaled) this.#world.note(`${this} takes ${textOf(item)}`);
+      return item;
+    } catch (error) {
+      if (!isSchedulerTimeout(error)) this.#commons.hasAbandonedGet = true;
+      throw error;
+    } finally {
+      this.#commons.getting--;
+    }
+  }
+
+  /** Empties the queue and reads the variable, and checks that no acknowledged write is lost. */
+  async audit(): Promise<void> {
+    if (this.#commons.wasWritten(this.#world.now)) await this.#read();
+    if (this.#commons.openings === 0) return;
+    const queue = await this.#open();
+    while (await queue.size() > 0) await this.#get();
+    this.#commons.checkAllTaken();
   }
 
   async #set(): Promise<void> {
@@ -229,7 +295,11 @@ export class Member {
 
   async #read(): Promise<void> {
     const began = this.#world.now;
-    const value = await new Variable<Shared>(this.#parts.host, VARIABLE).get({ timeout: "2s" });
+    const value = await new Variable<Shared>(this.#parts.host, VARIABLE).get({ timeout: "2s" }).catch((error) => {
+      const isLost = isSchedulerTimeout(error) && this.#commons.wasWritten(began);
+      check(!isLost, () => "The variable has lost its acknowledged value");
+      throw error;
+    });
     this.#commons.read(textOf(value), began);
     if (!isMark(value)) this.#parts.takeFuture(value);
   }
@@ -260,6 +330,11 @@ export class Member {
     new Variable(host, VARIABLE).delete();
     for (let i = 0; i < this.#commons.openings; i++) host.say({ op: "queue_release", name: QUEUE });
   }
+}
+
+/** Whether the scheduler, rather than the client, ended a wait. */
+function isSchedulerTimeout(error: unknown): boolean {
+  return error instanceof TimeoutError && error.cause instanceof RpcError;
 }
 
 function isMark(value: Shared): value is Mark {

@@ -5,7 +5,7 @@
  */
 
 import { setLogLevel } from "../../../runtime/config/logging.ts";
-import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import { type ClientStreamMessage, FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import { type Address, isRecord, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
@@ -31,6 +31,9 @@ import { Waits } from "./waits.ts";
 import { WorkerMember } from "./worker_member.ts";
 import { Catalogue, makeAnnotations } from "./workload.ts";
 import { check, SimulationFailure, World } from "../../../testing/world/simulation_loop.ts";
+import { JournalPromises } from "./journal_checks.ts";
+import { type OutageCounts, Outages } from "./outages.ts";
+import { VirtualDisk } from "./virtual_disk.ts";
 
 /** Machines for workers; in peace each has one of each runtime, so that every restriction can be met. */
 const HOSTS = 4;
@@ -42,6 +45,10 @@ const WORKERS = 5;
 const LONGER_THAN_ALL = 60;
 /** Lines of the record in a report. */
 const LINES_SHOWN = 40;
+/** Share of commits after which a new state machine is restored from the journal. */
+const RESTORED_SHARE = 0.15;
+/** The facts that outlive all clients: events and semaphores stay, and so may the lease of a dead client. */
+const LASTING_FACTS = ["scheduler", "event", "semaphore", "lease"] as const;
 
 /** What to run. */
 export interface SimulationOptions {
@@ -60,12 +67,12 @@ export interface SimulationOptions {
 }
 
 /** What a run was. */
-export interface SimulationReport {
+export interface SimulationReport extends Readonly<OutageCounts> {
   /** Hash of all that happened. */
   readonly digest: string;
   /** Events that happened. */
   readonly events: number;
-  /** Transitions of the scheduler. */
+  /** Transitions of the scheduler, since its last start. */
   readonly transitions: number;
 }
 
@@ -128,6 +135,8 @@ export class Simulation {
   readonly #gifts: Gifts = new Gifts();
   readonly #roles: Role[] = [];
   readonly #waits: Waits;
+  /** Undefined without a journal. */
+  readonly #outages: Outages | undefined;
   #workerCount = 0;
 
   /** A cluster that has not started. */
@@ -141,7 +150,10 @@ export class Simulation {
     this.#faults = new RandomFaults(world, mixed, parts);
     this.#faults.observer = this.#observer();
     const network = new VirtualNetwork(this.#faults);
+    const disk = mixed.journal > 0 ? new VirtualDisk(world, mixed.commitSeconds) : undefined;
+    const journal = disk && new JournalPromises(world, disk);
     this.#setting = {
+      journal,
       world,
       network,
       catalogue: new Catalogue(world.random, mixed),
@@ -177,6 +189,12 @@ export class Simulation {
     this.#scheduler = new SchedulerMember(this.#setting, (address) => {
       this.#onBlamed(address);
     });
+    if (disk === undefined) return;
+    const [setting, scheduler, waits] = [this.#setting, this.#scheduler, this.#waits];
+    this.#outages = new Outages({ setting, disk, scheduler, waits, onOutage: () => this.#onOutage() });
+    disk.onCommit = () => {
+      if (world.random.chance(RESTORED_SHARE)) journal?.checkRestores(scheduler.now);
+    };
   }
 
   /** The record so far. */
@@ -210,22 +228,28 @@ export class Simulation {
       digest: world.digest,
       events: world.events,
       transitions: this.#scheduler.state.transitionCount,
+      ...this.#outages?.counts ?? { crashes: 0, crashesInRecovery: 0, closes: 0 },
     };
   }
 
   async #live(): Promise<void> {
-    const { world } = this.#setting;
+    const { world, journal } = this.#setting;
     world.note(JSON.stringify(this.#setting.profile));
-    await this.#scheduler.start();
+    if (journal === undefined) await this.#scheduler.start();
+    else await this.#waits.during(this.#scheduler.start());
     const count = this.#size ?? 2 + world.random.below(2);
     for (let i = 0; i < count; i++) this.#addWorker(i % HOSTS, Math.floor(i / HOSTS));
     await this.#submitFirstMap(this.#addProgram());
+    if (this.#setting.profile.sharing > 0 && journal !== undefined) this.#addProgram();
     for (let step = 0; step < this.#steps; step++) {
       await this.#waits.pass(world.random.chance(0.3) ? 0 : world.delay(0.01));
       this.#act();
+      if (this.#outages !== undefined) await this.#outages.step();
     }
+    await this.#outages?.finish();
     await this.#makePeace();
     await this.#waits.until(() => this.#isSettled());
+    if (journal !== undefined) await this.#checkPromises(journal);
     for (const program of this.#programs) for (const handle of program.handles) program.fetch(handle);
     await this.#waits.until(() => this.#isSettled());
     const roles = [...this.#workers.values()].flatMap((one) => one.runtime === "deno" ? [one.role] : []);
@@ -239,12 +263,44 @@ export class Simulation {
     checkSignsOfLife(this.#cluster());
     for (const program of this.#programs) program.checkCancelled();
     for (const program of this.#programs) program.release(program.handles);
+    if (this.#setting.profile.pythonShare === 0 && this.#outages !== undefined && world.random.chance(0.15)) {
+      this.#outages.plan(10); // a crash must not leave behind what was just released
+      await this.#outages.finish();
+    }
     await this.#passMail();
     // What is being fetched is forgotten when the fetch ends, and a holder may not answer for a while.
     await this.#waits.until(() =>
       this.#workers.values().every(({ state }) => state.transferIncomingCount === 0)
     );
-    await this.#waits.untilCalm(() => checkNothingIsLeft(this.#cluster()));
+    await this.#waits.untilCalm(() => {
+      checkNothingIsLeft(this.#cluster());
+      journal?.checkOnly([...LASTING_FACTS, "client", "reply", "worker"]);
+    });
+  }
+
+  /** Checks that all acknowledged work and writes have survived the outages. */
+  async #checkPromises(journal: JournalPromises): Promise<void> {
+    const auditor = this.#programs.find(({ isOfPython }) => !isOfPython) ?? this.#addProgram("deno");
+    await this.#waits.until(() => this.#isSettled());
+    auditor.auditShared();
+    for (const program of this.#programs) program.endSideTasks();
+    await this.#waits.until(() => this.#isSettled() && journal.unrun.length === 0);
+    await this.#waits.until(() => !this.#scheduler.machine.clients.get(FIRE_AND_FORGET)?.wantsWhat.size);
+  }
+
+  /** The scheduler ends now, and will restart. */
+  #onOutage(): void {
+    this.#setting.journal?.noteOutage();
+    for (const program of this.#programs) program.noteOutage();
+    this.#dropPythonPrograms();
+  }
+
+  /** Python's clients don't survive a restart. */
+  #dropPythonPrograms(): void {
+    for (const program of this.#programs.filter(({ isOfPython }) => isOfPython)) {
+      this.#programs = this.#programs.filter((one) => one !== program);
+      program.crash(false);
+    }
   }
 
   /** Gives the workers the profile's `firstMap`, if it has one. */
@@ -285,6 +341,8 @@ export class Simulation {
   async #end(): Promise<void> {
     const { random } = this.#setting.world;
     this.#setting.isPeaceful = false; // nobody comes back
+    const { journal } = this.#setting;
+    if (journal !== undefined) return await this.#endWithJournal(journal);
     if (random.chance(0.3)) return await this.#endByCrash(random.chance(0.3));
     await this.#closePrograms();
     await this.#waits.until(() => this.#scheduler.machine.clients.size === 0);
@@ -292,6 +350,20 @@ export class Simulation {
     this.#scheduler.close().then(() => isClosed = true, (error) => this.#setting.world.fail(error));
     await this.#waits.until(() => isClosed && this.#workers.size === 0);
     this.#scheduler.role.checkEnded();
+  }
+
+  /** Everybody leaves, and the journal forgets them; or they wait in vain for a scheduler that is dead. */
+  async #endWithJournal(journal: JournalPromises): Promise<void> {
+    const { random } = this.#setting.world;
+    journal.isOver = random.chance(0.05);
+    if (journal.isOver) return await this.#endByCrash(random.chance(0.3));
+    await this.#closePrograms();
+    for (const worker of this.#workers.values()) worker.leave(false);
+    const { clients, workers } = this.#scheduler.machine;
+    await this.#waits.until(() => clients.size + workers.size + this.#workers.size === 0);
+    await this.#waits.during(this.#scheduler.close());
+    this.#scheduler.role.checkEnded();
+    journal.checkOnly(LASTING_FACTS);
   }
 
   /** Without a scheduler, workers end by themselves; programs are told, and close. */
@@ -333,6 +405,7 @@ export class Simulation {
         `${role.name} is not connected`
       ),
       ...this.#leaving.filter((program) => !program.isGone).map(({ role }) => `${role.name} closes`),
+      ...this.#setting.journal?.unrun.map((key) => `the acknowledged task ${key} has not run`) ?? [],
       ...starting.map(({ role }) => `${role.name} starts or leaves`),
     ];
     return [describePending(this.#scheduler, this.#programs), ...others].filter(Boolean).join("; ");
@@ -374,6 +447,7 @@ export class Simulation {
     const program = this.#programs.length === 0 ? this.#addProgram() : random.pick(this.#programs);
     if (!program.isOpen) return;
     if (random.chance(this.#setting.profile.sharing)) return program.share();
+    if (this.#outages !== undefined && random.chance(0.3)) return this.#actWithJournal(program);
     const some = program.handles.filter(() => random.chance(0.25));
     const dice = random.next() * (1 + this.#setting.profile.cancels * 0.3);
     if (dice < 0.4 || program.handles.length === 0) this.#submit(program);
@@ -383,6 +457,18 @@ export class Simulation {
     else if (dice < 0.9) { for (const handle of some) program.fetch(handle); }
     else if (dice < 1) program.retry(program.handles);
     else program.cancel(some.slice(0, 2), random.chance(this.#setting.profile.forced));
+  }
+
+  /** Does something that a restart puts at a particular risk. */
+  #actWithJournal(program: Program): void {
+    const { random } = this.#setting.world;
+    const dice = random.next();
+    if (dice < 0.55) return program.reuseKey();
+    if (dice < 0.85) return program.scatterAndUse();
+    program.fireAndForget();
+    if (!random.chance(0.3)) return;
+    this.#closeProgram(program);
+    this.#addProgram();
   }
 
   #submit(program: Program): void {
@@ -483,9 +569,9 @@ export class Simulation {
     this.#setting.world.schedule(seconds, () => program.close());
   }
 
-  #addProgram(): Program {
+  #addProgram(runtime = this.#anyRuntime()): Program {
     const host = `10.2.0.${this.#roles.length}`;
-    const program = new Program(this.#setting, this.#scheduler, host, this.#anyRuntime());
+    const program = new Program(this.#setting, this.#scheduler, host, runtime);
     this.#members.set(program.role, program);
     this.#programs.push(program);
     return program;
@@ -617,6 +703,8 @@ export class Simulation {
         for (let tries = 0; tries < 10 && !isThere(); tries++) this.#addWorker(host, 0, runtime);
       }
     }
+    // A program fails to start if the scheduler ends during its registration.
+    this.#programs = this.#programs.filter(({ isGone }) => !isGone);
     if (this.#programs.length === 0) this.#addProgram();
     await this.#waits.until(() => this.#programs.some(({ isOpen }) => isOpen));
     this.#programs.find(({ isOpen }) => isOpen)?.endWaits();

@@ -17,8 +17,9 @@ import type {
 } from "../../../worker/executor/executor.ts";
 import { placeCarried } from "../../../worker/executor/substitute_dependencies.ts";
 import type { Role } from "../../../testing/world/simulated_process.ts";
-import { type Catalogue, type Definition, errorTextOf, unpackResult, unpackValue } from "./workload.ts";
+import { type Catalogue, type Definition, errorTextOf, unpackResult, unpackValue, versionIn } from "./workload.ts";
 import { check, type World } from "../../../testing/world/simulation_loop.ts";
+import type { JournalPromises } from "./journal_checks.ts";
 
 /** What a {@linkcode VirtualExecutor} is made with. */
 export interface VirtualExecutorOptions {
@@ -32,6 +33,8 @@ export interface VirtualExecutorOptions {
   readonly onOutcomes: (batch: readonly ExecutionOutcome[]) => void;
   /** Told when threads were lost, or won back. */
   readonly onThreads: ((threads: Threads) => void) | undefined;
+  /** Told of each task that starts or ends. */
+  readonly journal: Pick<JournalPromises, "checkStart" | "noteEnd"> | undefined;
 }
 
 interface Ended {
@@ -190,6 +193,7 @@ export class VirtualExecutor implements Executor {
       const request = this.#queue.shift();
       if (request === undefined) return;
       this.#running.set(request.key, request);
+      this.#options.journal?.checkStart(request.key);
       const definition = this.#catalogue.get(request.key);
       const seconds = (definition?.seconds ?? 0) * this.#options.slowness * (0.5 + this.#world.random.next());
       const start = this.#time();
@@ -224,9 +228,11 @@ export class VirtualExecutor implements Executor {
     if (ran === undefined) return { kind: "withdrawn", key, runId };
     const definition = this.#catalogue.get(key);
     check(definition !== undefined, () => `${this.#name} runs "${key}", which nobody submitted`);
+    this.#options.journal?.noteEnd(key);
     const common = { key, runId, ...ran, thread: 1 };
     if (!this.#catalogue.failsNow(definition)) {
-      const result = this.#catalogue.resultOf(definition, inputsOf(definition, request));
+      const inputs = [...inputsOf(definition, request), ...versionIn(request.args)];
+      const result = this.#catalogue.resultOf(definition, inputs);
       return { kind: "success", ...common, result, typename: "Array" };
     }
     const error = errorOf(key);

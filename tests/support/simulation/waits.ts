@@ -45,6 +45,14 @@ export class Waits {
     }
   }
 
+  /** Lets time pass until `work` has ended. It must. */
+  async during(work: Promise<void>): Promise<void> {
+    let isOver = false;
+    work.then(() => isOver = true, (error) => this.#world.fail(error));
+    this.#world.schedule(0, () => {}); // `work` may not have scheduled its first event yet
+    await this.until(() => isOver);
+  }
+
   /**
    * Waits until everything has calmed down, and `holds` throws nothing. In some runs it looks once more when
    * nothing can change any more.

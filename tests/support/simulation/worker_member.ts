@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Address } from "../../../protocol/messages/types/field_validators.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { MemoryStore } from "../../../worker/memory/memory_store.ts";
 import type { WorkerState } from "../../../worker/state/worker_state.ts";
@@ -18,6 +18,7 @@ import { SCHEDULER_ADDRESS } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";
 import { VirtualExecutor } from "./virtual_executor.ts";
 import { check } from "../../../testing/world/simulation_loop.ts";
+import { OUTAGE_SECONDS } from "./profile.ts";
 
 /** How a worker is made. */
 export interface WorkerMemberOptions {
@@ -45,6 +46,8 @@ export class WorkerMember {
   readonly role: Role;
   /** Results. */
   readonly store: MemoryStore = new MemoryStore();
+  /** Keys of all results that it ever stored. */
+  readonly everHeld: Set<Key> = new Set();
   /** Whether the network, or its machine, did something to it. */
   isTroubled = false;
   /** Whether the scheduler took it for dead. */
@@ -72,6 +75,7 @@ export class WorkerMember {
     setting.world.note(
       `${this.role.name} starts at ${this.address} with ${nthreads} threads, for ${runtime}`,
     );
+    setting.journal?.holders.push(this);
     this.#start().catch((error) => setting.world.fail(error));
   }
 
@@ -100,6 +104,18 @@ export class WorkerMember {
     return this.#worker !== undefined && !this.#isGone && !this.#isLeaving;
   }
 
+  /** Whether it has left, or something was done to it that may remove it from the cluster. */
+  get mayBeLost(): boolean {
+    return this.#isGone || this.#isExcused;
+  }
+
+  /** Whether a scheduler that has a journal may give it up. */
+  get #isExcused(): boolean {
+    const { journal } = this.#setting;
+    return this.isTroubled || this.#isLeaving || this.runtime === "python" ||
+      journal?.retired.has(this.address) === true;
+  }
+
   /** The machine. */
   get state(): WorkerState {
     check(this.#state !== undefined, () => `${this.role.name} has no machine yet`);
@@ -113,12 +129,13 @@ export class WorkerMember {
   }
 
   async #start(): Promise<void> {
-    const { world, catalogue } = this.#setting;
+    const { world, catalogue, journal } = this.#setting;
     const { host, port, name, nthreads, slowness, runtime } = this.#options;
     const config = runtime === "python" ? this.#setting.pythonConfig : this.#setting.config;
     const { role } = this;
     try {
-      const options = { host, port, name, nthreads, protocol: "tcp", config } as const;
+      const patience = journal && { deathTimeout: OUTAGE_SECONDS * 1000 };
+      const options = { host, port, name, nthreads, protocol: "tcp", config, ...patience } as const;
       this.#worker = await startWorkerShell(
         SCHEDULER_ADDRESS,
         options,
@@ -128,7 +145,7 @@ export class WorkerMember {
           makeStore: () => this.store,
           makeState: (options) => this.#makeState(options),
           startExecutor: ({ onOutcomes, onThreads }) => {
-            const options = { role, nthreads, slowness, onOutcomes, onThreads };
+            const options = { role, nthreads, slowness, onOutcomes, onThreads, journal };
             this.#executor = new VirtualExecutor(world, catalogue, options);
             return Promise.resolve(this.#executor);
           },
@@ -140,7 +157,13 @@ export class WorkerMember {
       return this.#end();
     }
     world.note(`${role.name} is a member`);
-    await this.#worker.finished;
+    const joined = world.now;
+    await this.#worker.finished.catch((error) => {
+      if (journal?.isOver !== true) throw error;
+    });
+    const { lost } = this.#worker;
+    const isListed = journal !== undefined && !journal.mayHaveMissed(joined) && !this.#isExcused;
+    check(lost === undefined || !isListed, () => `${role.name} can't rejoin: ${lost?.message}`);
     this.#end();
   }
 
@@ -216,6 +239,7 @@ export class WorkerMember {
     let count = 0;
     for (const [key] of this.state.data()) {
       count++;
+      this.everHeld.add(key);
       check(this.store.has(key), () => {
         return `${this.address} takes "${key}" for stored, and it is not`;
       });

@@ -61,6 +61,16 @@ export function bodyOf(hash: FunctionHash): Uint8Array {
   return FUNCTIONS.find((fn) => fn.hash === hash)?.body ?? new Uint8Array();
 }
 
+/** Returns the serialized arguments of one of the tasks that share a key. `version` is below 128. */
+export function versionArguments(version: number): Uint8Array {
+  return Uint8Array.of(0x91, version);
+}
+
+/** Returns the version in a task's arguments, as a list of inputs; empty if they have none. */
+export function versionIn(args: unknown): number[] {
+  return args instanceof Uint8Array && args.length === 2 ? [...args.subarray(1)] : [];
+}
+
 /** Text of the error of a task that fails. */
 export function errorTextOf(key: Key): string {
   return `boom:${key}`;
@@ -129,7 +139,8 @@ export function unpackResult(payload: Serialized | undefined): number {
 export class Catalogue {
   readonly #random: Random;
   readonly #definitions: Map<Key, Definition> = new Map();
-  readonly #endless: Map<Key, Definition> = new Map();
+  /** The tasks that {@linkcode Catalogue.pick} never returns. */
+  readonly #private: Map<Key, Definition> = new Map();
   readonly #expected: Map<Key, number> = new Map();
   readonly #attempts: Map<Key, number> = new Map();
   readonly #profile: Pick<Profile, "largeShare" | "breadth" | "failureShare" | "pythonShare">;
@@ -146,7 +157,7 @@ export class Catalogue {
 
   /** The task of this name. */
   get(key: Key): Definition | undefined {
-    return this.#definitions.get(key) ?? this.#endless.get(key);
+    return this.#definitions.get(key) ?? this.#private.get(key);
   }
 
   /** Any task that was made so far, and ends. */
@@ -161,6 +172,11 @@ export class Catalogue {
     const value = mixValue(definition.key, definition.dependencies.map((one) => this.expected(one)));
     this.#expected.set(definition.key, value);
     return value;
+  }
+
+  /** What a task returns whose arguments are {@linkcode versionArguments}. */
+  expectedOf(key: Key, version: number): number {
+    return mixValue(key, [version]);
   }
 
   /** Returns the result of a run with these inputs. The simulated roles of Python read only plain data. */
@@ -227,6 +243,21 @@ export class Catalogue {
     return Array.from({ length: size }, () => this.#add("map", []));
   }
 
+  /** Returns a chain of tasks, the first of which takes `input`. */
+  makeChain(input: Definition): Definition[] {
+    const chain = [this.#add("chain", [input])];
+    while (this.#random.chance(0.5)) chain.push(this.#add("chain", chain.slice(-1)));
+    return chain;
+  }
+
+  /** Returns a task without inputs that succeeds, and that only its maker submits. */
+  makePrivate(prefix: string): Definition {
+    const definition: Definition = { ...this.#add(prefix, []), runtime: "deno", kind: "ok" };
+    this.#definitions.delete(definition.key);
+    this.#private.set(definition.key, definition);
+    return definition;
+  }
+
   /** A task that takes nothing and ends after so many seconds, if ever. */
   makeEndless(seconds: number): Definition {
     const random = this.#random;
@@ -243,7 +274,7 @@ export class Catalogue {
       failures: 0,
       closure: new Set([key]),
     };
-    this.#endless.set(key, endless);
+    this.#private.set(key, endless);
     return endless;
   }
 
