@@ -463,6 +463,8 @@ export class SchedulerShell {
     if (isRestart) this.#peers.abortAll();
     else await this.#peers.closeAll(deadline.signal);
     this.#graphs.close();
+    // The server waits for its handlers, and those of streams may wait for a commit that will never start.
+    if (this.#journal !== undefined) this.#driver.rejectWaits();
     await this.#server.close();
     this.#driver.rejectWaits();
     await this.#pool.close();

@@ -68,7 +68,9 @@ try {
   );
   const { crashes, crashesInRecovery, closes } = outages;
   if (crashes > 0) {
-    printLine(`${crashes} scheduler crashes, ${crashesInRecovery} during recovery; ${closes} graceful restarts`);
+    printLine(
+      `${crashes} scheduler crashes, ${crashesInRecovery} during recovery; ${closes} graceful restarts`,
+    );
   }
 } catch (error) {
   if (!(error instanceof SimulationFailure)) throw error;

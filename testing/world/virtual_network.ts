@@ -26,6 +26,9 @@ const KNOCK_MS = 10;
  */
 const KNOCK_AGAIN_MS = 1000;
 
+/** Seconds until TCP repeats an unanswered connection request. The interval doubles each time. */
+const SYN_AGAIN_SECONDS = 1;
+
 /** Decides which network faults occur. */
 export interface Faults extends Traffic {
   /** Returns the outcome of a connection attempt. */
@@ -43,8 +46,8 @@ interface Listening {
 export class VirtualNetwork {
   readonly #faults: Faults;
   readonly #listeners: Map<Address, Listening> = new Map();
-  /** Addresses on machines that are gone, where connection attempts get no answer. */
-  readonly #gone: Set<Address> = new Set();
+  /** Addresses on machines that are gone, where connection attempts get no answer, with their last role. */
+  readonly #gone: Map<Address, Role> = new Map();
   /** The role on each live machine, by host. */
   readonly #machines = new Map<string, Role>();
   #port = FIRST_PORT;
@@ -72,7 +75,7 @@ export class VirtualNetwork {
     for (const [address, listening] of this.#listeners) {
       if (listening.role !== role) continue;
       this.#listeners.delete(address);
-      if (isMachineGone) this.#gone.add(address);
+      if (isMachineGone) this.#gone.set(address, role);
     }
   }
 
@@ -114,7 +117,14 @@ export class VirtualNetwork {
       world.schedule(this.#faults.delay(role, there, 0), () => {
         if (!signal.aborted) role.whenAwake(run);
       });
-    later(() => {
+    const request = (againSeconds: number): void => {
+      // Only a scheduler comes back at its address as the same peer, so other requests are not repeated.
+      if (this.#gone.get(address)?.kind === "scheduler") {
+        world.schedule(againSeconds, () => {
+          if (!signal.aborted) role.whenAwake(() => request(2 * againSeconds));
+        });
+        return;
+      }
       const listening = this.#listeners.get(address);
       const what = listening === undefined
         ? this.#gone.has(address) ? "is not answered" : "is refused"
@@ -132,7 +142,8 @@ export class VirtualNetwork {
         signal.addEventListener("abort", () => ours.abort(), { once: true });
         later(() => resolve(ours));
       });
-    });
+    };
+    later(() => request(SYN_AGAIN_SECONDS));
     return promise.finally(() => signal.removeEventListener("abort", onAbort));
   }
 

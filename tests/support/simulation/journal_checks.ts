@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { standardState } from "../../../scheduler/driver/create_state_machine.ts";
 import type { Fact, FactKind } from "../../../scheduler/state/model/journal_facts.ts";
 import { check, type World } from "../../../testing/world/simulation_loop.ts";
@@ -32,6 +32,8 @@ export class JournalPromises {
   readonly holders: Holder[] = [];
   /** Addresses of the workers that a program asked to retire. */
   readonly retired: Set<Address> = new Set();
+  /** Keys of the failed tasks that a program asked to run again, and of their inputs. */
+  readonly retried: Set<Key> = new Set();
   /** Whether the scheduler has died for good. */
   isOver = false;
   readonly #world: World;
@@ -58,6 +60,11 @@ export class JournalPromises {
   /** Acknowledged fire-and-forget tasks that have not run yet. */
   get unrun(): Key[] {
     return [...this.#fired].filter((key) => !this.#ends.has(key));
+  }
+
+  /** Whether the journal has the session of a client. */
+  lists(client: ClientId): boolean {
+    return this.disk.facts.some(({ kind, id }) => kind === "client" && id[0] === client);
   }
 
   /** Notes that the scheduler ends now. */

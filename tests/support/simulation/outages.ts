@@ -79,8 +79,13 @@ export class Outages {
     const { world } = this.#parts.setting;
     let left = world.random.below(events);
     const count = () => {
-      if (this.#status === "down" || left-- > 0) world.whenQuiet(count);
-      else world.schedule(0, () => this.#status === "down" ? count() : this.#strike());
+      if (this.#status === "down" || left-- > 0) {
+        const cancel = world.schedule(1, () => {}); // an empty cluster has no events of its own
+        world.whenQuiet(() => {
+          cancel();
+          count();
+        });
+      } else world.schedule(0, () => this.#status === "down" ? count() : this.#strike());
     };
     count();
   }

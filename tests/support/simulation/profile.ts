@@ -77,7 +77,11 @@ export interface Profile {
  * @param changes What is not left to chance.
  */
 export function makeProfile(random: Random, changes: Partial<Profile>): Profile {
-  const profile = { ...profileByLot(random), ...(changes.journal ?? 0) > 0 && journalByLot(random), ...changes };
+  const profile = {
+    ...profileByLot(random),
+    ...(changes.journal ?? 0) > 0 && journalByLot(random),
+    ...changes,
+  };
   // As in Dask, Python's roles wait for ever for who does not answer.
   return profile.pythonShare > 0 ? { ...profile, aloof: 0 } : profile;
 }

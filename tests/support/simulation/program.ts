@@ -368,6 +368,9 @@ export class Program {
     const failed = handles.filter(({ state }) => state.status === "error" && !this.isDoubtful(state.key));
     if (failed.length === 0) return;
     this.#setting.world.note(`${this.role.name} retries ${failed.map(({ state }) => state.key).join(",")}`);
+    for (const { definition } of failed) {
+      for (const key of definition.closure) this.#setting.journal?.retried.add(key);
+    }
     this.#run("retry", () => this.#given.retry(failed.map(({ state }) => state), undefined));
   }
 
@@ -513,6 +516,8 @@ export class Program {
       if (!scattered.has(key)) continue;
       if (journal === undefined) { if (!this.#scheduler.machine.tasks.has(key)) return true; }
       else if (journal.wasBehind || journal.mayBeLost(definition.closure)) return true;
+      // A task that is retried needs its released input again.
+      else if (!definition.closure.isDisjointFrom(journal.retried)) return true;
     }
     return isUncertain;
   }

@@ -295,11 +295,13 @@ export class Member {
 
   async #read(): Promise<void> {
     const began = this.#world.now;
-    const value = await new Variable<Shared>(this.#parts.host, VARIABLE).get({ timeout: "2s" }).catch((error) => {
-      const isLost = isSchedulerTimeout(error) && this.#commons.wasWritten(began);
-      check(!isLost, () => "The variable has lost its acknowledged value");
-      throw error;
-    });
+    const value = await new Variable<Shared>(this.#parts.host, VARIABLE).get({ timeout: "2s" }).catch(
+      (error) => {
+        const isLost = isSchedulerTimeout(error) && this.#commons.wasWritten(began);
+        check(!isLost, () => "The variable has lost its acknowledged value");
+        throw error;
+      },
+    );
     this.#commons.read(textOf(value), began);
     if (!isMark(value)) this.#parts.takeFuture(value);
   }

@@ -5,7 +5,10 @@
  */
 
 import { setLogLevel } from "../../../runtime/config/logging.ts";
-import { type ClientStreamMessage, FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import {
+  type ClientStreamMessage,
+  FIRE_AND_FORGET,
+} from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import { type Address, isRecord, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
@@ -150,8 +153,9 @@ export class Simulation {
     this.#faults = new RandomFaults(world, mixed, parts);
     this.#faults.observer = this.#observer();
     const network = new VirtualNetwork(this.#faults);
-    const disk = mixed.journal > 0 ? new VirtualDisk(world, mixed.commitSeconds) : undefined;
-    const journal = disk && new JournalPromises(world, disk);
+    const journal = mixed.journal > 0
+      ? new JournalPromises(world, new VirtualDisk(world, mixed.commitSeconds))
+      : undefined;
     this.#setting = {
       journal,
       world,
@@ -189,11 +193,12 @@ export class Simulation {
     this.#scheduler = new SchedulerMember(this.#setting, (address) => {
       this.#onBlamed(address);
     });
-    if (disk === undefined) return;
+    if (journal === undefined) return;
     const [setting, scheduler, waits] = [this.#setting, this.#scheduler, this.#waits];
-    this.#outages = new Outages({ setting, disk, scheduler, waits, onOutage: () => this.#onOutage() });
-    disk.onCommit = () => {
-      if (world.random.chance(RESTORED_SHARE)) journal?.checkRestores(scheduler.now);
+    const onOutage = () => this.#onOutage(journal);
+    this.#outages = new Outages({ setting, disk: journal.disk, scheduler, waits, onOutage });
+    journal.disk.onCommit = () => {
+      if (world.random.chance(RESTORED_SHARE)) journal.checkRestores(scheduler.now);
     };
   }
 
@@ -289,15 +294,13 @@ export class Simulation {
   }
 
   /** The scheduler ends now, and will restart. */
-  #onOutage(): void {
-    this.#setting.journal?.noteOutage();
-    for (const program of this.#programs) program.noteOutage();
-    this.#dropPythonPrograms();
-  }
-
-  /** Python's clients don't survive a restart. */
-  #dropPythonPrograms(): void {
-    for (const program of this.#programs.filter(({ isOfPython }) => isOfPython)) {
+  #onOutage(journal: JournalPromises): void {
+    journal.noteOutage();
+    for (const program of this.#programs) {
+      program.noteOutage();
+      // Python's clients don't survive a restart, nor does a session that began while the disk was full.
+      const isUnlisted = program.isOpen && journal.wasBehind && !journal.lists(program.id);
+      if (!program.isOfPython && !isUnlisted) continue;
       this.#programs = this.#programs.filter((one) => one !== program);
       program.crash(false);
     }
@@ -360,7 +363,8 @@ export class Simulation {
     await this.#closePrograms();
     for (const worker of this.#workers.values()) worker.leave(false);
     const { clients, workers } = this.#scheduler.machine;
-    await this.#waits.until(() => clients.size + workers.size + this.#workers.size === 0);
+    const isEmpty = () => clients.values().every(({ isHolder }) => isHolder) && workers.size === 0;
+    await this.#waits.until(() => isEmpty() && this.#workers.size === 0);
     await this.#waits.during(this.#scheduler.close());
     this.#scheduler.role.checkEnded();
     journal.checkOnly(LASTING_FACTS);

@@ -17,7 +17,14 @@ import type {
 } from "../../../worker/executor/executor.ts";
 import { placeCarried } from "../../../worker/executor/substitute_dependencies.ts";
 import type { Role } from "../../../testing/world/simulated_process.ts";
-import { type Catalogue, type Definition, errorTextOf, unpackResult, unpackValue, versionIn } from "./workload.ts";
+import {
+  type Catalogue,
+  type Definition,
+  errorTextOf,
+  unpackResult,
+  unpackValue,
+  versionIn,
+} from "./workload.ts";
 import { check, type World } from "../../../testing/world/simulation_loop.ts";
 import type { JournalPromises } from "./journal_checks.ts";
 

@@ -134,14 +134,14 @@ export class WorkerMember {
     const config = runtime === "python" ? this.#setting.pythonConfig : this.#setting.config;
     const { role } = this;
     try {
-      const patience = journal && { deathTimeout: OUTAGE_SECONDS * 1000 };
-      const options = { host, port, name, nthreads, protocol: "tcp", config, ...patience } as const;
+      const options = { host, port, name, nthreads, protocol: "tcp", config } as const;
       this.#worker = await startWorkerShell(
         SCHEDULER_ADDRESS,
         options,
         await WorkerCredentials.load(options), // without TLS, there is nothing to close
         {
           platform: role.platform,
+          rejoinTimeout: OUTAGE_SECONDS * 1000,
           makeStore: () => this.store,
           makeState: (options) => this.#makeState(options),
           startExecutor: ({ onOutcomes, onThreads }) => {
