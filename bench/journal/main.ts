@@ -41,7 +41,7 @@ async function main(): Promise<void> {
   const certificates = stack.use(await makeCertificates());
   // The system's temporary folder is often in memory, where a sync costs nothing.
   const folder = await Deno.realPath(
-    await Deno.makeTempDir({ dir: text["folder"] ?? ".", prefix: "journals-" }),
+    await Deno.makeTempDir({ dir: text["folder"] ?? ".", prefix: ".journals-" }),
   );
   stack.defer(() => Deno.remove(folder, { recursive: true }));
 

@@ -15,7 +15,12 @@ const SIZES = { ...full, tasks: 20_000, submits: 200, calls: 20 };
 
 /** The workloads, with their rounds on each pair of clusters. Rounds of the warm-up don't count. */
 const ROWS = [
-  { workload: "trivialMap", name: `${SIZES.tasks.toLocaleString("en")} trivial tasks`, warmUp: 2, rounds: 6 },
+  {
+    workload: "trivialMap",
+    name: `${SIZES.tasks.toLocaleString("en")} trivial tasks`,
+    warmUp: 2,
+    rounds: 10,
+  },
   { workload: "busyMap", name: `${BUSY_TASKS} tasks of 5 ms`, warmUp: 1, rounds: 4 },
   { workload: "latency", name: "one task", warmUp: 1, rounds: 4 },
   { workload: "putAndGet", name: "`put` and `get` of a queue", warmUp: 1, rounds: 2 },

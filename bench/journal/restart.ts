@@ -6,6 +6,7 @@
 
 import { join } from "node:path";
 import { Client, type Future } from "../../mod.ts";
+import { printLine } from "../../tools/run.ts";
 import { type Certificates, securityOf, startCluster } from "../clusters.ts";
 
 /** Milliseconds that a task takes. So nearly all tasks are still pending when the scheduler is killed. */
@@ -18,7 +19,7 @@ export async function restartTable(
   counts: readonly number[],
 ): Promise<string> {
   const lines = [
-    "| pending tasks | journal | listens after | first new result after | peak memory before | after |",
+    "| pending tasks | journal | listens after | first new result after | peak memory before the kill | after it |",
     "|--:|--:|--:|--:|--:|--:|",
   ];
   for (const [i, tasks] of counts.entries()) {
@@ -57,6 +58,8 @@ async function restart(certificates: Certificates, journal: string, tasks: numbe
   if (futures.some(({ status }) => status !== "pending" && status !== "finished")) {
     throw new Error("A Future did not survive the restart");
   }
+  // For example, a peer that gave up while the scheduler was busy, and then reconnected.
+  for (const warning of scheduler.stderr.match(/^.* - WARNING - .*$/gm) ?? []) printLine(warning);
   const seconds = (time: number) => `${((time - start) / 1000).toFixed(1)} s`;
   return [
     tasks.toLocaleString("en"),
