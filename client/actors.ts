@@ -424,11 +424,12 @@ export class RemoteActor implements ActorCaller {
 
 /** Sends calls to the worker, or through the scheduler if this client can't reach workers. */
 async function callActor(
-  { routes, pool, isPython, schedulerAddress }: Session,
+  session: Session,
   { worker, ...request }: FieldsOf<RelayedCalls>,
   signal: AbortSignal,
   onPart: ((part: ActorReplies) => void) | undefined,
 ): Promise<ActorReplies> {
+  const { routes, pool, isPython, schedulerAddress } = session;
   const mayRelay = !isPython && (routes.isCutOff || routes.isInDoubt);
   if (!mayRelay || routes.shouldDial(worker)) {
     try {
@@ -439,12 +440,16 @@ async function callActor(
       if (!mayRelay || !isFailedDial(error)) throw error;
     }
   }
-  try {
-    const { actor_execute: operation } = SCHEDULER_OPERATIONS;
-    return await pool.call(schedulerAddress, operation, { worker, ...request }, signal, undefined, onPart);
-  } catch (cause) {
-    if (!(cause instanceof RpcError) || cause.remote.name !== WORKER_UNREACHABLE) throw cause;
-    throw new CommClosed(worker, cause.remote.message, { cause });
+  const { actor_execute: operation } = SCHEDULER_OPERATIONS;
+  for (;;) {
+    if (session.isJournaled) await session.whenReconnected(signal);
+    try {
+      return await pool.call(schedulerAddress, operation, { worker, ...request }, signal, undefined, onPart);
+    } catch (cause) {
+      if (session.isJournaled && isFailedDial(cause)) continue; // no call has started
+      if (!(cause instanceof RpcError) || cause.remote.name !== WORKER_UNREACHABLE) throw cause;
+      throw new CommClosed(worker, cause.remote.message, { cause });
+    }
   }
 }
 

@@ -24,9 +24,9 @@ export class FetchRetries {
    * Records that a connection to the scheduler broke during a fetch. Returns the milliseconds until the next
    * attempt.
    *
-   * @throws {CommClosed} `reason`, if that has happened too often.
+   * @throws {Error} `reason`, if that has happened too often.
    */
-  broke(reason: CommClosed): number {
+  broke(reason: Error): number {
     if (++this.#breaks === ATTEMPTS_MAX) throw reason;
     return PAUSE_MS * this.#breaks;
   }

@@ -35,6 +35,10 @@ export interface FollowHost extends EndWatch {
   readonly platform: Platform;
   /** Address of the scheduler. */
   readonly schedulerAddress: Address;
+  /** Whether the session survives a restart of the scheduler. */
+  readonly isJournaled: boolean;
+  /** Calls `attempt`, and again after each outage of a scheduler that has a journal. */
+  despiteRestarts<Reply>(attempt: () => Promise<Reply>, signal: AbortSignal | undefined): Promise<Reply>;
   /** @throws {SchedulerClosed} If the scheduler is gone. */
   checkOpen(): void;
   /** Returns the state of a key that the client holds a Future of. */
@@ -62,14 +66,14 @@ export async function* follow(
   { links, intervalMs, signal }: FollowOptions,
 ): AsyncGenerator<ProgressReport, undefined> {
   const { clock, ids, network } = host.platform;
-  const retries = new FetchRetries();
+  let retries = new FetchRetries();
   const count = (step: number) => feeds.set(host, (feeds.get(host) ?? 0) + step);
   while (links !== undefined && states.length <= FOLLOWED_MAX && (feeds.get(host) ?? 0) < FEEDS_MAX) {
     count(1);
     let comm: Comm | undefined;
     try {
       const options = { ...links, expect: "scheduler", signal, clock, random: () => ids.random() } as const;
-      comm = await network.connect(host.schedulerAddress, options);
+      comm = await host.despiteRestarts(() => network.connect(host.schedulerAddress, options), signal);
       const keys = states.map(({ key }) => key);
       await comm.write({ op: "feed", setup: { progress: keys }, interval: intervalMs / 1000, reply: false });
       // Stop waiting for the first report if the client releases the tasks. The scheduler sends no report
@@ -81,6 +85,7 @@ export async function* follow(
       let message = await orAborted(Promise.race([comm.read(), gone]), signal).finally(() => given.abort());
       for (; message !== undefined; message = await orAborted(comm.read(), signal)) {
         const report = checked(host, parseReport(message));
+        if (host.isJournaled) retries = new FetchRetries(); // a long job may see any number of restarts
         yield report;
         if (report.status !== "running") return undefined;
       }

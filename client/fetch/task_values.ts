@@ -13,11 +13,13 @@ import { describeTasks, type KeyState } from "../state/key_state.ts";
 import type { ClientStimulus } from "../state/stimulus.ts";
 import type { Fetched } from "./fetch_batching.ts";
 import { areFetched, type ResultFetcher, valuesOf } from "./result_fetcher.ts";
+import { isFailedDial } from "./worker_reachability.ts";
 import { FetchRetries } from "./fetch_retries.ts";
 
 /** What {@linkcode TaskValues} needs from its session. */
 interface Host {
   readonly platform: Pick<Platform, "clock">;
+  readonly isJournaled: boolean;
   checkOpen(): void;
   deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
@@ -82,7 +84,8 @@ export class TaskValues {
     try {
       return await this.#fetcher.fetch(states, fetched, signal, ahead);
     } catch (error) {
-      if (!(error instanceof CommClosed)) throw error;
+      // A scheduler with a journal may be away for longer than a dial lasts.
+      if (!(error instanceof CommClosed || (this.#host.isJournaled && isFailedDial(error)))) throw error;
       // If the connection closed because the client did, throw the tasks' cancellation error instead.
       for (const state of states) if (state.status === "cancelled") throw this.#host.errorOf(state);
       this.#host.checkOpen();

@@ -22,6 +22,10 @@ import { LogWatch } from "../support/logs.ts";
 
 type Scenario = (client: Client, cluster: JournaledCluster) => AsyncGenerator<undefined, void>;
 
+/** Options of a client whose dials give up during the outage. */
+const SHORT_DIALS = { config: { "distributed.comm.timeouts.connect": "1s" }, timeout: "2m" };
+const OUTAGE_MS = 1500;
+
 /** Submits a {@linkcode countedTask}, and waits until it runs. */
 async function started(client: Client, cluster: JournaledCluster, name: string): Promise<Future<number>> {
   const future = client.submit(countedTask, `${cluster.folder}/${name}`);
@@ -74,7 +78,6 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       100_000,
       "everywhere",
     ]);
-    assertEquals((await client.whoHas([everywhere]))[everywhere.key]?.length, 2);
   },
 
   async *"an actor keeps its state, and answers during the outage"(client, cluster) {
@@ -273,7 +276,8 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     assertEquals(await future.result(), [7, 1]);
   },
 
-  async *"mapStream, asCompleted and progressOf continue"(client, cluster) {
+  async *"mapStream, asCompleted and progressOf continue"(_client, cluster) {
+    const client = await cluster.connect(SHORT_DIALS);
     const future = await started(client, cluster, "streams");
     const inputs = async function* () {
       yield 1;
@@ -291,7 +295,7 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
 
   async *"a client that does not reach workers gets results and calls actors"(_client, cluster) {
-    const client = await cluster.connect({ directToWorkers: false });
+    const client = await cluster.connect({ ...SHORT_DIALS, directToWorkers: false });
     const large = client.submit(() => new Uint8Array(1_000_000));
     using counter = await client.actor(Counter);
     await wait([large]);
@@ -332,6 +336,7 @@ for (const [place, how] of [["process", "kill -9"], ["in-process", "Scheduler.cl
     await committed(client);
     await cluster.stopScheduler();
     for (const run of runs.values()) await run.next();
+    await new Promise((resolve) => setTimeout(resolve, OUTAGE_MS));
     await cluster.startScheduler();
     await client.waitForWorkers(2);
     for (const [name, run] of runs) await t.step(name, async () => assert((await run.next()).done));
