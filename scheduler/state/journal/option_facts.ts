@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
 import type { FailureFact, LimitFact, RetryPolicyFact, TaskOptionsFact } from "../model/journal_facts.ts";
 import { limitSpecOf } from "../model/limiters.ts";
@@ -41,14 +41,15 @@ export function restoredOptions(fact: TaskOptionsFact): TaskDetails {
   return details;
 }
 
-/** Returns the stored form of the error that a task raised. */
-export function failureFact({ exception, traceback, worker, attempt }: TaskFailure): FailureFact {
-  return { exception, traceback, worker: worker ?? null, attempt: attempt ?? null };
+/** Returns the stored form of a task's error. */
+export function failureFact({ culprit, exception, traceback, worker, attempt }: TaskFailure): FailureFact {
+  return { culprit, exception, traceback, worker: worker ?? null, attempt: attempt ?? null };
 }
 
-/** Reverses {@linkcode failureFact} for the task `culprit`. */
-export function restoredFailure(culprit: Key, fact: FailureFact): TaskFailure {
-  const { exception, traceback, worker, attempt } = fact;
+/** Reverses {@linkcode failureFact}. */
+export function restoredFailure(
+  { culprit, exception, traceback, worker, attempt }: FailureFact,
+): TaskFailure {
   return {
     culprit,
     exception,

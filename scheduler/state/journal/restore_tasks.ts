@@ -86,7 +86,7 @@ function restoreHistory(m: SchedulerMachine, ts: TaskState, history: TaskHistory
   ts.isActor = history.isActor;
   ts.producesData = history.producesData;
   if (history.retryAt !== null) m.pauses.add(ts, history.retryAt);
-  if (history.failure !== null) fail(m, ts, restoredFailure(ts.key, history.failure));
+  if (history.failure !== null) fail(m, ts, restoredFailure(history.failure));
 }
 
 /** Restores a result on those of its holders that can rejoin. */

@@ -209,7 +209,9 @@ function holdersIndex(peers: Distinct<readonly string[]>, { key, whoHas }: TaskS
 function historyOf(m: SchedulerMachine, { ts, details }: Entry): TaskHistoryFact | null { // hot: per task
   const { retries, failures, suspicious: deaths, isActor, producesData } = ts;
   const lost = ts.lost === null ? null : { key: ts.lost.key, worker: ts.lost.worker };
-  const failure = ts.failure?.culprit === ts.key ? failureFact(ts.failure) : null;
+  // A restart derives the errors of dependents, but it would cancel one that has lost an input.
+  const error = ts.failure?.culprit === ts.key || lost !== null ? ts.failure : null;
+  const failure = error === null ? null : failureFact(error);
   const isUsual = failures === 0 && deaths === 0 && failure === null && lost === null && !producesData &&
     isActor === details.isActor;
   if (isUsual) return null;

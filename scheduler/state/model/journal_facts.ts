@@ -87,8 +87,9 @@ export interface LimitFact {
   readonly concurrency: number | null;
 }
 
-/** The error that a task raised. `TaskFailure` describes the fields. */
+/** Why a task failed. `TaskFailure` describes the fields. */
 export interface FailureFact {
+  readonly culprit: Key;
   readonly exception: Serialized | Uint8Array | string | null;
   readonly traceback: unknown;
   readonly worker: Address | null;
@@ -142,7 +143,7 @@ export interface TaskHistoryFact {
   readonly deaths: number;
   /** End of the delay before the next retry, in seconds since the epoch; null for none. */
   readonly retryAt: number | null;
-  /** The error, if the task itself raised it. The errors of dependents follow from it. */
+  /** The error, if the task raised it, or has `lost`. The errors of other dependents follow from these. */
   readonly failure: FailureFact | null;
   /** The lost scattered value without which the task can't run again. */
   readonly lost: { readonly key: Key; readonly worker: Address | null } | null;

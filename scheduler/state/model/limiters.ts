@@ -13,7 +13,7 @@ import { Limiter } from "./limiter.ts";
 import type { LimitSpec } from "./task_options_and_failures.ts";
 import type { TaskState } from "./task_state.ts";
 
-/** Returns the scheduler's form of a limit that `client` gave. */
+/** Returns the scheduler's form of a limit that `client` gave. Journals store the `id`: keep its form. */
 export function limitSpecOf(limit: TaskLimit, client: ClientId): LimitSpec {
   const { name, rate, concurrency } = limit;
   const numbers = `${rate?.join("/") ?? ""} ${concurrency ?? ""}`;
