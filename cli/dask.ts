@@ -11,7 +11,7 @@ import { setCommandName } from "./command_name.ts";
 import { UsageError } from "./flags.ts";
 import { printText, runProgram, runRole, VERSION } from "./run_as_process.ts";
 
-/** A subcommand that sets up a cluster. */
+/** A subcommand that sets up a cluster, or needs the code of its roles, which the client does not load. */
 interface SetupCommand {
   /** One line for `--help`. */
   readonly about: string;
@@ -34,6 +34,10 @@ const SETUP_COMMANDS: Readonly<Record<string, SetupCommand>> = {
     about: "Starts workers.",
     run: (args) =>
       runRole("worker", async (_, stop) => (await import("./worker.ts")).startWorkers(args, stop)),
+  },
+  journal: {
+    about: "Shows what is in a scheduler's journal.",
+    run: (args) => runProgram("scheduler", async () => (await import("./journal.ts")).showJournal(args)),
   },
 };
 

@@ -72,7 +72,7 @@ import { replaceSilent } from "./handlers/restart.ts";
 import { Streams } from "./streams/streams.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
 import type { WorkerDescription } from "./state/model/worker_state.ts";
-import { journalDamaged } from "./journal/errors.ts";
+import { journalInconsistent } from "./journal/errors.ts";
 import { JournalWriter } from "./journal/journal.ts";
 import type { JournalStore } from "./journal/store.ts";
 import { type Fact, StoredFacts } from "./state/model/journal_facts.ts";
@@ -325,7 +325,7 @@ export class SchedulerShell {
     try {
       this.#driver.openJournal(this.id, facts);
     } catch (cause) {
-      throw journalDamaged(writer.name, `its facts contradict each other (${messageOf(cause)})`, { cause });
+      throw journalInconsistent(writer.name, cause);
     }
     const refusal = await this.#driver.committed();
     if (refusal !== undefined) throw new DistributedError("JOURNAL_FILE", `Cannot start: ${refusal}`);

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { DistributedError } from "../../internal/errors.ts";
+import { DistributedError, messageOf } from "../../internal/errors.ts";
 
 /**
  * Returns an error with the code `JOURNAL_DAMAGED`.
@@ -19,6 +19,11 @@ export function journalDamaged(name: string, why: string, options?: ErrorOptions
       `empty, which loses its work`,
     options,
   );
+}
+
+/** Returns an error with the code `JOURNAL_DAMAGED`, for facts whose restoration has thrown `cause`. */
+export function journalInconsistent(name: string, cause: unknown): DistributedError {
+  return journalDamaged(name, `its facts contradict each other (${messageOf(cause)})`, { cause });
 }
 
 /** Returns an error with the code `JOURNAL_IN_USE`, for a journal that another scheduler has open. */
@@ -37,8 +42,8 @@ export function journalInUse(name: string): DistributedError {
 export function journalTooNew(name: string, why: string): DistributedError {
   return new DistributedError(
     "JOURNAL_VERSION",
-    `The journal ${name} was written by a newer release: ${why}. Use that release, or move the file away to ` +
-      `start empty, which loses its work`,
+    `The journal ${name} was written by a newer release: ${why}. Use that release, or move the file away ` +
+      `to start empty, which loses its work`,
   );
 }
 
