@@ -1,0 +1,83 @@
+/** `ClientState` with a scheduler that has a journal. */
+
+import { assertEquals } from "@std/assert";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
+import { ClientState } from "./client_state.ts";
+import type { ClientEffects } from "./effects.ts";
+import type { KeyState } from "./key_state.ts";
+import type { ClientStimulus, FunctionBody } from "./stimulus.ts";
+
+const INC: FunctionBody = { hash: "aa" as FunctionHash, body: new Uint8Array([1]) };
+const WORKER = "tls://127.0.0.1:1" as Address;
+
+class JournaledClient {
+  readonly state = new ClientState({
+    client: "client" as ClientId,
+    heartbeat: 5,
+    now: 0,
+    validate: true,
+    mayResume: true,
+    isJournaled: true,
+  });
+
+  do(...stimuli: ClientStimulus[]): ClientEffects {
+    return this.state.handle(stimuli, 0);
+  }
+
+  /** Submits a task in a message of its own. */
+  submit(key: string): KeyState {
+    const row = [key as Key, new Uint8Array([0x90]), []] as const;
+    return this.do({ op: "submit", fn: INC, row, annotations: {} }, { op: "flush" }).wanted as KeyState;
+  }
+
+  /**
+   * Reconnects to a scheduler that knows the messages up to `heard`. Returns the numbers of the resent ones.
+   */
+  reconnect(heard: number): unknown[] {
+    this.do({ op: "interrupt", keeps: true, reason: "it broke" });
+    const { messages } = this.do({ op: "resume", heard }, { op: "flush" });
+    return messages.map((message) => "number" in message ? message.number : message.op);
+  }
+}
+
+function afterThreeMessages(): JournaledClient {
+  const client = new JournaledClient();
+  for (const key of ["a", "b", "c"]) client.submit(key);
+  client.do({ op: "heard", number: 3 });
+  return client;
+}
+
+Deno.test("ClientState sends handled but uncommitted messages again after each restart", () => {
+  const client = afterThreeMessages();
+  client.do({ op: "durable", number: 1 });
+  assertEquals(client.reconnect(3), []); // only the connection broke
+  assertEquals(client.reconnect(1), [2, 3]);
+  assertEquals(client.reconnect(1), [2, 3]);
+  assertEquals(client.reconnect(2), [3]);
+});
+
+Deno.test("ClientState counts a message as answered, and drops it, only when it is committed", () => {
+  const client = afterThreeMessages();
+  assertEquals(client.do().answered, 0);
+  assertEquals(client.do({ op: "durable", number: 2 }).answered, 2);
+  assertEquals(client.reconnect(0), [3]);
+});
+
+Deno.test("ClientState ends the waits for a failed commit, but keeps its messages", () => {
+  const client = afterThreeMessages();
+  assertEquals(client.do({ op: "durable", number: 3, failure: "full" }).answered, 3);
+  assertEquals(client.state.commitFailure, "full");
+  assertEquals(client.reconnect(0), [1, 2, 3]);
+  client.do({ op: "heard", number: 3 }, { op: "durable", number: 3 });
+  assertEquals(client.state.commitFailure, undefined);
+});
+
+Deno.test("ClientState makes a finished task pending again if the restart has lost its submission", () => {
+  const client = new JournaledClient();
+  const tasks = [client.submit("kept"), client.submit("lost")];
+  client.do({ op: "heard", number: 2 });
+  for (const { key } of tasks) client.do({ op: "key-in-memory", key, workers: [WORKER] });
+  client.reconnect(1);
+  client.do({ op: "still-wanted", status: "finished", keys: ["kept" as Key] }, { op: "resumed" });
+  assertEquals(tasks.map(({ status }) => status), ["finished", "pending"]);
+});
