@@ -231,6 +231,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   /**
    * Removes and returns the oldest item. Waits while the queue is empty. If this client is lost before it has
    * acknowledged the item, the item returns to the front of the queue, so another client may receive it too.
+   * If the scheduler has a journal, the call returns only after the acknowledgement is committed, so no other
+   * client receives the item.
    *
    * With Dask's Python scheduler, a `get` with a `signal` notices an item up to 0.25 s late. An item that is
    * in flight at the abort is put back at the end of the queue; the call waits up to 2 s for that. Await the
