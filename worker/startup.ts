@@ -21,7 +21,7 @@ import type { PluginWorker } from "../runtime/plugins/plugins.ts";
 import { taskClientSettings } from "../runtime/config/task_client_settings.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { coreCount } from "../runtime/processes/cgroup_limits.ts";
-import type { DespiteRestarts } from "./registration/rejoin.ts";
+import type { DespiteRestarts } from "./actors/actor_routes.ts";
 import { TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
 import { chooseExecutor } from "./driver/executor_selection.ts";

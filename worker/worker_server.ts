@@ -52,7 +52,7 @@ import type { WorkerMemory } from "./memory/worker_memory.ts";
 import type { Store } from "./memory/store.ts";
 import { usageWith } from "./monitoring/heartbeat_metrics.ts";
 import { ProcessShare } from "./monitoring/process_share.ts";
-import { ActorRoutes } from "./actors/actor_routes.ts";
+import { ActorRoutes, type DespiteRestarts } from "./actors/actor_routes.ts";
 import { defaultActorThreads } from "./actors/actor_threads.ts";
 import { Actors } from "./actors/actors.ts";
 import type { ServedWorker } from "./operations.ts";
@@ -69,7 +69,7 @@ import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";
 import { TaskSpans } from "./driver/task_spans.ts";
 import { WorkerPlugins } from "./worker_plugins.ts";
 import type { Transfers } from "./driver/outgoing_transfers.ts";
-import { type DespiteRestarts, reachAgain, repeatUntilAnswered } from "./registration/rejoin.ts";
+import { reachAgain, repeatUntilAnswered } from "./registration/rejoin.ts";
 import { isConnectionLoss } from "../comm/rpc/disconnect_reason.ts";
 import { JOURNAL_WAIT_MS } from "../protocol/messages/types/journal.ts";
 

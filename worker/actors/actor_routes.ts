@@ -20,9 +20,14 @@ import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LocalCaller } from "../../security/live/inproc_peer_check.ts";
 import type { Actors } from "./actors.ts";
 import type { CallActor, TaskCalls } from "../executor/executor.ts";
-import type { DespiteRestarts } from "../registration/rejoin.ts";
 import type { TaskCredentials } from "./task_credentials.ts";
 import { checkNet } from "./task_connection_proxy.ts";
+
+/**
+ * Calls `attempt`, which contacts the scheduler for a task. If the scheduler has a journal, calls it again
+ * while the scheduler can't be reached, until `signal` is aborted or the worker closes.
+ */
+export type DespiteRestarts = <Reply>(attempt: () => Promise<Reply>, signal: AbortSignal) => Promise<Reply>;
 
 const { actor_execute: EXECUTE } = WORKER_OPERATIONS;
 

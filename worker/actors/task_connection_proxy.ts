@@ -16,7 +16,7 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { freeChunk, type ProxyMessage, type ProxyServer, Receipts } from "../executor/connection_proxy.ts";
-import type { DespiteRestarts } from "../registration/rejoin.ts";
+import type { DespiteRestarts } from "./actor_routes.ts";
 import { ConnectionRelay } from "./connection_relay.ts";
 
 /** Connect timeout, in milliseconds. */

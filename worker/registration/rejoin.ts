@@ -46,12 +46,6 @@ export async function reachAgain<Reply>(
   }
 }
 
-/**
- * Calls `attempt`, which contacts the scheduler for a task. If the scheduler has a journal, calls it again
- * while the scheduler can't be reached, until `signal` is aborted or the worker closes.
- */
-export type DespiteRestarts = <Reply>(attempt: () => Promise<Reply>, signal: AbortSignal) => Promise<Reply>;
-
 /** Calls `attempt` until it ends otherwise than by a connection failure, or `signal` is aborted. */
 export async function repeatUntilAnswered<Reply>(
   attempt: () => Promise<Reply>,
