@@ -50,15 +50,29 @@ export function resumeCancelledRun(m: WorkerMachine, ts: TaskState): void {
   beginTimedRun(m, ts);
 }
 
+/**
+ * Interrupts `tasks`, which are in the executor and about to be cancelled, and all tasks that were cancelled
+ * before. A later request then starts them anew.
+ */
+export function interruptAtOnce(m: WorkerMachine, tasks: readonly TaskState[]): void {
+  for (const ts of tasks) beginCancelledRun(m, ts);
+  const grace = currentGrace(m);
+  for (const [ts, run] of m.cancelledRuns) if (!run.isInterrupted) interrupt(m, ts, run, grace);
+}
+
+function interrupt(m: WorkerMachine, { key }: TaskState, run: CancelledRun, grace: number): void {
+  run.isInterrupted = true;
+  run.grace = grace;
+  m.instructions.push({ op: "interrupt", key, reason: "cancelled" });
+}
+
 /** Interrupts or abandons the cancelled tasks whose deadlines have passed. */
 export function endCancelledRuns(m: WorkerMachine): void {
   let grace: number | undefined;
   for (const [ts, run] of m.cancelledRuns) {
     assertTask(ts.executingRunId !== null, ts, "is tracked as a cancelled run, but is not in the executor");
     if (!run.isInterrupted && run.since + Math.min(INTERRUPT_AFTER, m.cancelGrace) <= m.now) {
-      run.isInterrupted = true;
-      run.grace = grace ??= currentGrace(m);
-      m.instructions.push({ op: "interrupt", key: ts.key, reason: "cancelled" });
+      interrupt(m, ts, run, grace ??= currentGrace(m));
     }
     if (run.isAbandoned || run.since + run.grace > m.now) continue;
     run.isAbandoned = true;

@@ -152,3 +152,15 @@ Deno.test("The grace period grows with the number of seceded tasks cancelled tog
   driver.feed(...keys.slice(1).map((key) => withdrawn(key)));
   assertEquals([driver.wait(), driver.now], [["abandon waiting-0"], 104]);
 });
+
+Deno.test("A running task that a restarted scheduler does not list is interrupted, even if it is requested again at once", () => {
+  const driver = new Driver();
+  driver.feed(compute("x"));
+  const instructions = driver.feed(
+    { op: "rejoin", held: [], runs: [], frees: 0, stimulus_id },
+    compute("x", 2),
+  );
+  assertEquals(instructions.filter((text) => text.endsWith(" x")).sort(), ["interrupt x", "withdraw x"]);
+  assertEquals(driver.wait(), ["abandon x"]);
+  assert(driver.feed(withdrawn("x")).includes("execute x"));
+});

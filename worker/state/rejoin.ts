@@ -6,6 +6,7 @@
 
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import { interruptAtOnce } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./state_machine_data.ts";
 import type { Rejoin } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";
@@ -35,6 +36,7 @@ export function rejoin(m: WorkerMachine, { held, runs, frees, stimulus_id }: Rej
       sendTaskFinished(m, ts, null);
     } else if (ts.state === State.LONG_RUNNING) sendLongRunning(m, ts, null);
   }
+  const dropped: TaskState[] = [];
   for (const ts of m.tasks.values()) {
     const isResult = ts.state === State.MEMORY && results.has(ts.key);
     const isComingInput = ts.state >= State.FETCH && ts.state <= State.MISSING &&
@@ -42,5 +44,9 @@ export function rejoin(m: WorkerMachine, { held, runs, frees, stimulus_id }: Rej
     if (isResult || isComingInput || isAssigned(ts)) continue;
     m.note(ts, "rejoin");
     m.recommend(ts, State.RELEASED);
+    if (ts.executingRunId !== null) dropped.push(ts);
   }
+  // The scheduler is about to send many of these tasks again. Their old runs would then continue to the end,
+  // however long that takes, only for the scheduler to discard the results.
+  interruptAtOnce(m, dropped);
 }
