@@ -52,9 +52,18 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
 };
 
 /**
+ * The faults of a journal that no restart cures. A scheduler exits with 2, so that its supervisor gives up.
+ */
+const LASTING_FAULTS: ReadonlySet<string> = new Set([
+  "JOURNAL_DAMAGED",
+  "JOURNAL_VERSION",
+  "JOURNAL_PERMISSION",
+]);
+
+/**
  * Runs `start`, waits for the role to finish, and exits the process. Exit codes: 0 if it was asked to stop, 1
- * if it failed, 2 if the command line is invalid, 3 if a worker lost its scheduler or its cores are held by
- * tasks that can't be stopped.
+ * if it failed, 2 if the command line is invalid or a scheduler can never use its journal, 3 if a worker lost
+ * its scheduler or its cores are held by tasks that can't be stopped.
  *
  * @param removeListeners Functions that remove the caller's signal listeners. While any listener remains,
  * signals don't terminate the process.
@@ -72,7 +81,7 @@ export async function runProgram(
     if (role !== undefined) await untilEnd(role, removeListeners);
   } catch (error) {
     if (isUnread(error)) runtime.exit(0);
-    code = exitCodeOf(error);
+    code = exitCodeOf(name, error);
     // Do not print `SCHEDULER_LOST`, because the worker has already logged that error.
     if (code !== EXIT_CODES["SCHEDULER_LOST"]) printError(name, error);
   }
@@ -128,9 +137,10 @@ function isUnread(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "EPIPE" && error.name === "BrokenPipe";
 }
 
-function exitCodeOf(error: unknown): number {
+function exitCodeOf(name: string, error: unknown): number {
   if (error instanceof UsageError || error instanceof ContradictionError) return 2;
-  return error instanceof DistributedError ? EXIT_CODES[error.code] ?? 1 : 1;
+  if (!(error instanceof DistributedError)) return 1;
+  return name === "scheduler" && LASTING_FAULTS.has(error.code) ? 2 : EXIT_CODES[error.code] ?? 1;
 }
 
 async function untilEnd(role: RunningRole, removeListeners: (() => void)[]): Promise<void> {

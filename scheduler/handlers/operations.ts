@@ -139,6 +139,10 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     get_task_prefix_states: () => state.prefixStates(),
     gather: ({ keys }, comm, signal) => host.gatherer.gather(keys, serializersFor(comm), signal),
     scatter: async (request, _comm, signal) => {
+      const { journalRefusal: refusal } = state;
+      if (refusal !== undefined) {
+        throw Object.assign(new Error(`Cannot scatter: ${refusal}`), { name: "OSError" });
+      }
       const keys = await host.scatterRelay.scatter(request, signal);
       host.graphs.dropReleasesOf(request.client, keys);
       await driver.committed(signal);

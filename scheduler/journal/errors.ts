@@ -48,7 +48,7 @@ export function journalTooNew(name: string, why: string): DistributedError {
 }
 
 /**
- * Returns an error with the code `JOURNAL_FILE`, for a fault of the path, the permissions or the disk.
+ * Returns an error with the code `JOURNAL_FILE`, for a fault of the path, the file's owner or the disk.
  *
  * @param why The cause and what to do, without a final full stop.
  */
@@ -59,4 +59,16 @@ export function journalUnusable(
   options?: ErrorOptions,
 ): DistributedError {
   return new DistributedError("JOURNAL_FILE", `Can't ${action} the journal ${name}: ${why}`, options);
+}
+
+/**
+ * Returns an error with the code `JOURNAL_PERMISSION`, for a process that lacks a permission of Deno.
+ *
+ * @param flags The flags that grant it.
+ */
+export function journalForbidden(name: string, action: "open" | "read", flags: string): DistributedError {
+  return new DistributedError(
+    "JOURNAL_PERMISSION",
+    `Can't ${action} the journal ${name}: permission is missing. Run with ${flags}`,
+  );
 }

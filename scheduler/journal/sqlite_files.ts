@@ -10,7 +10,7 @@
 import { dirname, resolve } from "node:path";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { journalDamaged, journalInUse, journalUnusable } from "./errors.ts";
+import { journalDamaged, journalForbidden, journalInUse, journalUnusable } from "./errors.ts";
 import { APPLICATION_ID } from "./sqlite_format.ts";
 
 /** Bytes that the rollback file keeps between commits, so that rows can be deleted on a full disk. */
@@ -29,7 +29,8 @@ export interface Claim {
 /**
  * Locks a journal, creates its file if it is missing, and restricts its files to their owner.
  *
- * @throws {DistributedError} With code `JOURNAL_IN_USE`, `JOURNAL_DAMAGED` or `JOURNAL_FILE`.
+ * @throws {DistributedError} With code `JOURNAL_IN_USE`, `JOURNAL_DAMAGED`, `JOURNAL_PERMISSION` or
+ * `JOURNAL_FILE`.
  */
 export function claimFile(path: string): Claim {
   let lock: Deno.FsFile | undefined;
@@ -59,17 +60,17 @@ export function claimFile(path: string): Claim {
 /**
  * Returns the real path and the size in bytes of an existing journal.
  *
- * @throws {DistributedError} With code `JOURNAL_DAMAGED` or `JOURNAL_FILE`.
+ * @throws {DistributedError} With code `JOURNAL_DAMAGED`, `JOURNAL_PERMISSION` or `JOURNAL_FILE`.
  */
 export function findFile(path: string): { file: string; bytes: number } {
   try {
     if (!runtime.may({ name: "read", path })) {
-      throw journalUnusable(path, "read", `permission is missing. Run with --allow-read=${dirname(path)}`);
+      throw journalForbidden(path, "read", `--allow-read=${dirname(path)}`);
     }
     if (!exists(path)) throw journalUnusable(path, "read", "the file does not exist. Check the path");
     const file = Deno.realPathSync(path);
     if (!runtime.may({ name: "read", path: file })) {
-      throw journalUnusable(path, "read", `permission is missing. Run with --allow-read=${dirname(file)}`);
+      throw journalForbidden(path, "read", `--allow-read=${dirname(file)}`);
     }
     checkHeader(path, file);
     return { file, bytes: Deno.statSync(file).size };
@@ -96,7 +97,7 @@ function needFolder(name: string, file: string): void {
     .filter((name) => !paths.every((path) => runtime.may({ name, path })))
     .map((name) => `--allow-${name}=${folder}`);
   if (flags.length === 0) return;
-  throw journalUnusable(name, "open", `permission is missing. Run with ${flags.join(" ")}`);
+  throw journalForbidden(name, "open", flags.join(" "));
 }
 
 function exists(path: string): boolean {

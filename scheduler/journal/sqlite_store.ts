@@ -12,7 +12,7 @@ import {
   PACKAGE,
   packageModule,
 } from "../../internal/modules/package_files.ts";
-import { journalUnusable } from "./errors.ts";
+import { journalForbidden, journalUnusable } from "./errors.ts";
 import { type JournalContents, readDatabase } from "./sqlite_database.ts";
 import { claimFile, findFile } from "./sqlite_files.ts";
 import { MAX_VALUE_BYTES } from "./sqlite_format.ts";
@@ -24,13 +24,12 @@ import type { JournalRow, JournalStore, RowChange } from "./store.ts";
  * permission for the file's folder. `read` checks the rows for damage.
  *
  * @throws {DistributedError} With code `JOURNAL_IN_USE`, `JOURNAL_DAMAGED` (also for a file that is no
- * journal), `JOURNAL_VERSION`, or `JOURNAL_FILE` for a fault of the path, the permissions or the disk.
+ * journal), `JOURNAL_VERSION`, `JOURNAL_PERMISSION`, or `JOURNAL_FILE` for a fault of the path or the disk.
  */
 export async function openJournalFile(path: string): Promise<JournalStore> {
   needsPackageFiles("A scheduler with a journal");
   if (!mayLoadPackage()) {
-    const why = `its thread may not load this package. Run with --allow-read=${fileURLToPath(PACKAGE)}`;
-    throw journalUnusable(path, "open", why);
+    throw journalForbidden(path, "open", `--allow-read=${fileURLToPath(PACKAGE)}`);
   }
   const { file, lock } = claimFile(path);
   const store = new SqliteStore(path, lock);
@@ -48,7 +47,8 @@ export async function openJournalFile(path: string): Promise<JournalStore> {
  * the calling thread, and that scheduler's commits wait for it. It needs only read permission, unless the
  * scheduler died during a commit: then it needs write permission to undo that commit.
  *
- * @throws {DistributedError} With code `JOURNAL_DAMAGED`, `JOURNAL_VERSION` or `JOURNAL_FILE`.
+ * @throws {DistributedError} With code `JOURNAL_DAMAGED`, `JOURNAL_VERSION`, `JOURNAL_PERMISSION` or
+ * `JOURNAL_FILE`.
  */
 export function readJournalFile(path: string): Promise<JournalContents & { bytes: number }> {
   return Promise.try(() => {

@@ -213,6 +213,11 @@ export class SchedulerState {
     return journal === null ? undefined : journal.refusal === undefined;
   }
 
+  /** Why new work is refused, while the journal can't be written. */
+  get journalRefusal(): string | undefined {
+    return this.#machine.journal?.refusal;
+  }
+
   /** Number of registered workers. */
   get workerCount(): number {
     return this.#machine.workers.size;

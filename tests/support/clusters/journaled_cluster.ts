@@ -5,17 +5,12 @@
  */
 
 import { existsSync } from "node:fs";
-import {
-  Client,
-  type ClientOptions,
-  Scheduler,
-  type SchedulerOptions,
-  Worker,
-  type WorkerOptions,
-} from "../../../mod.ts";
+import { Client, type ClientOptions, Scheduler, Worker, type WorkerOptions } from "../../../mod.ts";
 import { pollUntil } from "../poll.ts";
-import { startRole, TestProcess } from "../processes.ts";
+import { rolePermissions, TestProcess } from "../processes.ts";
 import { Certificates } from "./process_cluster.ts";
+
+const SCHEDULER = new URL("../../../scheduler.ts", import.meta.url).href;
 
 /** Where the scheduler runs. A process is stopped with SIGKILL, and one in this process with `close()`. */
 export type SchedulerPlace = "process" | "in-process";
@@ -42,33 +37,45 @@ export class JournaledCluster implements AsyncDisposable {
     this.journal = `${this.folder}/journal`;
   }
 
+  /** Creates the folder and the certificates, but starts no scheduler. */
+  static async prepare(place: SchedulerPlace): Promise<JournaledCluster> {
+    return new JournaledCluster(place, await Certificates.make());
+  }
+
   /** Starts a scheduler without workers. */
-  static async start(place: SchedulerPlace, options: SchedulerOptions = {}): Promise<JournaledCluster> {
+  static async start(place: SchedulerPlace): Promise<JournaledCluster> {
     await using stack = new AsyncDisposableStack();
-    const cluster = stack.use(new JournaledCluster(place, await Certificates.make()));
-    await cluster.startScheduler(options);
+    const cluster = stack.use(await JournaledCluster.prepare(place));
+    await cluster.startScheduler();
     stack.move();
     return cluster;
   }
 
-  /** Starts the next scheduler. `options` apply only in this process; a `journal` of null means none. */
-  async startScheduler(
-    { journal = this.journal, ...options }: Omit<SchedulerOptions, "journal"> & { journal?: string | null } =
-      {},
-  ): Promise<void> {
+  /**
+   * Starts the next scheduler.
+   *
+   * @param journal Null for none.
+   * @param prefix A command that runs the scheduler's process.
+   */
+  async startScheduler(journal: string | null = this.journal, prefix: readonly string[] = []): Promise<void> {
     const port = this.address === "" ? 0 : Number(new URL(this.address).port);
     if (this.#place === "in-process") {
       const { security } = this.certificates;
-      const all = { host: "127.0.0.1", port, security, validate: true, ...journal !== null && { journal } };
-      this.scheduler = await Scheduler.start({ ...all, ...options });
+      const options = { host: "127.0.0.1", port, security, validate: true };
+      this.scheduler = await Scheduler.start({ ...options, ...journal !== null && { journal } });
       this.address = this.scheduler.address;
       return;
     }
-    const flags = ["--host=127.0.0.1", `--port=${port}`, "--no-dashboard"];
+    const flags = [
+      "--host=127.0.0.1",
+      `--port=${port}`,
+      "--no-dashboard",
+      ...this.certificates.flags("scheduler"),
+    ];
     if (journal !== null) flags.push(`--journal=${journal}`);
-    this.scheduler = startRole("scheduler.ts", [...flags, ...this.certificates.flags("scheduler")], [
-      `--allow-write=${this.folder}`,
-    ]);
+    const deno = [Deno.execPath(), "run", ...rolePermissions, `--allow-write=${this.folder}`];
+    const [program = "", ...args] = [...prefix, ...deno, SCHEDULER, ...flags];
+    this.scheduler = new TestProcess({ command: [program, ...args], name: "scheduler" });
     [, this.address = ""] = await this.scheduler.line(/Scheduler at:\s+(tls:\S+)\n/);
   }
 
