@@ -88,7 +88,7 @@ Deno.test("README.md's two machines run from a registry and an empty cache, and 
 
 /** Each of its roles is in another place: a process, a process under a nanny, this program's memory. */
 const everywhere = `
-import { Client, LocalCluster } from "jsr:@dask/distributed";
+import { Client, LocalCluster, Scheduler } from "jsr:@dask/distributed";
 import { Nanny } from "jsr:@dask/distributed/nanny";
 import { TestCluster } from "jsr:@dask/distributed/testing";
 const inc = (x: number) => x + 1;
@@ -107,9 +107,16 @@ const inc = (x: number) => x + 1;
   await using cluster = await TestCluster.start();
   await using client = await cluster.connectClient();
   console.log(await client.submit(inc, 3).result());
+}
+for (const isRestart of [false, true]) {
+  const place = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
+  await using scheduler = await Scheduler.start({ ...place, journal: "jobs" });
+  await using client = await Client.connect(scheduler.address);
+  if (isRestart) console.log(await client.variable("kept").get());
+  else await client.variable("kept").set(5);
 }`;
 
-Deno.test("Nannies, processes and the test kit start from a registry", async () => {
+Deno.test("Nannies, processes, the test kit and a journal start from a registry", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-everywhere-" });
   try {
     await using registry = await startRegistry(await checkoutPackages());
@@ -119,7 +126,7 @@ Deno.test("Nannies, processes and the test kit start from a registry", async () 
       env: { JSR_URL: registry.url, DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" },
       command: [Deno.execPath(), "run", "--no-prompt", "-A", "main.ts"],
     });
-    assertEquals([code, stdout], [0, "2\n3\n4\n"], stderr);
+    assertEquals([code, stdout], [0, "2\n3\n4\n5\n"], stderr);
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

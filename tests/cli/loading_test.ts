@@ -27,7 +27,15 @@ async function loadedBy(entry: string): Promise<string[]> {
 
 /** By entry: a module that it needs, and beginnings of those that it does without. */
 const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: string[]]>> = {
-  "scheduler.ts": ["scheduler/scheduler_server.ts", "node:fs", "comm/http/listener.ts", "worker/", "client/"],
+  "scheduler.ts": [
+    "scheduler/scheduler_server.ts",
+    "node:fs",
+    "node:sqlite",
+    "scheduler/journal/sqlite_store.ts",
+    "comm/http/listener.ts",
+    "worker/",
+    "client/",
+  ],
   "worker.ts": [
     "worker/nanny/launch.ts",
     "node:fs",

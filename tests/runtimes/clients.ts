@@ -246,13 +246,14 @@ Deno.test("On Node, TCP keep-alive does not close a connection before its timeou
   assertEquals(stdout, "20000\n", stderr);
 });
 
-Deno.test("On Deno, the package in node_modules runs tasks in threads, in processes and under a nanny", async () => {
+Deno.test("On Deno, the package in node_modules has a journal, and runs tasks in threads, in processes and under a nanny", async () => {
   const [node] = runtimes;
   if (node === undefined) throw new Error("there is no Node");
   await Deno.writeTextFile(
     `${node.folder}/on_deno.mjs`,
     `import { Client, Nanny, Scheduler, Worker, workerClient } from "@dask/distributed";
-    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+    const place = { host: "127.0.0.1", port: 0, protocol: "tcp" };
+    await using scheduler = await Scheduler.start({ ...place, journal: "jobs" });
     await using client = await Client.connect(scheduler.address);
     const nested = async (x) => await (await workerClient()).submit((y) => y + 1, x).result();
     for (const [role, options, task] of [
