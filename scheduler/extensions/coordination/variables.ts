@@ -56,6 +56,8 @@ export class Variables implements Extension {
       return this.#arrivals.when(m, key, { ask, seconds: timeout, go: () => this.#set(m, name, { key }) });
     },
     variable_get: (m, { name, client, timeout, token }, ask) => {
+      // If the request is repeated, its client never claims what the first attempt has read.
+      if (token !== undefined) this.#endRead(m, name, token);
       const variable = this.#variable(name);
       if (variable.value !== null) return this.#read(m, name, variable.value, { client, token });
       variable.waiting.set(ask, { client, token });
