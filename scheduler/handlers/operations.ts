@@ -160,12 +160,13 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       const runtime = typescript ? "deno" : undefined;
       return driver.waitForWorkers({ count: n, among: workers, timeout, runtime }, signal);
     },
-    "register-client": (request, comm) => host.streams.serveClient(request, comm),
+    "register-client": (request, comm) => dropIfClosing(host, comm, host.streams.serveClient(request, comm)),
     client_pulse: (request, comm) => {
       host.watch.pulse(request, comm);
       return null;
     },
-    "register-worker": (request, comm, signal) => host.streams.serveWorker(request, comm, signal),
+    "register-worker": (request, comm, signal) =>
+      dropIfClosing(host, comm, host.streams.serveWorker(request, comm, signal)),
     register_nanny: (_request, comm) => serveNanny(comm, host.fanOut.plugins),
     heartbeat_worker: (request, comm) => heartbeatWorker(host, request, comm),
     unregister: (request, comm) => unregister(host, request, comm),
@@ -235,6 +236,23 @@ function refusePythonCode(): never {
     "scheduler. client.run runs functions on workers; client.get_task_stream(), client.profile() and " +
     "client.dump_cluster_state() have the data of a report";
   throw Object.assign(new Error(text), { name: "NotImplementedError" });
+}
+
+/**
+ * Serves a stream. If a scheduler with a journal closes during the registration, drops the connection: a
+ * refusal would be final, but after a broken connection the peer tries the next scheduler.
+ */
+async function dropIfClosing(
+  { driver, state }: OperationHost,
+  comm: Comm,
+  serving: Promise<void>,
+): Promise<void> {
+  try {
+    await serving;
+  } catch (error) {
+    if (!driver.isStopped || !state.hasJournal) throw error;
+    comm.abort();
+  }
 }
 
 /** Passes requests on to the extensions, which are part of the state machine. */
