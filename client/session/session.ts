@@ -416,10 +416,18 @@ export class Session implements FutureOwner {
   async sayDurably(message: SendMessage["message"]): Promise<void> {
     this.say(message);
     if (!this.isJournaled) return;
-    const committed = this.answered(undefined);
+    const committed = this.#untilCommitted();
     this.#committing.add(committed);
     await committed.finally(() => this.#committing.delete(committed));
     if (this.#lost !== undefined) throw this.#lost;
+  }
+
+  /** Resolves when all messages so far are in the journal, or the scheduler is gone. */
+  async #untilCommitted(): Promise<void> {
+    // A failed commit is answered too. The scheduler tries again every second.
+    do await this.answered(undefined); while (
+      this.#driver.commitFailure !== undefined && this.#lost === undefined
+    );
   }
 
   /** Calls `listener` with each event of a topic, until the returned function is called. */

@@ -51,7 +51,8 @@ export interface SharedHost {
    */
   sayAhead(message: CoordinationMessage): void;
   /**
-   * Sends a message. If the scheduler has a journal, resolves only when the message is committed.
+   * Sends a message. If the scheduler has a journal, resolves only when the message is committed, which
+   * takes as long as its disk is full.
    *
    * @throws {SchedulerClosed} If the session has ended, or the scheduler is lost first.
    */
