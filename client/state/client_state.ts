@@ -333,7 +333,7 @@ export class ClientState {
     }
     // Reuse an existing reference to the key, unless the task has both inputs and an abort signal. Futures of
     // such a task can inherit different signals from their inputs, so each needs its own reference.
-    if (this.#isShared(key, canceller, canceller !== undefined && inputs.length > 0)) return;
+    if (this.#isShared(key, canceller, canceller !== undefined && inputs.length > 0, true)) return;
     // Start a new graph message if the current one already requests this key. Two references to one key can
     // end differently (one may be refused, or aborted by its signal), so they need different sequence
     // numbers.
@@ -375,7 +375,12 @@ export class ClientState {
   }
 
   /** Adds a Future to a key reference from this turn. Returns false if the key must be requested instead. */
-  #isShared(key: Key, canceller: object | undefined, needsOwn = false): boolean { // hot: per task
+  #isShared(
+    key: Key,
+    canceller: object | undefined,
+    needsOwn = false,
+    isTask = false,
+  ): boolean { // hot: per task
     if (canceller !== this.#canceller) {
       this.#canceller = canceller;
       if (!this.#outbox.mayMixCallers) this.#outbox.endGraph();
@@ -383,7 +388,8 @@ export class ClientState {
     }
     const keyRef = this.#isCancelling ? undefined : this.#keys.get(key)?.newest;
     if (keyRef === undefined || keyRef.since <= this.#fence) return false;
-    if (needsOwn) {
+    // A request that only names the key can't stand for a task, because the scheduler may not know the key.
+    if (needsOwn || (isTask && keyRef.functionHash === undefined)) {
       this.#outbox.endGraph();
       this.#fence = this.#outbox.last;
       return false;
