@@ -139,7 +139,7 @@ function profileByLot(random: Random): Profile {
 /** What is different with a journal. Python's roles are rarer, because they don't survive a restart. */
 function journalByLot(random: Random): Partial<Profile> {
   return {
-    crashes: random.pick([0.03, 0.06, 0.15]),
+    crashes: random.pick([0.02, 0.05, 0.12]),
     diskFaults: random.chance(0.2) ? 0.05 : 0,
     commitSeconds: random.pick([0.001, 0.005, 0.015]),
     sharing: random.pick([0, 0.2, 0.4, 0.7]),

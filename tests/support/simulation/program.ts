@@ -38,6 +38,9 @@ import { DISK_FULL } from "./virtual_disk.ts";
 
 const ARGUMENTS = Uint8Array.of(0x90);
 
+/** Reasons for tasks that a full disk has refused: directly, by an input, or in a report that was lost. */
+const REFUSALS = [DISK_FULL, "lost dependencies", "while the client was disconnected"];
+
 /** One future that the program holds. */
 export interface Handle {
   /** What was asked for. */
@@ -135,8 +138,10 @@ export class Program {
     const config = this.isOfPython ? this.#setting.pythonConfig : this.#setting.config;
     const platform = this.role.platform;
     const name = this.role.name;
+    // A heartbeat thread is no part of the simulation: it would dial the virtual address on the real network.
+    const given = { name, config, hasHeartbeatThread: false };
     try {
-      this.#session = await Session.open(SCHEDULER_ADDRESS, { name, config }, platform, (options) => {
+      this.#session = await Session.open(SCHEDULER_ADDRESS, given, platform, (options) => {
         return this.#state = parts.makeClient({ ...options, validate: true });
       });
     } catch (error) {
@@ -163,6 +168,8 @@ export class Program {
       takeFuture: (future) => this.#takeFuture(future),
     });
     world.note(`${name} is connected`);
+    // The scheduler that accepted the session could not commit it, and has ended since.
+    if (journal?.wasBehind === true && !journal.lists(this.id)) this.crash(false);
   }
 
   /** Checks that it still has its scheduler: nothing was done to its links. */
@@ -359,7 +366,10 @@ export class Program {
     );
     if (this.#isClosed) return future.release();
     // It may have been cancelled for all, or lost, while nobody looked.
-    const isUncertain = this.#setting.forced.size > 0 || this.#setting.scattered.size > 0;
+    const { forced, scattered, journal, profile } = this.#setting;
+    // A journal does not have the graphs of Python's clients that no worker has turned into tasks yet.
+    const isUncertain = forced.size + scattered.size > 0 ||
+      (journal !== undefined && profile.pythonShare > 0);
     this.handles.push(this.#hold(definition, stateOf(future), { isUncertain }, future));
   }
 
@@ -496,6 +506,7 @@ export class Program {
     }
     this.#setting.world.whenQuiet(() => {
       for (const handle of this.handles) this.checkEnd(handle);
+      this.#side?.checkReported();
     });
   }
 
@@ -503,8 +514,7 @@ export class Program {
   #mayBeCancelled({ definition, isUncertain, since, state }: Handle): boolean {
     const { forced, scattered, unmade, journal } = this.#setting;
     if (journal !== undefined && journal.disk.failedAt > -Infinity) {
-      // A refused task takes its dependents with it.
-      if (state.reason?.includes(DISK_FULL) === true || state.reason === "lost dependencies") return true;
+      if (REFUSALS.some((text) => state.reason?.includes(text))) return true;
     }
     // As in Dask, one lost input cancels the whole graph of a client of Python's.
     const isGraphLost = state.reason === "lost dependencies";

@@ -68,4 +68,10 @@ export const SERIES: readonly Series[] = [
     tested: 50,
     last: 150,
   },
+  {
+    what: "if a scheduler with a journal crashes",
+    options: { profile: { journal: 1 } },
+    tested: 40,
+    last: 100,
+  },
 ];

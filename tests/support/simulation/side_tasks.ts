@@ -14,6 +14,7 @@ import { check } from "../../../testing/world/simulation_loop.ts";
 import type { JournalPromises } from "./journal_checks.ts";
 import type { Setting } from "./setting.ts";
 import { bodyOf, type Definition, unpackValue, versionArguments } from "./workload.ts";
+import { deserializeInline } from "../../../protocol/values/serialize.ts";
 
 /** The side tasks of one program. */
 export class SideTasks {
@@ -49,19 +50,24 @@ export class SideTasks {
 
   /** Checks that the reused key has the result of its latest task. */
   async checkReused(): Promise<void> {
-    const [future, version, { key }] = [this.#future, this.#version, this.#reused];
+    const future = this.#future;
     if (future === undefined) return;
-    const { catalogue, profile } = this.#setting;
+    const { profile } = this.#setting;
     try {
       const [value] = await this.#session.fetch([stateOf(future)], undefined);
-      const isRight = future !== this.#future || unpackValue(value) === catalogue.expectedOf(key, version);
-      check(isRight, () => `${this.#name}: "${key}" has a stale result, not that of version ${version}`);
+      if (future === this.#future) this.#checkValue(value);
     } catch (error) {
       const isExplained = future !== this.#future || error instanceof CommClosed ||
         (error instanceof CancelledError && this.#promises.disk.failedAt > -Infinity) ||
         (error instanceof TaskError && this.#setting.deaths > profile.allowedFailures);
       if (!isExplained) throw error;
     }
+  }
+
+  /** Checks the result of the reused key, if it came with the scheduler's report. */
+  checkReported(): void {
+    const result = this.#future === undefined ? undefined : stateOf(this.#future).result;
+    if (result !== undefined) this.#checkValue(deserializeInline(result));
   }
 
   /** Releases the reused key. */
@@ -89,6 +95,13 @@ export class SideTasks {
       // A scheduler refuses new work from a failed commit until the retry, which follows within a second.
       if (at > this.#promises.disk.failedAt + 2) this.#promises.noteFired(key);
     }
+  }
+
+  #checkValue(value: unknown): void {
+    const [{ key }, version] = [this.#reused, this.#version];
+    check(unpackValue(value) === this.#setting.catalogue.expectedOf(key, version), () => {
+      return `${this.#name}: "${key}" has a stale result, not that of version ${version}`;
+    });
   }
 
   #submit({ key, hash }: Definition, version: number): Future<unknown> {

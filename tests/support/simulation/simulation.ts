@@ -466,6 +466,8 @@ export class Simulation {
   /** Does something that a restart puts at a particular risk. */
   #actWithJournal(program: Program): void {
     const { random } = this.#setting.world;
+    // The risk lasts for one commit, which crashes at random times would rarely meet.
+    if (random.chance(2 * this.#setting.profile.crashes)) this.#outages?.plan(12);
     const dice = random.next();
     if (dice < 0.55) return program.reuseKey();
     if (dice < 0.85) return program.scatterAndUse();
@@ -524,7 +526,10 @@ export class Simulation {
     }
     const worker = world.random.pick(workers);
     if (dice < 0.7) this.#trouble(worker, () => worker.crash(world.random.chance(0.2)));
-    else worker.leave(world.random.chance(0.4));
+    // A worker that closes while it rejoins can't say goodbye.
+    else if (this.#outages !== undefined && !worker.hasStream) {
+      this.#trouble(worker, () => worker.leave(false));
+    } else worker.leave(world.random.chance(0.4));
   }
 
   #breakLink(): void {

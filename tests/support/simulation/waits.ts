@@ -46,11 +46,12 @@ export class Waits {
   }
 
   /** Lets time pass until `work` has ended. It must. */
-  async during(work: Promise<void>): Promise<void> {
+  async during<Result>(work: Promise<Result>): Promise<Result> {
     let isOver = false;
     work.then(() => isOver = true, (error) => this.#world.fail(error));
     this.#world.schedule(0, () => {}); // `work` may not have scheduled its first event yet
     await this.until(() => isOver);
+    return await work;
   }
 
   /**

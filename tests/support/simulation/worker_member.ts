@@ -116,6 +116,13 @@ export class WorkerMember {
       journal?.retired.has(this.address) === true;
   }
 
+  /** Whether the running scheduler has sent it messages on a connection that still works. */
+  get hasStream(): boolean {
+    return this.role.comms.values().some(({ isStream, isBroken, peerRole }) =>
+      isStream && !isBroken && peerRole.kind === "scheduler"
+    );
+  }
+
   /** The machine. */
   get state(): WorkerState {
     check(this.#state !== undefined, () => `${this.role.name} has no machine yet`);

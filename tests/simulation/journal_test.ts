@@ -1,0 +1,101 @@
+/** Orders of events around a restart that random runs with a journal meet only rarely. */
+
+import { assert, assertEquals } from "@std/assert";
+import type { Session } from "../../client/session/session.ts";
+import { Queue, Variable } from "../../client/shared/variable_and_queue.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import { ScriptedRestarts } from "../support/simulation/scripted_restarts.ts";
+import { runSimulation } from "../support/simulation/simulation.ts";
+import { PYTHON_FUNCTION, versionArguments } from "../support/simulation/workload.ts";
+
+const NAME = "shared" as Key;
+
+async function openQueue(session: Session): Promise<Queue<number>> {
+  await session.ask(SCHEDULER_OPERATIONS.queue_create, { name: NAME, maxsize: 0 }, undefined, NAME);
+  return new Queue(session, NAME);
+}
+
+Deno.test("Simulation with a journal crashes the scheduler in each run, and repeats its runs", async () => {
+  for (let seed = 1; seed <= 3; seed++) {
+    const report = await runSimulation({ seed, profile: { journal: 1, crashes: 0 } });
+    assert(report.crashes > 0);
+    assertEquals(await runSimulation({ seed, profile: { journal: 1, crashes: 0 } }), report);
+  }
+});
+
+Deno.test("Scheduler closes while a new client waits for the commit of its session", async () => {
+  using cluster = await ScriptedRestarts.start();
+  const { scheduler, waits, world } = cluster;
+  const closed = Promise.withResolvers<void>();
+  cluster.before("register-client", () => world.whenQuiet(() => closed.resolve(scheduler.close())));
+  cluster.open().catch(() => {});
+  await waits.during(closed.promise);
+  scheduler.role.checkEnded();
+});
+
+for (const op of ["register-client", "register-worker"]) {
+  Deno.test(`Scheduler that is closing leaves a returning peer's ${op} to the next scheduler`, async () => {
+    using cluster = await ScriptedRestarts.start();
+    const { scheduler, waits } = cluster;
+    const [worker, session] = [await cluster.addWorker(), await waits.during(cluster.open())];
+    scheduler.crash(false);
+    const closed = Promise.withResolvers<void>();
+    cluster.before(op, () => closed.resolve(scheduler.close()));
+    await waits.during(scheduler.restart());
+    await waits.during(closed.promise);
+    await waits.during(scheduler.restart());
+    await waits.pass(5);
+    assertEquals([session.status, worker.isRunning], ["running", true]);
+  });
+}
+
+Deno.test("Variable releases the task that a read returned, if the read is repeated", async () => {
+  using cluster = await ScriptedRestarts.start();
+  const { scheduler, waits } = cluster;
+  const session = await waits.during(cluster.open());
+  const variable = new Variable(session, NAME);
+  const future = session.future(session.submit(PYTHON_FUNCTION, [NAME, versionArguments(0), []], {}));
+  await waits.during(variable.set(future));
+  future.release();
+  const request = { name: NAME, client: session.id, token: `${session.id}/read`, timeout: null };
+  const read = () => waits.during(session.ask(SCHEDULER_OPERATIONS.variable_get, request, undefined, NAME));
+  await read();
+  await waits.during(variable.set(1));
+  assertEquals(scheduler.machine.tasks.size, 1);
+  await read();
+  assertEquals(scheduler.machine.tasks.size, 0);
+});
+
+Deno.test("Queue gives an item to one client, if the disk fills up before its acknowledgement", async () => {
+  using cluster = await ScriptedRestarts.start();
+  const { scheduler, disk, waits } = cluster;
+  const [first, second] = [await waits.during(cluster.open()), await waits.during(cluster.open())];
+  const [ours, theirs] = [await waits.during(openQueue(first)), await waits.during(openQueue(second))];
+  await waits.during(ours.put(7));
+  const taken: number[] = [];
+  cluster.before("queue-get-ended", () => disk.fill(3));
+  void ours.get().then((item) => taken.push(item));
+  await waits.pass(2);
+  cluster.kill(first);
+  scheduler.crash(false);
+  await waits.pass(2);
+  await waits.during(scheduler.restart());
+  taken.push(await waits.during(theirs.get()));
+  assertEquals(taken, [7]);
+});
+
+Deno.test("Client submits a task during an outage, although it has just asked for the unknown key", async () => {
+  using cluster = await ScriptedRestarts.start();
+  const { scheduler, waits } = cluster;
+  await cluster.addWorker();
+  const session = await waits.during(cluster.open());
+  scheduler.crash(false);
+  await waits.pass(0.1);
+  const { key } = cluster.catalogue.makePrivate("task");
+  session.desire(key);
+  const state = session.submit(PYTHON_FUNCTION, [key, versionArguments(0), []], {});
+  await waits.during(scheduler.restart());
+  await waits.until(() => state.ended);
+  assertEquals(state.status, "finished");
+});
