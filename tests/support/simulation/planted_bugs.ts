@@ -591,7 +591,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a worker with room gets no queued tasks",
-    seeds: 60,
+    seeds: 150,
     sign: /has room|not come to an end/,
     make: scheduler(CrampedScheduler),
     profile: { workerSaturation: 1.1, churn: 0, failureShare: 0.5 },

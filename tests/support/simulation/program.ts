@@ -169,7 +169,7 @@ export class Program {
     });
     world.note(`${name} is connected`);
     // The scheduler that accepted the session could not commit it, and has ended since.
-    if (journal?.wasBehind === true && !journal.lists(this.id)) this.crash(false);
+    if (!this.isOfPython && journal?.wasBehind === true && !journal.lists(this.id)) this.crash(false);
   }
 
   /** Checks that it still has its scheduler: nothing was done to its links. */

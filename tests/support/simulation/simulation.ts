@@ -677,7 +677,9 @@ export class Simulation {
       asker.onScatter(keys);
     }
     const member = this.#members.get(at.role);
-    if (member instanceof WorkerMember) this.#gifts.add(member, keys, at);
+    if (!(member instanceof WorkerMember)) return;
+    this.#gifts.add(member, keys, at);
+    for (const key of keys) member.everHeld.add(key); // a closing worker's state machine does not see them
   }
 
   /** What made workers pause is over. */
