@@ -37,6 +37,7 @@ import { asksForTls, type Security } from "../../security/security.ts";
 import { VERIFY_CONTACT_ADDRESS } from "./reachability_check.ts";
 import { memoryPolicies } from "./memory_policies.ts";
 import type { StandardOptions } from "./create_state_machine.ts";
+import { JOURNAL_WAIT_MS } from "../../protocol/messages/types/journal.ts";
 
 /** Validators for {@linkcode SchedulerOptions}. */
 export const SCHEDULER_OPTIONS: Validators<SchedulerOptions> = {
@@ -159,6 +160,7 @@ export interface SchedulerSettings {
 }
 
 const SCHEDULER = "distributed.scheduler";
+const CLIENT_TTL = `${SCHEDULER}.client-ttl`;
 const REBALANCE = "distributed.worker.memory.rebalance";
 
 /** Default port of schedulers. */
@@ -176,15 +178,18 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
   checkHttpOptions(options);
   const hasTls = asksForTls(withConfigured(options.security, config));
   const limits = linkLimits(config, options.limits);
+  const clientTtl = config.seconds(CLIENT_TTL) ?? 0;
   return {
     place: listenEndpoint({ ...options, defaultPort: DEFAULT_PORT }, defaultScheme(hasTls, config), config),
     limits,
-    clientTtl: config.seconds(`${SCHEDULER}.client-ttl`) ?? 0,
+    clientTtl,
     contactAddress: options.contactAddress ?? config.text(`${SCHEDULER}.contact-address`),
     blockedHandlers: blockedHandlers(config, `${SCHEDULER}.blocked-handlers`),
     verifiesContact: config.boolean(VERIFY_CONTACT_ADDRESS) ?? true,
     state: {
       awayPerHost: limits.linksPerHost,
+      // A client can't reconnect while its program is busy, and a restart must not cost it its tasks.
+      restoredClientTtl: config.isGiven(CLIENT_TTL) ? clientTtl : JOURNAL_WAIT_MS / 1000,
       validate: options.validate ?? config.boolean(`${SCHEDULER}.validate`) ?? false,
       allowedFailures: options.allowedFailures ?? config.wholeNumber(`${SCHEDULER}.allowed-failures`) ?? 3,
       workerSaturation: workerSaturation(config),

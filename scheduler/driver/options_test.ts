@@ -10,6 +10,7 @@ Deno.test("schedulerSettings: options override configuration, which overrides th
     validate: false,
     allowedFailures: 3,
     awayPerHost: 4096,
+    restoredClientTtl: 300,
     workerSaturation: 1.1,
     stealingInterval: 0.1,
     bandwidth: 100_000_000,

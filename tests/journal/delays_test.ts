@@ -94,3 +94,29 @@ Deno.test("The time that a restore takes does not count against the clients and 
   assertEquals(skipped, 120);
   assertEquals(await client.submit((x: number) => x + 1, scattered).result(), 21);
 });
+
+Deno.test("A restarted scheduler keeps the session of a client that needs two minutes to reach it", async () => {
+  const store = new SlowStore();
+  await using stack = new AsyncDisposableStack();
+  const first = stack.use(await startScheduler(store));
+  const later = stack.use(new AsyncDisposableStack()); // closes after the client and the worker
+  const client = stack.use(await Client.connect(first.address));
+  const future = client.submit((x: number) => x + 1, 20);
+  await client.variable<number>("commit").set(1);
+  await first[Symbol.asyncDispose]();
+  {
+    let skipped = 0;
+    const clock: Clock = {
+      ...systemClock,
+      now: () => systemClock.now() + 1000 * skipped,
+      time: () => systemClock.time() + skipped,
+    };
+    // This scheduler has another port, so the client can't reach it.
+    await using unreachable = await startScheduler(store, 0, { platform: { ...systemPlatform, clock } });
+    skipped = 120;
+    await using _other = await Client.connect(unreachable.address); // makes it check its deadlines
+  }
+  later.use(await startScheduler(store, Number(new URL(first.address).port)));
+  stack.use(await Worker.start(first.address, { nthreads: 1 }));
+  assertEquals(await future.result(), 21);
+});

@@ -20,15 +20,20 @@ const KEYS_PER_BATCH = 1000;
 
 const NONE: readonly never[] = [];
 
-/** Handles a broken client connection. A client that has no session to resume is removed. */
-export function clientAway(m: SchedulerMachine, { client }: ClientAway): Afterwards {
+/**
+ * Handles a broken client connection. A client that has no session to resume is removed.
+ *
+ * @param grace Seconds that the client has to reconnect. Default: those of its session.
+ */
+export function clientAway(m: SchedulerMachine, { client }: ClientAway, grace?: number): Afterwards {
   const cs = m.clients.get(client);
   if (cs === undefined) return;
   if (cs.session === null || cs.session.seconds <= 0) return removeClient(m, client);
   assert(cs.reconnectDeadline === null, "A client that is already disconnected disconnected again");
   cs.disconnectedAt = m.now;
-  cs.reconnectDeadline = m.now + cs.session.seconds;
-  m.emit({ event: "client-away", client, seconds: cs.session.seconds });
+  const seconds = grace ?? cs.session.seconds;
+  cs.reconnectDeadline = m.now + seconds;
+  m.emit({ event: "client-away", client, seconds });
   // Limit disconnected clients per host, so that a host can't retain more state by breaking connections than
   // by keeping them open.
   const ofHost = m.away.add(cs, cs.session.host);

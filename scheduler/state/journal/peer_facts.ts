@@ -45,13 +45,10 @@ export function clientFact(cs: ClientState | undefined): ClientFact | null {
 export function restoreClients(m: SchedulerMachine, facts: StoredFacts): void {
   for (const { id: [client], value: { proof, owner, host, seconds, handled } } of facts.of("client")) {
     const cs = new ClientState(client, m.now, { proof, owner, host, seconds, isJournaled: true });
-    cs.lastHandled =
-      cs.lastAcknowledged =
-      cs.lastComplete =
-      cs.lastDurable =
-        handled;
+    cs.lastHandled = cs.lastAcknowledged = handled;
+    cs.lastComplete = cs.lastDurable = handled;
     m.clients.set(client, cs);
-    clientAway(m, { op: "client-away", client });
+    clientAway(m, { op: "client-away", client }, m.restoredClientTtl);
   }
 }
 

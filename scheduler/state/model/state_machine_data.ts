@@ -94,6 +94,10 @@ export interface SchedulerStateOptions {
    * never.
    */
   readonly idleTimeout?: number;
+  /**
+   * Seconds that a client has to reconnect after a restart. Default: as long as after a broken connection.
+   */
+  readonly restoredClientTtl?: number;
   /** Maximum number of disconnected clients per host that may wait to reconnect. Default: 4096. */
   readonly awayPerHost?: number;
   /**
@@ -166,6 +170,8 @@ export class SchedulerMachine {
   readonly workerTtl: number;
   /** See {@linkcode SchedulerStateOptions.idleTimeout}. */
   readonly idleTimeout: number;
+  /** See {@linkcode SchedulerStateOptions.restoredClientTtl}. */
+  readonly restoredClientTtl: number | undefined;
   /** See {@linkcode SchedulerStateOptions.awayPerHost}. */
   readonly awayPerHost: number;
   /** See {@linkcode SchedulerStateOptions.followersMax}. */
@@ -307,6 +313,7 @@ export class SchedulerMachine {
     this.recentToOldTime = options.recentToOldTime ?? 30;
     this.workerTtl = options.workerTtl ?? Infinity;
     this.idleTimeout = options.idleTimeout ?? Infinity;
+    this.restoredClientTtl = options.restoredClientTtl;
     this.awayPerHost = options.awayPerHost ?? 4096;
     this.bandwidth = options.bandwidth ?? 100e6;
     this.followersMax = options.followersMax ?? 0;
