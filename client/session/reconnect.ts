@@ -34,8 +34,8 @@ const QUIET = { info() {}, warning() {} };
 const PAUSE_MS = 200;
 /**
  * Milliseconds to wait for the scheduler's reply in the first reconnect attempt. A timeout is needed because
- * even a new connection may be dead, for example behind a proxy. It doubles with each attempt, because the
- * scheduler may only be busy.
+ * even a new connection may be dead, for example behind a proxy. It doubles whenever it passes, because
+ * the scheduler may only be busy.
  */
 const ANSWER_MS = 2000;
 /**
@@ -186,7 +186,7 @@ async function reconnectWithRetries(
   const { platform: { clock, ids } } = options;
   const limited = { ...options, timeout: registration.reconnectMs };
   using search = new SchedulerSearch({ address, isPlainByDefault: false }, limited);
-  for (let answerMs = firstAnswerMs;; answerMs *= 2) {
+  for (let answerMs = firstAnswerMs;;) {
     try {
       const comm = await search.reach();
       using answer = new Deadline(
@@ -197,6 +197,7 @@ async function reconnectWithRetries(
       return await registerAgain(comm, registration, ids, answer.signal);
     } catch (error) {
       if (!mayPass(error)) throw error;
+      if (error instanceof Unanswered) answerMs *= 2;
       await clock.sleep(PAUSE_MS, search.signal);
     }
   }
