@@ -31,6 +31,8 @@ const UNREACHABLE = [CommClosed, CommAuthError, TimeoutError, SecurityError];
  * not wait for the full timeout each time.
  */
 const RETRY_DIAL: DialLimits = { timeout: 2000, tries: 1 };
+/** Milliseconds between two checks whether an unreachable holder is still expected to rejoin. */
+const ABSENT_POLL_MS = 500;
 /** Maximum number of keys in a log line. */
 const KEYS_LOGGED = 10;
 
@@ -39,7 +41,7 @@ export interface GatherHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** The state machine, which tracks the keys that each worker was told to free. */
-  readonly state: Pick<SchedulerState, "freesOf" | "willFree">;
+  readonly state: Pick<SchedulerState, "freesOf" | "willFree" | "isAbsent">;
   /** Returns the addresses of the workers that hold each key now; an empty list for an unknown key. */
   holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
   /** Called when a worker is missing keys that it should hold. */
@@ -101,12 +103,19 @@ export class Gatherer {
       },
     }, signal);
     if (missing.length === 0) return { status: "OK", data: Object.fromEntries(data) };
+    // A holder that died with the last scheduler stays listed for longer than a client repeats its request.
+    while (this.#hasAbsentHolder(missing)) await this.#platform.clock.sleep(ABSENT_POLL_MS, signal);
     const shown = missing.slice(0, KEYS_LOGGED).join(", ") + (missing.length > KEYS_LOGGED ? ", …" : "");
     // If a worker was unreachable, log only at debug level: `#ask` has logged the cause, and clients keep
     // retrying.
     if (wasReached) this.#log.write("clients", `Couldn't gather keys: ${shown}`);
     else logger.debug(`Couldn't gather keys: ${shown}`);
     return { status: "error", keys: missing };
+  }
+
+  #hasAbsentHolder(keys: readonly Key[]): boolean {
+    const { state } = this.#host;
+    return this.#host.holders(keys).values().some((holders) => holders.some((one) => state.isAbsent(one)));
   }
 
   async #ask(

@@ -43,7 +43,11 @@ function make(script: Readonly<Record<string, Answer[]>>, holders: readonly Addr
   };
   const orders = { count: 0 };
   const gatherer = new Gatherer({
-    state: { freesOf: () => orders.count, willFree: (_worker, _key, frees) => orders.count > frees },
+    state: {
+      isAbsent: () => false,
+      freesOf: () => orders.count,
+      willFree: (_worker, _key, frees) => orders.count > frees,
+    },
     onUnreachable: (worker, keys, reason) => void unreachable.push([worker, keys, reason]),
     pool,
     holders: (keys) => new Map(keys.map((key) => [key, holders])),

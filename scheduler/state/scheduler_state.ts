@@ -267,6 +267,11 @@ export class SchedulerState {
     return this.#machine.workers.has(address);
   }
 
+  /** Whether the journal lists a worker with this address that has not rejoined since the restart. */
+  isAbsent(address: Address): boolean {
+    return (this.#machine.workers.get(address)?.backlog ?? null) !== null;
+  }
+
   /** Whether a worker's name is a number. Python distinguishes the name 7 from "7". */
   isNumbered(address: Address): boolean {
     return this.#machine.workers.get(address)?.info.isNumbered === true;

@@ -364,9 +364,9 @@ function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reaso
     }
   }
   if (missing.length === 0) return;
-  // If the holder's heartbeat is overdue, the holder is probably busy or dead, so don't record a network
-  // fault. The fetching worker will report the failure again later.
-  if (holder !== undefined && isLate(m, holder, m.now)) return;
+  // If the holder's heartbeat is overdue, or it has not rejoined after a restart, the holder is probably busy
+  // or dead, so don't record a network fault. The fetching worker will report the failure again later.
+  if (holder !== undefined && (holder.backlog !== null || isLate(m, holder, m.now))) return;
   const isHolder = holder !== undefined && missing.some((key) => m.tasks.get(key)?.whoHas.has(holder));
   if (isHolder && holder !== ws && m.reach.add(ws, holder, reason, m.now)) {
     m.emit({ event: "worker-unreachable", worker: holder.address, reason });
