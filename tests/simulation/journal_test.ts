@@ -7,7 +7,9 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { ScriptedRestarts } from "../support/simulation/scripted_restarts.ts";
 import { runSimulation } from "../support/simulation/simulation.ts";
-import { PYTHON_FUNCTION, versionArguments } from "../support/simulation/workload.ts";
+import { PYTHON_FUNCTION, unpackValue, versionArguments } from "../support/simulation/workload.ts";
+import type { KeyState } from "../../client/state/key_state.ts";
+import { REJOIN_SECONDS } from "../../scheduler/state/journal/absent_workers.ts";
 
 const NAME = "shared" as Key;
 
@@ -98,4 +100,64 @@ Deno.test("Client submits a task during an outage, although it has just asked fo
   await waits.during(scheduler.restart());
   await waits.until(() => state.ended);
   assertEquals(state.status, "finished");
+});
+
+/** Computes a result on a worker, kills it with the scheduler, and restarts the scheduler. */
+async function loseHolder(cluster: ScriptedRestarts): Promise<{ session: Session; result: KeyState }> {
+  const { scheduler, waits } = cluster;
+  const holder = await cluster.addWorker("10.0.0.1");
+  const session = await waits.during(cluster.open());
+  const { key } = cluster.catalogue.makePrivate("input", 2000); // too large to come with its report
+  const result = session.submit(PYTHON_FUNCTION, [key, versionArguments(0), []], { workers: ["10.0.0.1"] });
+  await waits.until(() => result.ended);
+  await waits.pass(2);
+  scheduler.crash(false);
+  holder.crash(false);
+  await waits.during(scheduler.restart());
+  return { session, result };
+}
+
+Deno.test("Scheduler lets a task wait for an input whose worker has died with the last scheduler", async () => {
+  using cluster = await ScriptedRestarts.start();
+  const { scheduler, catalogue, waits } = cluster;
+  const { session, result } = await loseHolder(cluster);
+  await cluster.addWorker("10.0.0.2");
+  const row = [catalogue.makePrivate("task").key, versionArguments(0), [[result.key, 0]]] as const;
+  const state = session.submit(PYTHON_FUNCTION, row, { workers: ["10.0.0.2"] });
+  // The failed fetch must be reported so soon after a restart that no heartbeat is overdue.
+  for (let i = 0; i < 20; i++) {
+    await waits.pass(0.7);
+    scheduler.crash(false);
+    await waits.during(scheduler.restart());
+  }
+  await cluster.addWorker("10.0.0.1");
+  await waits.until(() => state.ended);
+  assertEquals(state.status, "finished");
+});
+
+Deno.test("Client waits for a result whose worker has died with the last scheduler", async () => {
+  using cluster = await ScriptedRestarts.start();
+  const { session, result } = await loseHolder(cluster);
+  const fetched = session.fetch([result], undefined);
+  await cluster.waits.pass(0);
+  await cluster.waits.pass(REJOIN_SECONDS - 3);
+  await cluster.addWorker("10.0.0.1");
+  const [value] = await cluster.waits.during(fetched);
+  assertEquals(unpackValue(value), cluster.catalogue.expectedOf(result.key, 0));
+});
+
+Deno.test("Client notices a dead machine as soon after several broken reconnects as after none", async () => {
+  using cluster = await ScriptedRestarts.start();
+  const { scheduler, waits } = cluster;
+  const session = await waits.during(cluster.open());
+  scheduler.crash(false);
+  for (const isMachineGone of [false, false, false, false, true]) {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    cluster.before("register-client", () => resolve(scheduler.crash(isMachineGone)));
+    await waits.during(scheduler.restart());
+    await waits.during(promise);
+  }
+  await waits.during(scheduler.restart());
+  await waits.pass(5);
+  assertEquals(session.status, "running");
 });

@@ -76,6 +76,8 @@ export class Program {
   #side: SideTasks | undefined;
   /** Keys that it ever asked for, or named to the scheduler. */
   readonly #named: Set<Key> = new Set();
+  /** Keys that it submitted again before the scheduler had reported them as cancelled. */
+  readonly #resubmitted: Set<Key> = new Set();
   /** Whether it ever took something that may not be there any more. */
   #hasDoubts = false;
   #isClosed = false;
@@ -407,7 +409,10 @@ export class Program {
       } catch (error) {
         // How the task ended is checked where it is reported.
         if (error instanceof TaskError || error instanceof CancelledError) return;
-        const mayFail = !wasPeaceful || this.#setting.profile.aloof > 0;
+        const { aloof, gatherFailures, linkFaults } = this.#setting.profile;
+        // A restart alone must not fail a fetch, even if workers are lost with the scheduler.
+        const hasFaults = this.#side === undefined || gatherFailures + linkFaults > 0;
+        const mayFail = (!wasPeaceful && hasFaults) || aloof > 0;
         if (error instanceof CommClosed && mayFail) return; // given up after many tries
         throw error;
       }
@@ -535,7 +540,9 @@ export class Program {
   /** Checks that all that was cancelled ended so. */
   checkCancelled(): void {
     for (const handle of this.handles) {
-      const { definition: { key }, state, isCancelled } = handle;
+      const { definition: { key, closure }, state, isCancelled } = handle;
+      // If the report of a cancellation is lost with its connection, the old Future follows the new task.
+      if (this.#side !== undefined && !closure.isDisjointFrom(this.#resubmitted)) continue;
       const isRight = !isCancelled || state.status === "cancelled" || this.#mayBeCancelled(handle);
       check(isRight, () => `${this.role.name}: "${key}" was cancelled, and is ${state.status}`);
     }
@@ -611,6 +618,11 @@ export class Program {
 
   #want(definition: Definition, annotations: GraphAnnotations, given: readonly Handle[]): Handle {
     const { key, dependencies } = definition;
+    if (
+      this.handles.some((one) => one.state.key === key && one.isCancelled && one.state.status !== "cancelled")
+    ) {
+      this.#resubmitted.add(key);
+    }
     const references = dependencies.map((one, i) => [one.key, i] as const);
     // Its Python worker tells the scheduler which tasks of a client of Python's are not Python's.
     const isPickled = this.isOfPython || definition.runtime === "python";

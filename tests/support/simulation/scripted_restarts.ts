@@ -99,8 +99,8 @@ export class ScriptedRestarts implements Disposable {
   }
 
   /** Starts a worker, and waits until it is in the journal. */
-  async addWorker(): Promise<WorkerMember> {
-    const place = { host: "10.0.0.1", port: 1000, name: "worker", runtime: "deno" } as const;
+  async addWorker(host = "10.0.0.1"): Promise<WorkerMember> {
+    const place = { host, port: 1000, name: host, runtime: "deno" } as const;
     const worker = new WorkerMember(this.#setting, { ...place, nthreads: 1, slowness: 1, onGone: () => {} });
     await this.waits.pass(0); // lets the worker schedule its first event
     await this.waits.pass(2);

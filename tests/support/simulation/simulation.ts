@@ -275,7 +275,7 @@ export class Simulation {
     await this.#passMail();
     // What is being fetched is forgotten when the fetch ends, and a holder may not answer for a while.
     await this.#waits.until(() =>
-      this.#workers.values().every(({ state }) => state.transferIncomingCount === 0)
+      this.#workers.values().every((worker) => !worker.isRunning || worker.state.transferIncomingCount === 0)
     );
     await this.#waits.untilCalm(() => {
       checkNothingIsLeft(this.#cluster());
@@ -361,10 +361,12 @@ export class Simulation {
     journal.isOver = random.chance(0.05);
     if (journal.isOver) return await this.#endByCrash(random.chance(0.3));
     await this.#closePrograms();
-    for (const worker of this.#workers.values()) worker.leave(false);
+    await this.#waits.until(() => {
+      for (const worker of this.#workers.values()) worker.leave(false); // one may still be starting
+      return this.#workers.size === 0;
+    });
     const { clients, workers } = this.#scheduler.machine;
-    const isEmpty = () => clients.values().every(({ isHolder }) => isHolder) && workers.size === 0;
-    await this.#waits.until(() => isEmpty() && this.#workers.size === 0);
+    await this.#waits.until(() => clients.values().every(({ isHolder }) => isHolder) && workers.size === 0);
     await this.#waits.during(this.#scheduler.close());
     this.#scheduler.role.checkEnded();
     journal.checkOnly(LASTING_FACTS);

@@ -250,9 +250,10 @@ export class Catalogue {
     return chain;
   }
 
-  /** Returns a task without inputs that succeeds, and that only its maker submits. */
-  makePrivate(prefix: string): Definition {
-    const definition: Definition = { ...this.#add(prefix, []), runtime: "deno", kind: "ok" };
+  /** Returns a task without inputs that succeeds, and that only its maker submits. Default size: random. */
+  makePrivate(prefix: string, nbytes?: number): Definition {
+    const made = this.#add(prefix, []);
+    const definition: Definition = { ...made, runtime: "deno", kind: "ok", nbytes: nbytes ?? made.nbytes };
     this.#definitions.delete(definition.key);
     this.#private.set(definition.key, definition);
     return definition;
