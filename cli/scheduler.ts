@@ -4,7 +4,9 @@
  * @module
  */
 
+import { parseAddress } from "../comm/core/address.ts";
 import { checkOptions } from "../internal/options/options.ts";
+import { getLogger } from "../runtime/config/logging.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/driver/options.ts";
 import { SchedulerShell } from "../scheduler/scheduler_server.ts";
 import { hasAuthority, seedTls } from "../security/live/tls_warm_up.ts";
@@ -115,6 +117,12 @@ export async function startScheduler(
   };
   checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
   const scheduler = await withPidFile(flags, () => SchedulerShell.start(options));
+  if (journal !== undefined && options.port === 0 && contactAddress === undefined) {
+    getLogger("distributed.scheduler").warning(
+      "Clients and workers wait only at this address, and --port 0 picks another at each start. " +
+        `To continue their jobs, restart the scheduler with --port ${parseAddress(scheduler.address).port}`,
+    );
+  }
   // Warm up the TLS library, so that the first handshake is fast. Nothing needs to wait for the warm-up.
   if (hasAuthority(security, config)) void seedTls();
   return scheduler;

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { resolve } from "node:path";
 import { advertisedAddress, parseAddress } from "../comm/core/address.ts";
 import type { Listener } from "../comm/core/comm.ts";
 import { dashboardLinks } from "../comm/core/dashboard_link.ts";
@@ -322,6 +323,8 @@ export class SchedulerShell {
 
   /** Restores the state of a journal, and makes the first commit, which shows that it can be written. */
   async #restore({ writer, facts }: OpenedJournal): Promise<void> {
+    const how = facts.length === 0 ? "Starting empty, with the new" : "Continuing from the";
+    logger.info(`${how} journal ${resolve(writer.name)}`);
     try {
       this.#driver.openJournal(this.id, facts);
     } catch (cause) {
@@ -450,7 +453,9 @@ export class SchedulerShell {
     if (!this.#plugins.isEmpty) await this.#plugins.close();
     this.#ticks?.[Symbol.dispose]();
     this.#exporting.dispose();
-    if (this.#listener !== undefined) logger.info("Scheduler closing");
+    if (this.#listener !== undefined) {
+      logger.info(`Scheduler closing${isRestart ? ". Clients and workers wait for a restart" : ""}`);
+    }
     await Promise.all([this.#listener?.close(), this.#http?.close()]);
     using deadline = new Deadline(
       { timeout: CLOSE_TIMEOUT_MS },

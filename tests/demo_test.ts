@@ -72,7 +72,7 @@ Deno.test("demo exits with code 0 after a restart of the scheduler, and shows wo
   }
   const [, done, all] = /^Killing the scheduler with SIGKILL after (\d+) of (\d+) tasks/m.exec(stdout) ?? [];
   assert(0 < Number(done) && Number(done) < Number(all), stdout);
-  assertMatch(stdout, /^ {2}new scheduler: Restored \d+ tasks from the journal.* 1 clients and 2 workers/m);
+  assertMatch(stdout, /^ {2}new scheduler: Restored \d+ tasks from the journal.* 1 client and 2 workers/m);
   const total = mergeStatistics(await Promise.all((await textFiles(sources)).map(countWords)));
   assertStringIncludes(stdout, `\n${total.words.toLocaleString("en")} words, `);
   // How the workers share the bands depends on the machine: one may draw all before the other's thread runs.

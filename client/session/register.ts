@@ -135,7 +135,7 @@ export async function register(
     const [start, ...rest] = await call(comm, SCHEDULER_OPERATIONS["register-client"], request, signal);
     const { error, warning } = start;
     if (ticket !== undefined && start.id !== ticket.scheduler) {
-      throw refused("it was restarted, and has lost this client's tasks");
+      throw refused("it was restarted, and has lost this client's tasks: it has no journal of them");
     }
     if (error !== undefined && error !== "") throw refused(error);
     // Ignore the warning of Dask's scheduler. It is about mismatched Python packages, and this client has

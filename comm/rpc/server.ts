@@ -28,7 +28,7 @@ import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "../core/limits/limits.
 import type { Comm, Listener } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
 import { isPython } from "../core/handshake.ts";
-import { messageOf } from "../../internal/errors.ts";
+import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { PeerSlots } from "./fairness/concurrency_limit.ts";
 import { accountOf, charged, turnOf } from "./fairness/cpu_accounting.ts";
 import { Quotas } from "./fairness/quotas.ts";
@@ -385,8 +385,11 @@ export class Server implements AsyncDisposable {
   async #failed(asked: ParsedRequest, comm: Comm, error: unknown): Promise<unknown> {
     if (error instanceof CommClosed && comm.closed) throw error;
     // Timeouts and cancellations are not logged. The caller chose the timeout, and a cancellation only means
-    // that the caller disconnected.
-    if (!(error instanceof Error) || (error.name !== "TimeoutError" && error.name !== "CancelledError")) {
+    // that the caller disconnected. Nor are the requests that a scheduler cuts off as it closes.
+    const isExpected = error instanceof Error &&
+      (error.name === "TimeoutError" || error.name === "CancelledError" ||
+        (error instanceof DistributedError && error.code === "SCHEDULER_CLOSING"));
+    if (!isExpected) {
       this.#peers.about(
         comm.peerAddress,
         `${this.#name} failed to handle "${String(asked.op)}" of ${comm.peerAddress}: ${messageOf(error)}`,

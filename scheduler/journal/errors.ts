@@ -30,7 +30,8 @@ export function journalInconsistent(name: string, cause: unknown): DistributedEr
 export function journalInUse(name: string): DistributedError {
   return new DistributedError(
     "JOURNAL_IN_USE",
-    `The journal ${name} is in use by another scheduler. Stop that scheduler, or choose another path`,
+    `The journal ${name} is in use by another scheduler. Stop that scheduler, or choose another path. ` +
+      `Don't delete the lock file: the lock ends with that scheduler's process`,
   );
 }
 

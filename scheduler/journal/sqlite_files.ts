@@ -134,7 +134,9 @@ function checkHeader(name: string, file: string): void {
 function explain(name: string, action: "open" | "read", cause: unknown): DistributedError {
   if (cause instanceof DistributedError) return cause;
   const fault = runtime.faultOf(cause);
-  const why = fault === "absent"
+  const why = fault === "absent" && name.startsWith("~")
+    ? "only a shell replaces ~ by the home folder, and not after = or in quotes. Give the full path"
+    : fault === "absent"
     ? `the folder ${dirname(name)} does not exist. Create it, or choose another path`
     : fault === "denied"
     ? `${messageOf(cause)}. Check the owner and the mode of the file and its folder`

@@ -118,6 +118,7 @@ Deno.test("openJournalFile explains a wrong path, and leaves other files unchang
   const { folder, path } = place;
   await fails(() => update(join(folder, "no", "j")), "JOURNAL_FILE", "does not exist");
   await fails(() => update(folder), "JOURNAL_FILE", "is a folder");
+  await fails(() => update("~/j"), "JOURNAL_FILE", "only a shell replaces ~");
   await fails(() => readJournalFile(path), "JOURNAL_FILE", "does not exist");
   execute(path, "CREATE TABLE mine (a)");
   for (const bytes of [Deno.readFileSync(path), new TextEncoder().encode("a,b\n"), row("", 9000).value]) {

@@ -48,7 +48,7 @@ import { answerWaits, waitDeadline } from "./handlers/wait_for_workers.ts";
 import { handleWorker, isLate } from "./handlers/worker_stimuli.ts";
 import { factsOf, type WorkerDescription, type WorkerState } from "./model/worker_state.ts";
 import { JournalHandler } from "./journal/journal_stimuli.ts";
-import { absentWorkers, removeAbsent } from "./journal/absent_workers.ts";
+import { absentWorkers, REJOIN_SECONDS, removeAbsent } from "./journal/absent_workers.ts";
 
 /** Returns the internal state of a {@linkcode SchedulerState}, for tests and invariant checks. */
 export let machineOf: (state: SchedulerState) => SchedulerMachine;
@@ -87,7 +87,10 @@ export class SchedulerState {
     for (const cs of expiredClients(m, now)) this.#settle(expireClient(m, cs, now));
     if (now >= m.rejoinDeadline) {
       m.rejoinDeadline = Infinity;
-      for (const ws of absentWorkers(m)) this.#settle(removeAbsent(m, ws, now));
+      for (const ws of absentWorkers(m)) {
+        m.emit({ event: "worker-absent", worker: ws.address, seconds: REJOIN_SECONDS });
+        this.#settle(removeAbsent(m, ws, now));
+      }
     }
     if (now >= m.pauses.deadline) this.#settle(startDueRetries(m, now));
     if (now >= m.limiters.deadline) this.#settle(m.begin(`limit-${now}`, now));

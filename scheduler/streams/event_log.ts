@@ -90,8 +90,12 @@ export function logEvent(event: SchedulerEvent): void {
       );
     case "journal-restored":
       return logger.info(
-        `Restored ${event.tasks} tasks from the journal. ` +
-          `Waiting for ${event.clients} clients and ${event.workers} workers to reconnect`,
+        `Restored ${counted(event.tasks, "task")} from the journal${awaited(event.clients, event.workers)}`,
+      );
+    case "worker-absent":
+      return logger.warning(
+        `Worker ${event.worker} did not rejoin within ${event.seconds} s, and counts as dead. If it is ` +
+          `still running, check that the scheduler has the same address as before its restart`,
       );
     case "journal-status":
       return event.failure === undefined
@@ -102,6 +106,15 @@ export function logEvent(event: SchedulerEvent): void {
     default:
       return unreachable(event);
   }
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+function awaited(clients: number, workers: number): string {
+  if (clients + workers === 0) return "";
+  return `. Waiting for ${counted(clients, "client")} and ${counted(workers, "worker")} to reconnect`;
 }
 
 function progress(unsafe: number): string {

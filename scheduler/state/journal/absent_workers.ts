@@ -50,7 +50,8 @@ export function rejoinWorker(m: SchedulerMachine, { ask, worker }: AddWorker, ga
   if (ws === undefined || ws.backlog === null || !isSame) {
     return m.answer(ask, {
       op: "add-worker",
-      refusal: "the scheduler does not expect this worker to rejoin",
+      refusal: "the scheduler does not expect this worker to rejoin: it has removed the worker, or was " +
+        "started without its earlier journal",
     });
   }
   gate.add(ws, ws.backlog);

@@ -192,6 +192,8 @@ export type SchedulerEvent =
     readonly clients: number;
     readonly workers: number;
   }
+  /** A worker that the journal lists has not rejoined within `seconds` of the restart, and is removed. */
+  | { readonly event: "worker-absent"; readonly worker: Address; readonly seconds: number }
   /** Commits have begun to fail with this cause or, if there is none, succeed again. */
   | { readonly event: "journal-status"; readonly failure: string | undefined }
   /** No task was waiting or running for `seconds`, so the scheduler shuts down. */
