@@ -52,6 +52,9 @@ Deno.test("openJournal lets only the listed worker rejoin, and only in time", ()
   f.pass(REJOIN_SECONDS);
   assertEquals(f.orders(B).sort(), ["compute-task x", "compute-task y"]);
   assertEquals(f.task("y")?.suspicious, 0);
+  assertEquals(f.events.filter(({ event }) => event === "worker-absent"), [
+    { event: "worker-absent", worker: A, seconds: REJOIN_SECONDS },
+  ]);
   assertMatch(f.addWorker(A, { isRejoining: true }) ?? "", /does not expect/);
 });
 

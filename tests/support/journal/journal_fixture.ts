@@ -19,7 +19,7 @@ import type {
 import { standardState } from "../../../scheduler/driver/create_state_machine.ts";
 import { decodeRows, encodeChange } from "../../../scheduler/journal/rows.ts";
 import type { JournalRow, RowChange } from "../../../scheduler/journal/store.ts";
-import type { Answer } from "../../../scheduler/state/model/effects.ts";
+import type { Answer, SchedulerEvent } from "../../../scheduler/state/model/effects.ts";
 import type { Fact } from "../../../scheduler/state/model/journal_facts.ts";
 import type { ClientMessage, SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
 import type { TaskState } from "../../../scheduler/state/model/task_state.ts";
@@ -36,6 +36,8 @@ export class JournalFixture {
   now = 1000;
   /** The answers, by the ids of their stimuli. */
   readonly answers: Map<number, Answer> = new Map();
+  /** The events of all schedulers so far. */
+  readonly events: SchedulerEvent[] = [];
   readonly #rows = new Map<string, JournalRow>();
   /** The changes of the commit in progress, and of failed commits before it. */
   #unwritten: RowChange[] = [];
@@ -64,8 +66,9 @@ export class JournalFixture {
 
   /** Handles a stimulus, and records its effects. */
   handle(stimulus: SchedulerStimulus): void {
-    const { answers, toWorker, toClient, commit } = this.state.handle([stimulus], this.now);
+    const { answers, events, toWorker, toClient, commit } = this.state.handle([stimulus], this.now);
     this.state.validateState();
+    this.events.push(...events);
     for (const [ask, answer] of answers) this.answers.set(ask, answer);
     for (const [to, messages] of [...toWorker, ...toClient]) {
       for (const message of messages) this.#sent.push([to, message]);
