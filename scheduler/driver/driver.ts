@@ -159,9 +159,14 @@ export class Driver {
     await this.askLater<"wait-until-freed">({ op: "wait-until-freed", worker, keys }, signal);
   }
 
-  /** Sends a request to an extension. Errors have the class names that Dask's scheduler uses. */
-  async request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown> {
-    const { reply, error } = await this.askLater<"request">({ op: "request", request }, signal);
+  /**
+   * Sends a request to an extension. Errors have the class names that Dask's scheduler uses.
+   *
+   * @param owner Identity in the sender's certificate, which decides whose request slots it may use.
+   */
+  async request(request: ExtensionRequest, signal: AbortSignal, owner?: string): Promise<unknown> {
+    const stimulus = { op: "request", request, ...owner !== undefined && { owner } } as const;
+    const { reply, error } = await this.askLater<"request">(stimulus, signal);
     if (error !== undefined) throw Object.assign(new Error(error.message), { name: error.name });
     return reply;
   }

@@ -257,8 +257,10 @@ async function dropIfClosing(
 
 /** Passes requests on to the extensions, which are part of the state machine. */
 function forwarded(host: OperationHost): Handlers<Named<typeof COORDINATION>> {
-  const forward = (request: CoordinationRequest, _comm: Comm, signal: AbortSignal) =>
-    host.state.hasJournal ? requestDurably(host, request, signal) : host.driver.request(request, signal);
+  const forward = (request: CoordinationRequest, comm: Comm, signal: AbortSignal) =>
+    host.state.hasJournal
+      ? requestDurably(host, request, comm, signal)
+      : host.driver.request(request, signal);
   const handlers = Object.keys(COORDINATION).map((op) => [op, forward]);
   return Object.fromEntries(handlers) as Handlers<Named<typeof COORDINATION>>;
 }
@@ -267,9 +269,10 @@ function forwarded(host: OperationHost): Handlers<Named<typeof COORDINATION>> {
 async function requestDurably(
   { driver }: OperationHost,
   request: CoordinationRequest,
+  comm: Comm,
   signal: AbortSignal,
 ): Promise<unknown> {
-  const reply = await driver.request(request, signal);
+  const reply = await driver.request(request, signal, comm.tls?.peer.identity);
   const treatment = SHARED_REQUESTS.get(request.op);
   const refusal = treatment === undefined ? undefined : await driver.committed(signal);
   if (refusal === undefined || treatment?.needsJournal !== true) return reply;
@@ -316,7 +319,11 @@ function checkRuns(host: OperationHost, comm: Comm, op: string, key: Key): void 
 
 /** Throws unless the peer of `comm` may act on behalf of the worker at `address`. */
 function speaksFor(host: OperationHost, comm: Comm, op: string, address: Address): void {
-  checkSpeaksFor(comm, op, address, host.peers.workers.get(address)?.comm, host.countRefusal);
+  const { state, peers } = host;
+  const owner = state.isAbsent(address)
+    ? { identity: state.ownerOf(address) }
+    : peers.workers.get(address)?.comm.tls?.peer;
+  checkSpeaksFor(comm, op, address, owner, host.countRefusal);
 }
 
 /**

@@ -275,6 +275,11 @@ export class SchedulerState {
     return (this.#machine.workers.get(address)?.backlog ?? null) !== null;
   }
 
+  /** Returns the identity in the certificate with which a worker registered; null if there is none. */
+  ownerOf(address: Address): string | null {
+    return this.#machine.workers.get(address)?.info.owner ?? null;
+  }
+
   /** Whether a worker's name is a number. Python distinguishes the name 7 from "7". */
   isNumbered(address: Address): boolean {
     return this.#machine.workers.get(address)?.info.isNumbered === true;

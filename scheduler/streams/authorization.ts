@@ -53,21 +53,24 @@ export function contactRefusal(
  * certificate while it runs, and workers that share a certificate may act for each other.
  *
  * @param address Address of the worker that the request names.
- * @param registered The connection on which that worker registered; undefined if it is unknown.
+ * @param owner The certificate with which that worker registered; undefined if it is unknown. A journal has
+ * only its identity.
  * @throws {Error} A `PermissionError`, if the names differ.
  */
 export function checkSpeaksFor(
   comm: Comm,
   op: string,
   address: string,
-  registered: Comm | undefined,
+  owner: { readonly identity: string | null; readonly name?: string } | undefined,
   count: () => void,
 ): void {
-  const [caller, owner] = [comm.tls?.peer, registered?.tls?.peer];
+  const caller = comm.tls?.peer;
   if (caller?.grant?.role !== "worker" || owner === undefined) return;
   if (caller.identity === owner.identity) return;
   const reason = `the certificate "${caller.name}" may not act for the worker "${address}", ` +
-    `which registered with the certificate "${owner.name}"` +
+    `which registered with ${
+      owner.name === undefined ? "another certificate" : `the certificate "${owner.name}"`
+    }` +
     (caller.name === owner.name ? " with another subject or other alternative names" : "");
   throw refusal(comm, op, reason, count);
 }

@@ -323,7 +323,10 @@ export class Streams {
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const { verifiesContact, state, links, platform } = this.#host;
-    if (!verifiesContact || address.startsWith("inproc:") || state.hasWorker(address)) return undefined;
+    if (!verifiesContact || address.startsWith("inproc:")) return undefined;
+    // At a known address, a worker is refused or rejoins, unless it is new and replaces an absent one.
+    const replaces = registration.rejoin !== true && state.isAbsent(address);
+    if (state.hasWorker(address) && !replaces) return undefined;
     return await contactFailure(address, registration, comm.tls?.peer, links, platform, link, signal);
   }
 

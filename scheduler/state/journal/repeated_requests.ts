@@ -54,16 +54,23 @@ export class RepeatedRequests {
   }
 
   /** Returns whether an extension must handle a request. If not, the request has been answered. */
-  admit({ ask, request }: Request): boolean {
+  admit({ ask, request, owner }: Request): boolean {
     const m = this.#m;
     const treatment = SHARED_REQUESTS.get(request.op);
     if (treatment === undefined) return true;
     const id = "request_id" in request ? request.request_id : undefined;
     if (id !== undefined) {
       const [client, index, number] = id;
-      if (m.clients.get(client)?.session?.isJournaled !== true) {
+      const session = m.clients.get(client)?.session;
+      if (session?.isJournaled !== true) {
         // The client's slots are gone, so this request may have been handled before.
         return this.#refuse(ask, `Client ${client} has disconnected from the scheduler: create a new client`);
+      }
+      if (session.owner !== (owner ?? null)) {
+        return this.#refuse(
+          ask,
+          `Client ${client} has connected with another certificate: create a new client`,
+        );
       }
       const before = this.#slotsOf(client).get(index);
       if (before !== undefined && number < before.number) return this.#refuse(ask, "The request is outdated");

@@ -254,6 +254,8 @@ export interface Request {
   readonly ask: number;
   /** A peer's request, parsed by `protocol/messages/`, or a request from the scheduler's own I/O layer. */
   readonly request: ExtensionRequest;
+  /** Identity in the certificate of the peer that sent a request with a `request_id`; absent without TLS. */
+  readonly owner?: string | undefined;
 }
 
 /**

@@ -1,0 +1,70 @@
+/** What a peer with another certificate may not do to the sessions and workers in a journal. */
+
+import { assertEquals, assertRejects } from "@std/assert";
+import { commOptions } from "../../comm/core/options_from_config.ts";
+import { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { Client, RpcError, Scheduler, Worker } from "../../mod.ts";
+import { untyped } from "../../protocol/messages/types/operation_table.ts";
+import { LogWatch } from "../support/logs.ts";
+import { RuledPki } from "../support/pki/rules.ts";
+
+/** Starts a scheduler with a journal under authorization rules. `stack` owns everything. */
+async function ruledCluster(stack: AsyncDisposableStack) {
+  stack.use(new LogWatch());
+  const pki = await RuledPki.make();
+  const folder = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
+  const options = { host: "127.0.0.1", security: await pki.security("schedulers"), validate: true };
+  const start = async (port: number, name = "journal") =>
+    stack.use(await Scheduler.start({ ...options, port, journal: `${folder}/${name}` }));
+  const poolOf = async (unit: string) =>
+    stack.use(new ConnectionPool(await commOptions(await pki.lenient(unit, "another"), "client")));
+  return { pki, start, poolOf, scheduler: await start(0) };
+}
+
+function portOf(address: string): number {
+  return Number(new URL(address).port);
+}
+
+Deno.test("A peer with another certificate can neither read nor block a client's request slots", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { pki, scheduler: { address }, poolOf } = await ruledCluster(stack);
+  const client = stack.use(await Client.connect(address, { security: await pki.security("users") }));
+  const variable = client.variable<number>("v");
+  await variable.set(1);
+  const other = await poolOf("users");
+  for (const number of [1, 1000]) {
+    const request = { name: "e", request_id: [client.id, 0, number] };
+    await assertRejects(() => other.call(address, untyped("event_is_set"), request), RpcError, "certificate");
+  }
+  assertEquals(await variable.get(), 1);
+});
+
+Deno.test("A worker can neither remove an absent worker, nor claim its address unchecked", async (t) => {
+  await using stack = new AsyncDisposableStack();
+  const { pki, scheduler: first, start, poolOf } = await ruledCluster(stack);
+  const options = { nthreads: 1, security: await pki.security("workers") };
+  const absent = stack.use(await Worker.start(first.address, options));
+  await first.close();
+  await absent.close();
+  const { address } = await start(portOf(first.address));
+
+  await t.step("its address", async () => {
+    // A worker of another cluster now listens at the address.
+    const elsewhere = await start(0, "other");
+    stack.use(await Worker.start(elsewhere.address, { ...options, port: portOf(absent.address) }));
+    const security = await pki.security("workers", "another");
+    const claim = {
+      nthreads: 1,
+      security,
+      listenAddress: "tls://127.0.0.1:0",
+      contactAddress: absent.address,
+    };
+    const register = async () => stack.use(await Worker.start(address, claim));
+    await assertRejects(register, Error, "another worker answers there");
+  });
+  await t.step("its registration", async () => {
+    const other = await poolOf("workers");
+    const unregister = () => other.call(address, untyped("unregister"), { address: absent.address });
+    await assertRejects(unregister, RpcError, "may not act for the worker");
+  });
+});
