@@ -16,7 +16,7 @@ import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { ByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
-import { checkOwner, ownerOf, shown, wait } from "./request_helpers.ts";
+import { checkOwner, leftOwnerOf, ownerOf, shown, wait } from "./request_helpers.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
 import { assert } from "../../../internal/assert.ts";
 
@@ -224,7 +224,10 @@ export class Semaphores implements Extension {
     for (const { id: [name, id] } of facts.of("lease")) {
       const semaphore = this.#byName.get(name);
       assert(semaphore !== undefined, () => `Lease ${id} belongs to no semaphore`);
-      this.#renew(m, semaphore, id);
+      // The holder of a lease with a term may still rely on it. Without a term, nothing else would end it.
+      const isAbandoned = semaphore.leaseSeconds === null && leftOwnerOf(m, id) !== undefined;
+      if (isAbandoned) m.journal?.record("lease", [name, id], null);
+      else this.#renew(m, semaphore, id);
     }
   }
 

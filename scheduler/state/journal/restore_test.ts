@@ -131,6 +131,18 @@ Deno.test("openJournal keeps locks for their holders, until these have been away
   assertEquals([lease(), lock()], [true, true]);
 });
 
+Deno.test("openJournal ends a lease without a timeout if its client can't return", () => {
+  const f = new JournalFixture();
+  f.addClient(BOB, false);
+  f.ask("semaphore_register", { name: "s", max_leases: 3, lease_timeout: 0 });
+  for (const lease_id of [`${ALICE}/1`, `${BOB}/1`, "of Python"]) {
+    f.ask("semaphore_acquire", { name: "s", lease_id });
+  }
+  commitAndRestart(f);
+  assertEquals(f.answer("semaphore_value", { name: "s" }), 2);
+  assertEquals(f.facts.filter(({ kind }) => kind === "lease").length, 2);
+});
+
 Deno.test("openJournal returns an unacknowledged item to its place when its client does not return", () => {
   const f = new JournalFixture();
   f.ask("queue_create", { name: "q" });
