@@ -11,40 +11,47 @@ import type { Effects } from "../model/effects.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
+/** A point in the sequence of commits. */
+interface Progress {
+  /** Number of a commit that has ended, with or without success. */
+  ended: number;
+  /** Number of a commit that has succeeded. */
+  succeeded: number;
+}
+
 interface Held {
   readonly ws: WorkerState;
   readonly commands: readonly SchedulerCommand[];
-  /** Number of the commit that must succeed first. */
-  readonly commit: number;
+  readonly until: Readonly<Progress>;
 }
 
 /** The messages that wait. */
 export class CommandGate {
   readonly #held = new Fifo<Held>();
-  /** Number of the commit that new messages wait for. */
-  #awaited = 0;
-  /** Number of the last commit that succeeded. */
-  #committed = 0;
+  /** What new messages wait for. */
+  readonly #awaited: Progress = { ended: 0, succeeded: 0 };
+  readonly #reached: Progress = { ended: 0, succeeded: 0 };
 
-  /** Makes all messages from now on wait for the commit with this number. */
-  closeUntil(commit: number): void {
-    this.#awaited = Math.max(this.#awaited, commit);
+  /** Makes all messages from now on wait until the commit with this number, or a later one, has `outcome`. */
+  closeUntil(commit: number, outcome: keyof Progress): void {
+    this.#awaited[outcome] = Math.max(this.#awaited[outcome], commit);
   }
 
-  /** Records that the commit with this number has succeeded. */
-  noteCommit(commit: number): void {
-    this.#committed = commit;
+  /** Records that the commit with this number has ended. */
+  noteEnd(commit: number, hasSucceeded: boolean): void {
+    this.#reached.ended = commit;
+    if (hasSucceeded) this.#reached.succeeded = commit;
   }
 
   /** Queues the messages that were kept for a worker while it was absent. */
   add(ws: WorkerState, commands: readonly SchedulerCommand[]): void {
-    this.#held.push({ ws, commands, commit: this.#awaited });
+    this.#held.push({ ws, commands, until: { ...this.#awaited } });
   }
 
   /** Keeps messages if they must wait. Returns whether it did. */
   readonly keeps = (ws: WorkerState, commands: readonly SchedulerCommand[]): boolean => { // hot: per batch
     if (ws.backlog !== null) { for (const command of commands) ws.backlog.push(command); }
-    else if (this.#awaited > this.#committed || this.#held.size > 0) this.add(ws, commands);
+    else if (!this.#hasReached(this.#awaited) || this.#held.size > 0) this.add(ws, commands);
     else return false;
     return true;
   };
@@ -52,11 +59,15 @@ export class CommandGate {
   /** Removes and returns the messages that need not wait any longer. */
   take(m: SchedulerMachine): Effects["toWorker"] { // hot: per batch
     const released: Effects["toWorker"][number][] = [];
-    while ((this.#held.at(0)?.commit ?? Infinity) <= this.#committed) {
+    while (this.#held.size > 0 && this.#hasReached((this.#held.at(0) as Held).until)) {
       const { ws, commands } = this.#held.shift() as Held;
       // A removed worker still gets its last messages, unless another worker has taken its address.
       if ((m.workers.get(ws.address) ?? ws) === ws) released.push([ws.address, commands]);
     }
     return released;
+  }
+
+  #hasReached({ ended, succeeded }: Readonly<Progress>): boolean { // hot: per batch
+    return ended <= this.#reached.ended && succeeded <= this.#reached.succeeded;
   }
 }

@@ -134,7 +134,9 @@ export class Commits implements Journal {
 
   /** See {@linkcode Journal.workerChanged}. */
   workerChanged(ws: WorkerState): void {
-    if (ws.info.mayRejoin === true) this.record("worker", [ws.address], ws.hasLeft ? null : workerFact(ws));
+    if (ws.info.mayRejoin !== true) return;
+    this.record("worker", [ws.address], ws.hasLeft ? null : workerFact(ws));
+    if (!ws.hasLeft) this.#commitSoon(); // a worker that the journal does not list can't rejoin
   }
 
   /** See {@linkcode Journal.requestEnded}. */
@@ -173,7 +175,9 @@ export class Commits implements Journal {
 
   /** See {@linkcode Journal.holdCommands}. */
   holdCommands(): void {
-    if (this.#failure === undefined) this.#holdCommandsUntil(this.#next);
+    if (this.#failure !== undefined) return;
+    this.gate.closeUntil(this.#next.number, "ended");
+    this.#commitSoon();
   }
 
   /** See {@linkcode Journal.hurry}. */
@@ -235,8 +239,8 @@ export class Commits implements Journal {
       m.emit({ event: "journal-status", failure });
     }
     this.#failure = failure;
-    if (failure === undefined) this.gate.noteCommit(commit.number);
-    else this.#planRetry(commit);
+    this.gate.noteEnd(commit.number, failure === undefined);
+    if (failure !== undefined) this.#planRetry(commit);
 
     for (const { ts, workers } of commit.frees.values()) this.#free(ts, workers);
     for (const ts of commit.values) if (ts.state === State.MEMORY) reportToWanters(m, ts, inMemoryReport(ts));
@@ -268,7 +272,7 @@ export class Commits implements Journal {
   }
 
   #holdCommandsUntil(commit: Commit): void {
-    this.gate.closeUntil(commit.number);
+    this.gate.closeUntil(commit.number, "succeeded");
     if (commit === this.#next) this.#commitSoon();
   }
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { JournalFixture } from "../../../tests/support/journal/journal_fixture.ts";
-import { A, ALICE } from "../../../tests/support/scheduler_fixture.ts";
+import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
 const FULL = "The disk is full";
@@ -74,6 +74,25 @@ Deno.test("Commits holds back a reused key for as long as commits fail", () => {
   assertEquals(f.orders(), []);
   f.commit();
   assertEquals(f.orders(), ["free-keys x", "compute-task x"]);
+});
+
+Deno.test("Commits lets running jobs go on if the commit that a retirement waits for fails", () => {
+  const f = new JournalFixture();
+  f.addWorker(B);
+  f.commit();
+  f.handle({ op: "retire", ask: -1, options: { workers: [B] }, stimulusId: "retire" });
+  f.say(updateGraph([["z"]]));
+  assertEquals(f.orders(), []);
+  f.endCommit(FULL);
+  assertEquals(f.orders(), ["compute-task z"]);
+});
+
+Deno.test("Commits starts a commit as soon as a worker has registered", () => {
+  const f = new JournalFixture();
+  f.addWorker(B);
+  f.endCommit();
+  f.restart();
+  assertEquals(f.addWorker(B, { isRejoining: true }), undefined);
 });
 
 Deno.test("Commits answers a wait after the right commit, or at once if nothing has changed", () => {

@@ -49,7 +49,8 @@ export interface Journal {
   /** Whether {@linkcode Journal.reportLater} delays the reports about a value. */
   isReportedLater(ts: TaskState): boolean;
   /**
-   * Holds back all messages to workers until the present state is committed. Call it before dropping data.
+   * Holds back all messages to workers until the present state is committed, or that has failed. Call it
+   * before dropping data.
    */
   holdCommands(): void;
   /** Starts the next commit without the usual delay, because a client may be waiting for it. */
