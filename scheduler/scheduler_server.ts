@@ -429,7 +429,9 @@ export class SchedulerShell {
   ): Promise<Record<Address, WorkerDescription>> {
     checkRetireOptions(options);
     const stimulusId = options.stimulusId ?? `retire-workers-${this.#platform.clock.time()}`;
-    return (await this.#driver.askLater<"retire">({ op: "retire", options, stimulusId }, signal)).workers;
+    const { workers } = await this.#driver.askLater<"retire">({ op: "retire", options, stimulusId }, signal);
+    await this.#driver.committed(signal); // the caller may end the workers as soon as this returns
+    return workers;
   }
 
   /** See `Scheduler.reloadSecurity`. */

@@ -6,6 +6,7 @@ import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { Client, Worker } from "../../mod.ts";
 import type { JournalRow, JournalStore, RowChange } from "../../scheduler/journal/store.ts";
 import { type SchedulerParts, SchedulerShell } from "../../scheduler/scheduler_server.ts";
+import { pollUntil } from "../support/poll.ts";
 
 /** A store in memory, whose commits can be held up. */
 class SlowStore implements JournalStore {
@@ -43,7 +44,7 @@ async function startScheduler(store: JournalStore, port = 0, parts: SchedulerPar
     { host: "127.0.0.1", port, protocol: "tcp", journal: store.name, validate: true },
     { ...parts, openJournal: () => Promise.resolve(store) },
   );
-  return { address: shell.address, [Symbol.asyncDispose]: () => shell.close() };
+  return { address: shell.address, shell, [Symbol.asyncDispose]: () => shell.close() };
 }
 
 Deno.test("Tasks run and return their results while a commit hangs, but a write to a variable waits", async () => {
@@ -69,6 +70,25 @@ Deno.test("Tasks run and return their results while a commit hangs, but a write 
   }
   await setting;
   assertEquals(await variable.get(), 1);
+});
+
+Deno.test("A retirement ends only when the journal lists the new holders of the results", async () => {
+  const store = new SlowStore();
+  await using scheduler = await startScheduler(store);
+  await using leaving = await Worker.start(scheduler.address, { nthreads: 1 });
+  await using client = await Client.connect(scheduler.address);
+  using _scattered = await client.scatter(20);
+  await using _staying = await Worker.start(scheduler.address, { nthreads: 1 });
+  await client.waitForWorkers(2);
+  let isRetired = false;
+  let retiring: Promise<unknown>;
+  {
+    using _hold = store.hold();
+    retiring = scheduler.shell.retireWorkers({ workers: [leaving.address] }).then(() => isRetired = true);
+    await pollUntil(() => scheduler.shell.identity().n_workers === 1);
+    assertEquals(isRetired, false);
+  }
+  await retiring;
 });
 
 Deno.test("The time that a restore takes does not count against the clients and workers that wait", async () => {
