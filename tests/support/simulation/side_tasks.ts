@@ -16,6 +16,9 @@ import type { Setting } from "./setting.ts";
 import { bodyOf, type Definition, unpackValue, versionArguments } from "./workload.ts";
 import { deserializeInline } from "../../../protocol/values/serialize.ts";
 
+/** An empty list in MessagePack. */
+const NO_ARGUMENTS = Uint8Array.of(0x90);
+
 /** The side tasks of one program. */
 export class SideTasks {
   readonly #setting: Setting;
@@ -45,7 +48,7 @@ export class SideTasks {
   redefine(): void {
     this.#future?.release();
     this.#setting.world.note(`${this.#name} submits version ${++this.#version} of ${this.#reused.key}`);
-    this.#future = this.#submit(this.#reused, this.#version);
+    this.#future = this.#submit(this.#reused, versionArguments(this.#version));
   }
 
   /** Checks that the reused key has the result of its latest task. */
@@ -81,7 +84,7 @@ export class SideTasks {
     const { catalogue, world } = this.#setting;
     const definition = catalogue.makePrivate("fired");
     world.note(`${this.#name} fires ${definition.key}`);
-    const future = this.#submit(definition, 0);
+    const future = this.#submit(definition, NO_ARGUMENTS);
     this.#session.runToEnd([stateOf(future)]);
     future.release();
     this.#fired.push({ key: definition.key, at: world.now });
@@ -104,8 +107,8 @@ export class SideTasks {
     });
   }
 
-  #submit({ key, hash }: Definition, version: number): Future<unknown> {
+  #submit({ key, hash }: Definition, args: Uint8Array): Future<unknown> {
     const fn = { hash, body: bodyOf(hash) };
-    return this.#session.future(this.#session.submit(fn, [key, versionArguments(version), []], {}));
+    return this.#session.future(this.#session.submit(fn, [key, args, []], {}));
   }
 }
