@@ -67,10 +67,9 @@ export function checkSpeaksFor(
   const caller = comm.tls?.peer;
   if (caller?.grant?.role !== "worker" || owner === undefined) return;
   if (caller.identity === owner.identity) return;
+  const theirs = owner.name === undefined ? "another certificate" : `the certificate "${owner.name}"`;
   const reason = `the certificate "${caller.name}" may not act for the worker "${address}", ` +
-    `which registered with ${
-      owner.name === undefined ? "another certificate" : `the certificate "${owner.name}"`
-    }` +
+    `which registered with ${theirs}` +
     (caller.name === owner.name ? " with another subject or other alternative names" : "");
   throw refusal(comm, op, reason, count);
 }

@@ -43,11 +43,19 @@ export function listExpectations(m: SchedulerMachine, ws: WorkerState, frees: nu
   send({ op: "rejoined", frees });
 }
 
-/** Lets an absent worker rejoin. Any other worker is refused, and must register as a new one. */
-export function rejoinWorker(m: SchedulerMachine, { ask, worker }: AddWorker, gate: CommandGate): void {
+/**
+ * Lets an absent worker rejoin. Any other worker is refused, and must register as a new one.
+ *
+ * @param gate Undefined if the scheduler has no journal.
+ */
+export function rejoinWorker(
+  m: SchedulerMachine,
+  { ask, worker }: AddWorker,
+  gate: CommandGate | undefined,
+): void {
   const ws = m.workers.get(worker.address);
   const isSame = ws?.info.server_id === worker.server_id && ws?.info.owner === (worker.owner ?? null);
-  if (ws === undefined || ws.backlog === null || !isSame) {
+  if (gate === undefined || ws === undefined || ws.backlog === null || !isSame) {
     return m.answer(ask, {
       op: "add-worker",
       refusal: "the scheduler does not expect this worker to rejoin: it has removed the worker, or was " +

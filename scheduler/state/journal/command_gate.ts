@@ -50,10 +50,13 @@ export class CommandGate {
 
   /** Keeps messages if they must wait. Returns whether it did. */
   readonly keeps = (ws: WorkerState, commands: readonly SchedulerCommand[]): boolean => { // hot: per batch
-    if (ws.backlog !== null) { for (const command of commands) ws.backlog.push(command); }
-    else if (!this.#hasReached(this.#awaited) || this.#held.size > 0) this.add(ws, commands);
-    else return false;
-    return true;
+    if (ws.backlog !== null) {
+      for (const command of commands) ws.backlog.push(command);
+      return true;
+    }
+    const mustWait = this.#held.size > 0 || !this.#hasReached(this.#awaited);
+    if (mustWait) this.add(ws, commands);
+    return mustWait;
   };
 
   /** Removes and returns the messages that need not wait any longer. */

@@ -272,6 +272,7 @@ export class Commits implements Journal {
   }
 
   #holdCommandsUntil(commit: Commit): void {
+    // Unlike a drop of data, a reused key must wait through failed commits too (rule 3).
     this.gate.closeUntil(commit.number, "succeeded");
     if (commit === this.#next) this.#commitSoon();
   }

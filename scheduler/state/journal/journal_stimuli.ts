@@ -12,7 +12,6 @@ import type { FactChange } from "../model/journal_facts.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { JournalStimulus } from "../model/stimulus.ts";
 import { rejoinWorker } from "./absent_workers.ts";
-import { CommandGate } from "./command_gate.ts";
 import type { Commits } from "./commits.ts";
 import { openJournal } from "./restore.ts";
 
@@ -58,7 +57,7 @@ export class JournalHandler {
       case "add-worker":
         if (stimulus.isRejoining !== true) return stimulus;
         m.begin(`rejoin-worker-${now}`, now);
-        rejoinWorker(m, stimulus, commits?.gate ?? new CommandGate());
+        rejoinWorker(m, stimulus, commits?.gate);
         break;
       case "request":
         if (commits === undefined) return stimulus;
