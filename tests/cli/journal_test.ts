@@ -78,8 +78,8 @@ Deno.test("dask journal says what is wrong with its arguments or its file, and c
     [[], 2, /FILE is missing/],
     [["a", "b"], 2, /"b" is not expected/],
     [[`${folder.path}/absent`], 1, /absent: the file does not exist/],
-    [[folder.file("notes", "some text")], 1, /notes is damaged: its header is not that of a journal/],
-    [[newer], 1, /newer was written by a newer release: it has facts of the kind "timer"/],
+    [[folder.file("notes", "some text")], 2, /notes is damaged: its header is not that of a journal/],
+    [[newer], 2, /newer was written by a newer release: it has facts of the kind "timer"/],
   ];
   for (const [args, code, error] of cases) {
     const ended = await journal(...args);
