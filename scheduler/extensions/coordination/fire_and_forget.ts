@@ -13,15 +13,31 @@ import { State, type TaskState } from "../../state/model/task_state.ts";
 import { holdAs } from "./pseudo_clients.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ClientState } from "../../state/model/client_state.ts";
 
 /** Keeps fire-and-forget tasks alive until they finish or fail. */
 export class FireAndForget implements Extension {
   readonly #tasks = new Set<TaskState>();
+  /** The clients that were warned of refused tasks. */
+  readonly #warned = new WeakSet<ClientState>();
 
   /** Handlers of clients' messages, by operation. */
   readonly clientStream: ExtensionHandlers = {
-    "fire-and-forget": (m, _cs, { keys }) => this.#add(m, keys),
+    "fire-and-forget": (m, cs, { keys }) => {
+      this.#warnIfRefused(m, cs, keys);
+      this.#add(m, keys);
+    },
   };
+
+  /** Warns a client whose tasks a failing journal has refused, because nobody looks at their Futures. */
+  #warnIfRefused(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
+    const refusal = m.journal?.refusal;
+    if (refusal === undefined) return void this.#warned.delete(cs);
+    if (this.#warned.has(cs) || keys.every((key) => m.tasks.has(key))) return;
+    this.#warned.add(cs);
+    const text = `Tasks of fireAndForget will not run: ${refusal}`;
+    m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [m.now, text] });
+  }
 
   #add(m: SchedulerMachine, keys: readonly Key[]): void {
     const running = keys.filter((key) => {

@@ -154,3 +154,19 @@ Deno.test("Commits tries a failed commit again without a further change", () => 
   f.restart();
   assertEquals(f.answer("event_is_set", { name: "e" }), true);
 });
+
+Deno.test("A client is warned once that its fire-and-forget tasks were refused while commits fail", () => {
+  const f = new JournalFixture();
+  f.say(updateGraph([["accepted"]]));
+  f.waitForCommit();
+  f.endCommit(FULL);
+  f.say({ op: "fire-and-forget", keys: ["accepted"] });
+  assertEquals(f.take(ALICE, "event"), []);
+  for (const key of ["x", "y"]) {
+    f.say(updateGraph([[key]]));
+    f.say({ op: "fire-and-forget", keys: [key] });
+  }
+  const warnings = f.take(ALICE, "event");
+  assertEquals(warnings.map(({ topic }) => topic), ["warn"]);
+  assertMatch(JSON.stringify(warnings), /fireAndForget will not run: .*The disk is full/);
+});
