@@ -160,11 +160,11 @@ Deno.test("A client is warned once that its fire-and-forget tasks were refused w
   f.say(updateGraph([["accepted"]]));
   f.waitForCommit();
   f.endCommit(FULL);
-  f.say({ op: "fire-and-forget", keys: ["accepted"] });
+  f.say({ op: "client-desires-keys", client: "fire-and-forget", keys: ["accepted"] });
   assertEquals(f.take(ALICE, "event"), []);
   for (const key of ["x", "y"]) {
     f.say(updateGraph([[key]]));
-    f.say({ op: "fire-and-forget", keys: [key] });
+    f.say({ op: "client-desires-keys", client: "fire-and-forget", keys: [key] });
   }
   const warnings = f.take(ALICE, "event");
   assertEquals(warnings.map(({ topic }) => topic), ["warn"]);
