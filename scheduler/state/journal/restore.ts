@@ -64,18 +64,19 @@ function startNeededTasks(m: SchedulerMachine): void {
   const keeper = new ClientState(RESTORING, m.now);
   keeper.isHolder = true;
   m.clients.set(RESTORING, keeper);
-  const wanted: TaskState[] = [];
+  const [wanted, unwanted]: [TaskState[], TaskState[]] = [[], []];
   for (const ts of m.tasks.values()) {
     if (ts.state !== State.RELEASED) wantTask(m, keeper, ts);
     else if (ts.whoWants.size > 0) wanted.push(ts);
+    else if (ts.dependents.size === 0) unwanted.push(ts);
   }
   m.recommendAll(wanted, State.WAITING);
+  m.recommendAll(unwanted, State.FORGOTTEN); // runs first, so that an input's error can't spread to them
   runTransitions(m);
 
   removeClient(m, RESTORING);
   for (const ts of m.tasks.values()) {
-    if (ts.state !== State.RELEASED) continue;
-    if (ts.isData || ts.dependents.size === 0) m.recommendations.add(ts, State.FORGOTTEN);
+    if (ts.state === State.RELEASED && ts.isData) m.recommendations.add(ts, State.FORGOTTEN);
   }
   runTransitions(m);
 }

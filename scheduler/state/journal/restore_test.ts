@@ -117,6 +117,17 @@ Deno.test("openJournal keeps only the fire-and-forget work of a client that can'
   assertEquals(f.facts.filter(({ kind }) => kind === "function").map(({ id }) => id), [["f"]]);
 });
 
+Deno.test("openJournal forgets a task of a lost client whose input has failed", () => {
+  const f = new JournalFixture();
+  f.addClient(BOB, false);
+  f.say(updateGraph([["bad"]]));
+  f.finish("bad", true);
+  f.say(updateGraph([["shared", ["bad"]]]));
+  f.say(updateGraph([["dropped", ["shared"]]]), BOB);
+  commitAndRestart(f);
+  assertEquals([f.task("shared")?.stateName, f.task("dropped")], ["erred", undefined]);
+});
+
 Deno.test("openJournal keeps locks for their holders, until these have been away for too long", () => {
   const f = new JournalFixture();
   f.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
