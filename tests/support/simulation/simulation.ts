@@ -296,8 +296,8 @@ export class Simulation {
   /** The scheduler ends now, and will restart. */
   #onOutage(journal: JournalPromises): void {
     journal.noteOutage();
-    for (const program of this.#programs) {
-      program.noteOutage();
+    for (const program of this.#programs) program.noteOutage();
+    for (const program of [...this.#programs, ...this.#leaving.filter(({ isOpen }) => isOpen)]) {
       // Python's clients don't survive a restart, nor does a session that began while the disk was full.
       const isUnlisted = program.isOpen && journal.wasBehind && !journal.lists(program.id);
       if (!program.isOfPython && !isUnlisted) continue;
