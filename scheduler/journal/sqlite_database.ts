@@ -19,7 +19,7 @@ import type { JournalRow, RowChange } from "./store.ts";
 /** Milliseconds that a commit waits for a reader of the file, and a reader for a commit. */
 const BUSY_MS = 30_000;
 
-/** Free pages, of 4 kB, that the file may always keep. So many can be moved within the reserved space. */
+/** Number of free 4 kB pages that the file may always keep. The reserved space is enough to move them. */
 const SPARE_PAGES = 128;
 
 /** The rows and versions of a journal. */

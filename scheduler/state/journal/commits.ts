@@ -4,9 +4,9 @@
  * A restart returns to the last commit, although tasks are sent and reported without waiting for one. That is
  * safe because of three rules:
  *
- * 1. A client keeps its messages until it is told that they are committed, and sends them again otherwise.
+ * 1. A client keeps its messages until the scheduler confirms their commit, and resends them otherwise.
  * 2. A worker keeps a result for as long as the journal lists it.
- * 3. No worker hears of a task while the journal lists an older task with the same key. So whatever a worker
+ * 3. No worker receives a task while the journal lists an older task with the same key. So whatever a worker
  *    holds under a listed key is the listed result.
  *
  * @module
