@@ -18,7 +18,7 @@ import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { findExport } from "./exported_functions.ts";
 import { FunctionSourceError, placeIn, refuse, refuseFree } from "./function_refusals.ts";
 import { withLinesToWrite } from "./refusal_advice.ts";
-import { impurityOf, type SourceFacts, standaloneSource } from "./standalone_source.ts";
+import { type SourceFacts, standaloneSource } from "./standalone_source.ts";
 import { findTestedVariable } from "./typeof_checks.ts";
 
 export { FunctionSourceError };
@@ -130,7 +130,7 @@ export function orExport(
   } catch (error) {
     if (!(error instanceof FunctionSourceError) || !mayImport) throw error;
     const { body, obstacle } = findExport(fn);
-    if (body !== undefined) return { ...body, impurity: impurityOf(textOf(fn)) };
+    if (body !== undefined) return body;
     throw withLinesToWrite(error, { name: fn.name, text: textOf(fn), obstacle });
   }
 }

@@ -27,13 +27,10 @@ import {
   refuseNative,
   shown,
 } from "./function_refusals.ts";
-import { findImpurity } from "./impurity.ts";
 import { adviceForCompiled, isCompiledImport, withWrittenImports } from "./injected_identifiers.ts";
 
 /** What the client must know about a function's source, beyond what it sends. */
 export interface SourceFacts {
-  /** A call in the function that depends on time or randomness, if there is one. */
-  readonly impurity?: string | undefined;
   /** Tests whether the function reads a given property of itself; absent if it reads none. */
   readonly usesProperty?: PropertyTest | undefined;
   /** A description of code in the function that behaves differently in strict mode, if there is any. */
@@ -131,7 +128,6 @@ export function standaloneSource(name: string, source: string, given: readonly s
       "return the new value instead",
     );
   }
-  const globals = new Set(free.map((use) => use.name)).difference(new Set(captured));
   const [sent, shift] = node.type === "ArrowFunctionExpression" || offset === 1
     ? [source, offset]
     : asExpression(source, node, offset);
@@ -142,7 +138,6 @@ export function standaloneSource(name: string, source: string, given: readonly s
     imports: findBareImports(node, shift),
     sharing: findSharing(node),
     testedNames: tested.filter(isUnknown).map((use) => use.name),
-    impurity: findImpurity(node, globals),
     usesProperty: findOwnProperties(node),
     strictDifference: node.type === "FunctionExpression" ? findStrictDifference(node) : undefined,
   };
@@ -190,16 +185,4 @@ function parseSendable(name: string, source: string): ParsedFunction {
   }
   if (parsed.kind === "accessor") throw refuse(name, "it is a getter or setter", "submit a function");
   return parsed;
-}
-
-/**
- * Returns a call that depends on time or randomness, in the source of a function that need not be sendable.
- */
-export function impurityOf(source: string): string | undefined {
-  try {
-    const node = parseFunction(source)?.node;
-    return node && findImpurity(node, new Set(findDependencies(node).free.map((use) => use.name)));
-  } catch { // a native function, or one that is not strict
-    return undefined;
-  }
 }

@@ -24,6 +24,7 @@ Deno.test("Outbox gives no task an annotation of its neighbour, whichever that i
     ...{ priority: 1, workers: ["x"], allow_other_workers: true, retries: 1, resources: { gpu: 1 } },
     ...{ retry_policy: {} as RetryPolicy, actor: true, timeout: 1, permissions: {}, own: { a: 1 } },
     limit: { concurrency: 1 },
+    pure: true,
   };
   for (const [name, value] of Object.entries(all)) {
     const given = [{}, { [name]: value }, {}];

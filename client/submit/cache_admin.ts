@@ -34,6 +34,6 @@ export async function administerCache(
   const { name, ...wait } = options;
   const body = encodeMsgpack({ kind: "cache-admin", name: method });
   const fn = placeholderFor({ hash: bodyHash(body), body, name: method });
-  using future = new TaskSubmitter(host, { pure: false }).submit(fn, [action, absoluteFolder(folder), name]);
+  using future = new TaskSubmitter(host, {}).submit(fn, [action, absoluteFolder(folder), name]);
   return await future.result(wait);
 }

@@ -132,8 +132,7 @@ function bodyOf(root: AnyFunction, { code, captures }: Closure): NamedFunctionBo
     links: links.map((link) => typeof link === "string" ? link : link.body),
     values: [data, ...buffers],
   });
-  const [impurity] = links.flatMap((link) => typeof link === "string" ? [] : link.impurity ?? []);
-  return { hash: bodyHash(body), body, name, code, impurity, inputs: inputs.length > 0 ? inputs : undefined };
+  return { hash: bodyHash(body), body, name, code, inputs: inputs.length > 0 ? inputs : undefined };
 }
 
 function isSame(one: NamedFunctionBody, other: NamedFunctionBody): boolean {

@@ -92,8 +92,6 @@ export interface DelayedCall {
    * The random key suffix of an impure task. It is set at the first submit, so later graphs reuse the key.
    */
   token: string | undefined;
-  /** Whether this is a fused chain with an impure step, whose key is a hash of a random token. */
-  readonly hasImpureStep?: boolean;
 }
 
 let newDelayed: <T>(name: string, plan: DelayedCall) => Delayed<T>;

@@ -18,9 +18,9 @@ import type { NamedFunctionBody } from "../functions/function_source.ts";
 import { fusedPlaceholder } from "../functions/fused_function.ts";
 import type { Delayed, DelayedCall } from "./delayed.ts";
 import { ARGUMENT_BYTES_MAX, type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
-import { warnOfImpurity } from "./submit.ts";
 import type { TaskOptions } from "./task_options.ts";
 import { limitOf } from "./limit_options.ts";
+import { scopedToken } from "./tokenize.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -115,20 +115,17 @@ class FusedCalls {
 
   of({ first, later }: Chain): DelayedCall {
     const nodes = [first, ...later];
-    for (const { body, options, isPure } of nodes) {
-      if (isPure && options.pure === undefined) warnOfImpurity(body);
-    }
     const bodies = [...new Set(nodes.map(({ body }) => body))];
     const steps = later.map(({ body, inlineArgs, places }): FusedStep => {
       return [bodies.indexOf(body), inlineArgs as Uint8Array, places];
     });
-    const token = nodes.map(({ isPure, id }) => isPure ? "" : id).join("");
+    const { options } = first.call;
     return {
       fn: this.#functionOf(bodies),
-      args: [first.call.args, encodeSteps(steps, token)],
-      options: this.#asPure(first.call.options),
-      token: undefined,
-      hasImpureStep: token !== "",
+      args: [first.call.args, encodeSteps(steps)],
+      options: nodes.every(({ isPure }) => isPure) ? options : this.#asImpure(options),
+      // Made from the steps, so that the same chain has the same key in a later graph.
+      token: scopedToken(first.id, later.map(({ id }) => id).join("")),
     };
   }
 
@@ -139,13 +136,9 @@ class FusedCalls {
     return fn;
   }
 
-  /**
-   * Returns the options with `pure: true`, so that a fused task's key is a hash of its arguments. That is
-   * safe for impure steps too, because their random tokens are among the arguments.
-   */
-  #asPure(own: TaskOptions): TaskOptions {
+  #asImpure(own: TaskOptions): TaskOptions {
     let options = this.#options.get(own);
-    if (options === undefined) this.#options.set(own, options = { ...own, pure: true });
+    if (options === undefined) this.#options.set(own, options = { ...own, pure: false });
     return options;
   }
 }

@@ -6,7 +6,6 @@ import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { isColumns } from "../../protocol/values/columns/format.ts";
 import { SerializationError, type Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeArguments } from "../../protocol/values/serialize.ts";
-import { LogWatch } from "../../tests/support/logs.ts";
 import { functionBody } from "../functions/function_source.ts";
 import { readOnly } from "../functions/read_only_inputs.ts";
 import { type Delayed, delayed } from "./delayed.ts";
@@ -39,10 +38,16 @@ Deno.test("fuseChains fuses a task with its only input, if it is that input's on
 
 Deno.test("fuseChains counts equal pure tasks as one, as their key does", () => {
   const chains = (load: (x: number) => Delayed<unknown>) => [0, 1].map((i) => step(step(load(7)), i));
-  assertEquals(lengthsOf(chains(step)), []);
-  assertEquals(lengthsOf(chains(delayed(pass, { pure: false }))), [3, 3]);
-  assertEquals(lengthsOf(chains(step), { pure: false }), [3, 3]);
-  assertEquals(lengthsOf([step(step(7)), step(7)]), []);
+  assertEquals(lengthsOf(chains(step), { pure: true }), []);
+  assertEquals(lengthsOf(chains(delayed(pass, { pure: false })), { pure: true }), [3, 3]);
+  assertEquals(lengthsOf(chains(step)), [3, 3]);
+  assertEquals(lengthsOf([step(step(7)), step(7)], { pure: true }), []);
+});
+
+Deno.test("fuseChains makes a chain pure only if all its steps are", () => {
+  const pure = delayed(pass, { pure: true });
+  const isPure = (last: Delayed<unknown>) => fuseChains(HOST, [last], {}).get(last)?.options.pure;
+  assertEquals([pure(pure()), pure(step()), step(pure())].map(isPure), [true, false, false]);
 });
 
 Deno.test("fuseChains does not fuse tasks with different options, a key or a timeout", () => {
@@ -75,7 +80,7 @@ Deno.test("fuseChains ends a chain at 100 steps, and before large arguments", ()
 Deno.test("fuseChains does not add a step that would force a copy of a shared input", () => {
   const change = (list: unknown) => (list as unknown[]).pop();
   const lengthsWith = (next: typeof change, readers: number) => {
-    const table = delayed(() => [1], { pure: false })();
+    const table = delayed(() => [1])();
     return lengthsOf(Array.from({ length: readers }, (_, i) => delayed(next)(step(table, i))));
   };
   assertEquals(lengthsWith(change, 2), []);
@@ -87,14 +92,7 @@ Deno.test("fuseChains does not add a step that would force a copy of a shared in
   assertEquals(lengthsOf([0, 1].map((i) => marked(marked(table, i)))), [2, 2]);
 });
 
-Deno.test("fuseChains warns about an impure-looking step, and refuses tasks that can't be sent", () => {
-  using log = new LogWatch();
-  lengthsOf([step(
-    delayed(function dice() {
-      return Math.random();
-    })(),
-  )]);
-  assertEquals(log.lines.filter((line) => line.includes('"dice" calls Math.random')).length, 1);
+Deno.test("fuseChains refuses tasks that can't be sent", () => {
   assertThrows(() => lengthsOf([step(step(), () => 1)]), SerializationError, "args[1]");
 });
 

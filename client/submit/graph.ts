@@ -217,7 +217,6 @@ export class GraphSubmission {
       : new TaskSubmitter(this.#host, { ...this.#optionsOf(options), key: name });
     const token = hasKey ? undefined : call.token ??= this.#host.platform.ids.token();
     const state = submitter.submitPart(fn, args, token, this.#cached?.get(task));
-    if (call.hasImpureStep === true) state.contentKey = undefined;
     if (!state.ended) noteRun(state);
     if (options.signal !== undefined) this.#signalled.add(state);
     this.#states.set(task, state);

@@ -124,7 +124,7 @@ class Graph {
       return address;
     });
     const inline = serialized instanceof Uint8Array ? serialized : toInline(serialized, ARGUMENT_BYTES_MAX);
-    const isPure = options.pure ?? !hasActor;
+    const isPure = options.pure === true;
     const references = handles.map(({ handle, path }) => this.#referenceTo(handle, path));
     const id = isPure
       ? taskToken(body.hash, inline ?? serialized, references)

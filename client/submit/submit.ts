@@ -4,7 +4,6 @@
  * @module
  */
 
-import { getLogger } from "../../runtime/config/logging.ts";
 import { FUNCTION } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions } from "../../internal/options/options.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
@@ -44,25 +43,10 @@ import { KEY_PREFIX, keyOf, scopedToken, taskToken } from "./tokenize.ts";
 import { UploadBackpressure, type UploadHost } from "./upload_backpressure.ts";
 import { checkIterables, zip } from "./zip.ts";
 
-const logger = getLogger("distributed.client");
-
 const NO_ARGUMENTS = new Uint8Array(0);
 /** Shared by all tasks without options, so that the outbox can compare annotations by identity. */
 const NO_ANNOTATIONS: GraphAnnotations = {};
 const NO_STATES: readonly KeyState[] = [];
-
-const warnedOfImpurity = new WeakSet<NamedFunctionBody>();
-
-/** Warns once if a function is treated as pure by default, but looks impure. */
-export function warnOfImpurity(fn: NamedFunctionBody): void { // hot: per task
-  const call = fn.impurity;
-  if (call === undefined || warnedOfImpurity.has(fn.code ?? fn)) return;
-  warnedOfImpurity.add(fn.code ?? fn);
-  logger.warning(
-    `"${fn.name}" calls ${call}, but the same function with the same arguments runs once, and all its Futures ` +
-      `have that result. Use client.with({ pure: false }) to run it each time, or { pure: true } if this is intended`,
-  );
-}
 
 /** A function that is sent to workers. */
 type TaskFunction = (...args: never[]) => unknown;
@@ -136,7 +120,7 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
 export class TaskSubmitter {
   #host: SubmitHost;
   #key: string | undefined;
-  #isPure: boolean | undefined;
+  #isPure: boolean;
   /** Absolute path or URL of the cache, if results are stored. */
   #cache: string | undefined;
   #hasOptions: boolean;
@@ -162,12 +146,13 @@ export class TaskSubmitter {
     this.#host = host;
     this.#refusal = refusalBy(host);
     this.#key = options.key;
-    this.#isPure = options.pure;
+    this.#isPure = options.pure === true;
     this.#cache = options.cache ? absoluteFolder(options.cache) : undefined;
     if (this.#cache !== undefined) host.useCache();
     const annotations: GraphAnnotations = { ...annotationsOf(options), ...isActor && { actor: true } };
-    this.#hasOptions = Object.keys(annotations).length > 0;
-    this.#annotations = this.#hasOptions ? annotations : NO_ANNOTATIONS;
+    const names = Object.keys(annotations);
+    this.#hasOptions = names.some((name) => name !== "pure");
+    this.#annotations = names.length > 0 ? annotations : NO_ANNOTATIONS;
     this.#permissionsText = JSON.stringify(this.#annotations.permissions) ?? "";
     this.#cancellation = options.signal && new Cancellation(host, options.signal);
   }
@@ -235,9 +220,7 @@ export class TaskSubmitter {
     const { args, references, futures } = extractFutures(given, this.#refusal, () => resultAt(count++));
     const call = pickleCall(fn, args);
     this.#host.largeArguments.note(fn, call.byteLength);
-    const token = this.#isPure ?? true
-      ? taskToken(fn.hash, call, references)
-      : this.#host.platform.ids.token();
+    const token = this.#isPure ? taskToken(fn.hash, call, references) : this.#host.platform.ids.token();
     const key = this.#key === undefined ? keyOf(fn.name, token) : keyOf(this.#key);
     const spec = pythonTask(key, call, futures.map(keyOfFuture));
     checkTaskSize(key, pickleOf(spec).byteLength, NO_ARGUMENTS, references, this.#host.limits);
@@ -325,12 +308,10 @@ export class TaskSubmitter {
     const actorsBefore = this.#actors;
     const serialized = serializeArguments(args, this.#sendActor);
     const hasActor = this.#actors > actorsBefore;
-    const isPure = this.#isPure ?? !hasActor;
+    const isPure = this.#isPure;
     const packed = serialized instanceof Uint8Array ? serialized : toInline(serialized) ?? serialized;
     const nbytes = packed instanceof Uint8Array ? packed.byteLength : packed.nbytes;
     this.#host.largeArguments.note(fn, nbytes);
-    const isPureByDefault = isPure && this.#isPure === undefined && this.#key === undefined;
-    if (isPureByDefault) warnOfImpurity(fn);
     const named = this.#chosenKey(isMapped);
     const name = named === undefined ? this.#key ?? fn.name : fn.name;
     const permissions = this.#permissionsText;
@@ -367,7 +348,6 @@ export class TaskSubmitter {
     cached: CachedTask,
   ): PreparedTask {
     const { wrapper, contentKey, scope } = cached;
-    if (this.#isPure === undefined) warnOfImpurity(fn);
     const places = cached.isInGraph ? references.map(([, ...path]) => path) : [];
     const packed = serializeArguments([...args, [cached.fn, cached.row, places] satisfies CachedCall]);
     const named = this.#chosenKey(isMapped);

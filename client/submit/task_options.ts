@@ -37,10 +37,9 @@ export interface TaskOptions extends LimitOptions {
    */
   key?: string;
   /**
-   * Whether the function returns the same result for the same arguments. If so, calls with the same arguments
-   * share one key and are computed once, as long as a client needs the result. Set it to `false` for
-   * functions that are random, depend on time, or have side effects. Default: true, unless an actor is among
-   * the arguments.
+   * Whether the function returns the same result for the same arguments, and has no effect that must happen
+   * at each call. If so, calls with the same arguments share one key and are computed once, as long as a
+   * client needs the result. Default: false, so every call runs.
    */
   pure?: boolean;
   /**
@@ -181,6 +180,7 @@ export function annotationsOf(options: TaskOptions): GraphAnnotations {
   const permissions = permissionsFrom(options.permissions);
   const limit = limitOf(options);
   return {
+    ...options.pure === true && { pure: true },
     ...priority !== undefined && { priority },
     ...workers !== undefined && { workers: [...workers] },
     ...allowOtherWorkers !== undefined && { allow_other_workers: allowOtherWorkers },

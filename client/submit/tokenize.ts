@@ -44,7 +44,7 @@ export function taskToken(
 }
 
 /** Returns a token that differs for each pair of a key and a scope. */
-export function scopedToken(key: Key, scope: string): string {
+export function scopedToken(key: string, scope: string): string {
   return tokenOf(JSON.stringify([key, scope]), [], "");
 }
 

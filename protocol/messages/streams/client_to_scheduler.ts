@@ -99,6 +99,8 @@ export interface GraphAnnotations {
   readonly resources?: Readonly<Record<string, number>>;
   /** Whether each task creates an actor. Default: false. */
   readonly actor?: boolean;
+  /** Not in Dask: the tasks return the same results if they run again. Absent if they may not. */
+  readonly pure?: true;
   /** Not in Dask: seconds that a run may take. Default: no limit. */
   readonly timeout?: number;
   /** Not in Dask: restricts the tasks to fewer permissions than their workers have. */
@@ -325,6 +327,7 @@ const ANNOTATIONS: Readonly<Record<string, (value: unknown) => boolean>> = {
   limit: isTaskLimit,
   resources: isResources,
   actor: (value) => typeof value === "boolean",
+  pure: (value) => value === true,
   timeout: (value) => typeof value === "number" && value > 0,
   permissions: (value) => isRecord(value) && PERMISSIONS.accepts(value),
   own: OWN_ANNOTATIONS.accepts,

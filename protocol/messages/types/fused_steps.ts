@@ -21,12 +21,10 @@ export type FusedStep = readonly [
   places: readonly (readonly (string | number)[])[],
 ];
 
-/**
- * Encodes steps as a string. `token` is included only to change the task's key, so that two identical chains
- * of impure tasks get different keys.
- */
-export function encodeSteps(steps: readonly FusedStep[], token: string): string {
-  return toBase64(encodeMsgpack([steps, token]));
+/** Encodes steps as a string. */
+export function encodeSteps(steps: readonly FusedStep[]): string {
+  // The empty string means nothing, but it is hashed into keys under which caches have stored results.
+  return toBase64(encodeMsgpack([steps, ""]));
 }
 
 /** Decodes the output of {@linkcode encodeSteps}. Throws a `TypeError` for any other argument. */

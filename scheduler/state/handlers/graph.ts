@@ -273,7 +273,7 @@ function relinkInputs(m: SchedulerMachine, ts: TaskState): void {
  * be larger than the tasks.
  */
 function annotationsToSend(annotations: GraphAnnotations): Readonly<Record<string, unknown>> {
-  const { workers, own, actor: _, retry_policy: __, limit: ___, ...others } = annotations;
+  const { workers, own, actor: _, retry_policy: __, limit: ___, pure: ____, ...others } = annotations;
   const sent = {
     ...own,
     ...workers !== undefined && workers.length <= NAMES_SENT && { workers },

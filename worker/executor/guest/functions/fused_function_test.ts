@@ -30,7 +30,7 @@ Deno.test("loadFunction lets a fused function share only what all of its steps c
 
 Deno.test("loadFunction rejects a fused function without steps, and the fused function rejects damaged steps", () => {
   assertThrows(() => fusedOf(), loaded.FunctionLoadError, '"bodies"');
-  assertThrows(() => fusedOf({})([1], encodeSteps([[0]] as never, "")), TypeError, "not a list of steps");
-  const steps = encodeSteps([[7, encodeMsgpack([null]), [[0]]]], "");
+  assertThrows(() => fusedOf({})([1], encodeSteps([[0]] as never)), TypeError, "not a list of steps");
+  const steps = encodeSteps([[7, encodeMsgpack([null]), [[0]]]]);
   assertThrows(() => fusedOf({})([1], steps), RangeError, "no function 7");
 });
