@@ -131,7 +131,6 @@ export type {
   IsTuple,
   MapArgs,
   MapStreamArgs,
-  Opaque,
   Resolved,
   ResolvedIfFinished,
   RowOf,
@@ -170,19 +169,8 @@ export type {
   WorkerStart,
 } from "./launcher/spec.ts";
 export type { SSHConnectOptions } from "./launcher/ssh.ts";
-export type {
-  CamelCased,
-  CamelName,
-  DeprecatedFields,
-  WithDeprecatedFields,
-} from "./protocol/messages/types/camel_case.ts";
-export type {
-  Address,
-  Brand,
-  ClientId,
-  Key,
-  WorkerStatus,
-} from "./protocol/messages/types/field_validators.ts";
+export type { CamelCased, CamelName } from "./protocol/messages/types/camel_case.ts";
+export type { Address, ClientId, Key, WorkerStatus } from "./protocol/messages/types/field_validators.ts";
 export type {
   CertificateFacts,
   LinkFacts,

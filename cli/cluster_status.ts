@@ -44,7 +44,7 @@ export async function requestStatus(
     try {
       return await call(comm, operation, {}, signal);
     } catch (error) {
-      // Treat the reply as absent, because an older scheduler, or Python's, may not have this operation.
+      // Treat the reply as absent, because Python's scheduler may not have this operation.
       if (error instanceof RpcError || error instanceof MessageError) return undefined;
       throw error;
     }

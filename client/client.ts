@@ -19,13 +19,8 @@ import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
 import { refuseOldDeno, refuseOtherRealm, runtime } from "../internal/js_runtime_compat.ts";
-import type { WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
 import type { Address, ClientId, Key } from "../protocol/messages/types/field_validators.ts";
-import type {
-  LinkFacts,
-  SchedulerIdentity,
-  TaskExplanation,
-} from "../protocol/messages/types/cluster_info.ts";
+import type { LinkFacts, TaskExplanation } from "../protocol/messages/types/cluster_info.ts";
 import { KEY, NAME, WORKER_COUNT } from "../protocol/messages/types/name_validators.ts";
 import { CONSOLE_TOPIC } from "../protocol/messages/streams/scheduler_to_worker.ts";
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
@@ -58,6 +53,7 @@ import {
   type HardwareSpeeds,
   type LogLine,
   type LogsOptions,
+  type SchedulerInfo,
   type StoryEntry,
   type TaskRun,
   type TaskStreamOptions,
@@ -674,7 +670,7 @@ export class Client implements Submitter, AsyncDisposable {
   // Queries about the cluster.
 
   /** Returns information about the scheduler and its workers. */
-  schedulerInfo(options?: WaitOptions): Promise<WithDeprecatedFields<SchedulerIdentity>> {
+  schedulerInfo(options?: WaitOptions): Promise<SchedulerInfo> {
     return this.#queries.schedulerInfo(options);
   }
 

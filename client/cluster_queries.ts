@@ -13,11 +13,7 @@ import { BOOLEAN, listOf, STRING, type Validator, whole } from "../internal/opti
 import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { ownVersions } from "../internal/versions.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
-import {
-  type CamelCased,
-  camelCased,
-  type WithDeprecatedFields,
-} from "../protocol/messages/types/camel_case.ts";
+import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { TaskRecord } from "../protocol/messages/requests/diagnostics.ts";
 import type {
@@ -183,7 +179,7 @@ export class ClusterQueries {
     this.#session = session;
   }
 
-  async schedulerInfo(options?: WaitOptions): Promise<WithDeprecatedFields<SchedulerIdentity>> {
+  async schedulerInfo(options?: WaitOptions): Promise<SchedulerInfo> {
     const { identity } = SCHEDULER_OPERATIONS;
     return camelCased(await this.#ask("schedulerInfo", identity, { n_workers: -1 }, options));
   }

@@ -10,7 +10,7 @@ import { BOOLEAN, FINITE } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
-import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
+import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
 import type {
   LinkFacts,
   SchedulerIdentity,
@@ -94,7 +94,7 @@ export class Scheduler implements AsyncDisposable {
   }
 
   /** Returns information about the scheduler and its workers, as the operation `identity` does. */
-  identity(): WithDeprecatedFields<SchedulerIdentity> {
+  identity(): CamelCased<SchedulerIdentity> {
     return camelCased(this.#shell.identity());
   }
 
@@ -112,7 +112,7 @@ export class Scheduler implements AsyncDisposable {
    */
   async retireWorkers(
     options: RetireOptions,
-  ): Promise<Record<Address, WithDeprecatedFields<WorkerIdentity>>> {
+  ): Promise<Record<Address, CamelCased<WorkerIdentity>>> {
     checkOptions("Scheduler.retireWorkers", options, RETIRE_OPTIONS);
     const retired = Object.entries(identities(await this.#shell.retireWorkers(options)));
     return Object.fromEntries(retired.map(([address, worker]) => [address, camelCased(worker)]));

@@ -1,7 +1,5 @@
-import { createHash } from "node:crypto";
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { RUN_CALL_PY } from "../client/submit/embedded.generated.ts";
-import { READ_COLUMNS_PY } from "../protocol/values/python/embedded.generated.ts";
 import { TEXT_ATTRIBUTE } from "../protocol/values/errors/remote_error.ts";
 import { declaration, staleModules } from "./embed.ts";
 
@@ -23,13 +21,6 @@ Deno.test("A Python file is embedded without its module docstring and its prelud
   const code = 'def f():\n    """Kept."""\n';
   const content = `"""First.\n\nSecond.\n"""\nfrom prelude import A, b\n${code}`;
   assertEquals(await exported("a/b_c.py", content), { B_C_PY: code });
-});
-
-Deno.test("read_columns.py is the exact source that peers of earlier releases recognize", () => {
-  assertEquals(
-    createHash("sha256").update(READ_COLUMNS_PY).digest("hex"),
-    "a4f44a159d06efd0f210ccf7bfcd05e75706a33f53346a67737bfefb087f3b32",
-  );
 });
 
 Deno.test("run_call.py stores an exception's message in the attribute that clients read", () => {

@@ -16,7 +16,7 @@ import { program } from "./subcommands.ts";
 export const MODULE_SUITES = {
   unit: {
     help: "Tests beside the source, and tests of the public API",
-    folders: ["tests/api", "tests/compat", "tests/http", "tests/support"],
+    folders: ["tests/api", "tests/http", "tests/support"],
   },
   integration: {
     help: "Slow tests: clusters, executors, failures, TLS, simulation, fuzzing, the manual",
@@ -30,7 +30,6 @@ export type ModuleSuite = keyof typeof MODULE_SUITES;
 /** The suites that need a set-up or options of their own, and so have their own program. */
 export const PROGRAM_SUITES = {
   browser: program("tools/browser.ts", "The dashboard in Chromium, over mutual TLS"),
-  compat: program("tools/compat.ts", "Names, flags, routes, clients and workers of earlier versions"),
   conformance: program("tools/conformance.ts", "Dask's own tests, on this scheduler"),
   interop: program("tools/interop.ts", "Mixed clusters with Python's distributed"),
   jobs: program("tools/jobs.ts", "The programs in examples/: embeddings, thumbnails, a sweep and a crawl"),
@@ -46,7 +45,6 @@ export const PROGRAM_SUITES = {
  */
 export const PROGRAM_FOLDERS = {
   browser: "tests/browser",
-  compat: "tests/compat",
   interop: "tests/interop",
   jobs: "tests/jobs",
   runtimes: "tests/runtimes",

@@ -4,11 +4,10 @@
  * @module
  */
 
-import { messageOf, wrongArgument } from "../internal/errors.ts";
+import { wrongArgument } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
 import { applyErrorLength } from "../comm/core/settings.ts";
 import { announceConfig, configOf } from "../runtime/config/load.ts";
-import { getLogger } from "../runtime/config/logging.ts";
 import type { DeadlineOptions } from "../internal/async/deadline.ts";
 import { SIGNAL, TIMEOUT } from "../internal/options/validators.ts";
 import {
@@ -20,7 +19,7 @@ import {
 } from "../internal/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
-import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
+import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
 import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
 import { whileSeeding } from "../security/live/tls_warm_up.ts";
 import type { Security } from "../security/security.ts";
@@ -134,7 +133,7 @@ export class Worker implements AsyncDisposable {
   /**
    * Describes the worker's and its peers' certificates, and counts rejected peers; `undefined` without TLS.
    */
-  security(): WithDeprecatedFields<SecurityFacts> | undefined {
+  security(): CamelCased<SecurityFacts> | undefined {
     return camelCased(this.#worker.shell.security());
   }
 
@@ -155,17 +154,6 @@ export class Worker implements AsyncDisposable {
   /** Leaves the cluster and closes the worker, without waiting for running tasks. Idempotent. */
   close(): Promise<void> {
     return this.#worker.close();
-  }
-
-  /**
-   * Starts {@linkcode Worker.close} and returns at once. A failure is logged.
-   *
-   * @deprecated Use {@linkcode Worker.close}.
-   */
-  closeSoon(): void {
-    this.close().catch((error) =>
-      getLogger("distributed.worker").error(`Closing failed: ${messageOf(error)}`)
-    );
   }
 
   /** Same as {@linkcode Worker.close}. */

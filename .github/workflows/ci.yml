@@ -16,14 +16,12 @@ env:
   DENO_NO_UPDATE_CHECK: "1"
 
 jobs:
-  # Everything, as on any other machine. The compatibility test needs the full git history.
+  # Everything, as on any other machine.
   linux:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0
       - uses: actions/setup-node@v4
         with:
           node-version: 22
@@ -45,8 +43,6 @@ jobs:
     continue-on-error: ${{ matrix.os == 'windows-latest' }}
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version: v2.9.6
@@ -60,8 +56,6 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version: v2.9.6

@@ -14,13 +14,9 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version: latest
       - run: deno task test
       - run: deno task test integration
-        if: ${{ !cancelled() }}
-      - run: deno task test compat
         if: ${{ !cancelled() }}

@@ -1,6 +1,6 @@
 name: publish
 
-# A tag such as v0.2.0 publishes that version to JSR (docs/releasing.md).
+# A tag such as v0.3.0 publishes that version to JSR (docs/releasing.md).
 on:
   push:
     tags: ["v*"]
@@ -16,8 +16,6 @@ jobs:
     environment: jsr
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version: v2.9.6
@@ -28,6 +26,5 @@ jobs:
           grep -qF "## $version" CHANGELOG.md
       - run: deno task test
       - run: deno task test integration
-      - run: deno task test compat
       - run: deno task test seeds
       - run: deno run -A tools/publish.ts --publish

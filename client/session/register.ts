@@ -5,7 +5,7 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import { isPython, sharedFeatures } from "../../comm/core/handshake.ts";
+import { isPython } from "../../comm/core/handshake.ts";
 import { sameHost } from "../../comm/core/host_resolution.ts";
 import type { SchedulerSearch } from "../../comm/core/scheduler_discovery.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -21,7 +21,6 @@ import {
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
-import { JOURNAL_FEATURE } from "../../protocol/messages/types/journal.ts";
 import { Latency } from "../../comm/rpc/latency.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { sharesMemory } from "../submit/inproc_payload_copies.ts";
@@ -120,14 +119,11 @@ export async function register(
   const refused = (why: string, options?: ErrorOptions) =>
     new DistributedError("REGISTER", `Cannot register with "${comm.peerAddress}": ${why}`, options);
   const isOurs = !isPython(comm.peerInfo);
-  // Without a journal, a worker that loses its scheduler stops its tasks, so their clients never reconnect.
-  const mayResume = reconnectMs > 0 &&
-    (task === undefined || sharedFeatures(comm.peerInfo).has(JOURNAL_FEATURE));
   const request = {
     client,
     versions: { host: {}, packages: {} },
     // Send the following fields only to this package's scheduler, because Dask's refuses unknown fields.
-    ...isOurs && mayResume && { reconnect: reconnectMs / 1000 },
+    ...isOurs && reconnectMs > 0 && { reconnect: reconnectMs / 1000 },
     ...isOurs && ticket !== undefined && { session: ticket.session },
     ...isOurs && task !== undefined && { task },
   };

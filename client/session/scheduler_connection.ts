@@ -7,7 +7,7 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
-import { isPython, sharedFeatures, sharesEventLoop } from "../../comm/core/handshake.ts";
+import { isPython, sharesEventLoop } from "../../comm/core/handshake.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import {
@@ -43,8 +43,6 @@ export class SchedulerConnection {
   readonly comm: Comm;
   /** Whether the scheduler is Dask's Python scheduler. */
   readonly isPython: boolean;
-  /** The wire features that both this client and the scheduler have. */
-  readonly features: ReadonlySet<string>;
   readonly #pool: ConnectionPool;
   readonly #clock: Clock;
   readonly #stream: BatchedSend<ClientStreamMessage>;
@@ -64,7 +62,6 @@ export class SchedulerConnection {
     this.#dask = dask;
     dask.begin();
     this.isPython = isPython(comm.peerInfo);
-    this.features = sharedFeatures(comm.peerInfo);
     this.#pool = pool;
     this.#clock = clock;
     this.#stream = new BatchedSend(comm, {

@@ -64,7 +64,6 @@ import { SubmitSpans } from "../submit/tracing.ts";
 import { ClientState, type ClientStateOptions } from "../state/client_state.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";
 import type { Announce, FunctionBody, SendMessage } from "../state/stimulus.ts";
-import { LIMITS_FEATURE } from "../../protocol/messages/types/task_limit.ts";
 import { RepeatedRequests } from "./repeated_requests.ts";
 
 const logger = getLogger("distributed.client");
@@ -262,7 +261,11 @@ export class Session implements FutureOwner {
     if (annotations.retry_policy !== undefined) {
       this.refuseOnDask('supports no retry policies: give "retries" as a number');
     }
-    if (annotations.limit !== undefined) this.#checkLimitsAreEnforced();
+    if (annotations.limit !== undefined) {
+      this.refuseOnDask(
+        'can\'t enforce "rate" or "concurrency": use this package\'s scheduler, or a Semaphore in the tasks',
+      );
+    }
     if (this.isPython && !(row[1] instanceof Pickled)) {
       this.#noWorkerWarning.scheduleCheck(annotations.actor === true ? "Actors" : "Tasks");
     }
@@ -278,16 +281,6 @@ export class Session implements FutureOwner {
     const lost = new LostEntries(this.platform.clock, (keys) => inParts(keys, retry));
     this.own(lost);
     this.#driver.intercept = (report) => lost.intercept(report);
-  }
-
-  #checkLimitsAreEnforced(): void {
-    if (this.#connection.features.has(LIMITS_FEATURE)) return;
-    const lack = 'can\'t enforce "rate" or "concurrency"';
-    this.refuseOnDask(`${lack}: use this package's scheduler, or a Semaphore in the tasks`);
-    throw new DistributedError(
-      "NOT_SUPPORTED",
-      `The scheduler at "${this.schedulerAddress}" runs an older release, which ${lack}: upgrade it`,
-    );
   }
 
   /** Releases one Future of each of `states`. */

@@ -27,13 +27,6 @@ export type WholeValue =
   | ArrayBufferView
   | ((...args: never[]) => unknown);
 
-/**
- * Values that are passed to tasks as they are.
- *
- * @deprecated Use {@linkcode WholeValue}.
- */
-export type Opaque = WholeValue;
-
 // Below, arrays that are not tuples have their own case, because TypeScript expands `X[]` lazily. Otherwise
 // recursive types, such as that of all JSON, would expand forever.
 

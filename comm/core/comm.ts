@@ -30,18 +30,10 @@ export interface HandshakeInfo {
 
 /** Additions of this package to the handshake; Python peers ignore them. */
 export interface JavascriptHandshake {
-  /**
-   * Always 1. It can't be raised, because release 0.1.0 of this package treats a peer that sends any other
-   * number as a Python peer.
-   */
+  /** Always 1. Without it, releases before 0.3 would take the sender for Python instead of refusing it. */
   readonly protocol: 1;
-  /**
-   * Version of the protocol additions in `docs/wire.md`, currently 22. Peers that run release 0.1.0 count as
-   * version 1, and are refused.
-   */
-  readonly wire: number;
-  /** Names of the protocol extensions that the sender supports; see `sharedFeatures`. Absent: none. */
-  readonly features?: readonly string[];
+  /** The sender's version of this package, such as `"0.3.0"`. A peer without one is refused. */
+  readonly version?: string;
   /** Limits on the messages that the sender accepts. Absent: no limits. */
   readonly limits?: CommMessageLimits;
   /** Id of the event loop that the role runs in (`internal/async/event_loop_id.ts`). */

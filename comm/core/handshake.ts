@@ -8,34 +8,19 @@
 
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { described } from "../../internal/options/options.ts";
+import { isSameMinorRelease, VERSION } from "../../internal/versions.ts";
 import { isRecord, type RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import type { CompactForms } from "../../protocol/msgpack/compact_forms.ts";
 import type { HandshakeInfo, JavascriptHandshake } from "./comm.ts";
 import { sameHost } from "./host_resolution.ts";
 import { parseMessageLimits } from "./message_limits.ts";
-import { LIMITS_FEATURE } from "../../protocol/messages/types/task_limit.ts";
-import { JOURNAL_FEATURE } from "../../protocol/messages/types/journal.ts";
 
 /** Highest pickle protocol that our roles read. */
 export const PICKLE_PROTOCOL = 5;
 
-/**
- * Version of this package's additions to Dask's wire protocol (`docs/wire.md`). It must not change, because
- * existing peers refuse any other number. To extend the protocol, add a name to {@linkcode FEATURES}.
- */
-export const WIRE_VERSION = 22;
-
-/**
- * Names of the optional protocol extensions that this package supports. A role uses an extension with a peer
- * only if both have announced it; see {@linkcode sharedFeatures}.
- */
-export const FEATURES: readonly string[] = [
-  LIMITS_FEATURE,
-  "cancel-request",
-  "dashboard-proxy",
-  JOURNAL_FEATURE,
-];
+/** Matches a semantic version. A peer's version appears in logs, so nothing else is accepted as one. */
+const VERSION_FORMAT = /^\d+\.\d+\.\d[\w.+-]{0,40}$/;
 
 /** Options that both sides agreed on in the handshake. They apply to outgoing messages. */
 export interface Negotiated {
@@ -86,13 +71,13 @@ export function handshakeInfo(
   localAddress: string,
   peerAddress: string,
   compression: string | null,
-  more: Omit<JavascriptHandshake, "protocol" | "wire" | "features"> = {},
+  more: Omit<JavascriptHandshake, "protocol" | "version"> = {},
 ): HandshakeInfo {
   return {
     compression: compression === null || sameHost(localAddress, peerAddress) ? null : compression,
     python: [0, 0, 0],
     "pickle-protocol": PICKLE_PROTOCOL,
-    javascript: { protocol: 1, wire: WIRE_VERSION, features: FEATURES, loop: EVENT_LOOP, ...more },
+    javascript: { protocol: 1, version: VERSION, loop: EVENT_LOOP, ...more },
   };
 }
 
@@ -124,44 +109,35 @@ export function parseHandshake(message: unknown): HandshakeInfo {
     compression,
     python: Array.isArray(python) ? python.filter((part) => typeof part === "number") : [],
     "pickle-protocol": pickleProtocol,
-    ...isRecord(javascript) && javascript["protocol"] === 1 && { javascript: parseJavascript(javascript) },
+    ...isRecord(javascript) && { javascript: parseJavascript(javascript) },
   };
 }
 
 function parseJavascript(javascript: RawMessage): JavascriptHandshake {
-  const { wire, loop, silence } = javascript as { readonly [field in "wire" | "loop" | "silence"]?: unknown };
-  const features = javascript["features"];
+  const { version, loop, silence } = javascript;
   const limits = parseMessageLimits(javascript["limits"]);
   return {
     protocol: 1,
-    wire: typeof wire === "number" ? wire : 1, // release 0.1.0 does not send this field
-    ...Array.isArray(features) && { features: features.filter((name) => typeof name === "string") },
+    ...typeof version === "string" && VERSION_FORMAT.test(version) && { version },
     ...limits !== undefined && { limits },
     ...typeof loop === "string" && { loop },
     ...typeof silence === "number" && silence > 0 && { silence },
   };
 }
 
-/** Returns why a peer's wire version is incompatible, or undefined. Python peers are always compatible. */
-export function wireFault({ javascript }: HandshakeInfo): string | undefined {
-  if (javascript === undefined || javascript.wire === WIRE_VERSION) return undefined;
-  return `the other end speaks version ${javascript.wire} of the wire protocol, but this end speaks version ${WIRE_VERSION}: ` +
-    `run the same release of @dask/distributed at both ends`;
-}
-
-/**
- * Returns the features that may be used with a peer, in both directions: those that both sides announced.
- *
- * @param peer The `peerInfo` of a comm.
- * @param own The features that this side announced. Default: {@linkcode FEATURES}.
- */
-export function sharedFeatures(peer: HandshakeInfo, own: readonly string[] = FEATURES): ReadonlySet<string> {
-  return new Set(own.filter((name) => peer.javascript?.features?.includes(name)));
+/** Returns why a peer's release is refused, or undefined. Python peers are not compared. */
+export function releaseMismatch({ javascript }: HandshakeInfo): string | undefined {
+  if (javascript === undefined || isSameMinorRelease(javascript.version)) return undefined;
+  return `the other end runs @dask/distributed ${
+    javascript.version ?? "0.2 or earlier"
+  }, and this end runs ` +
+    `${VERSION}. The scheduler, workers and clients of a cluster need the same minor release: upgrade the ` +
+    "older end";
 }
 
 /** Returns the compact message encodings that a peer supports, if any. */
-export function formsFor({ javascript }: HandshakeInfo): CompactForms | undefined {
-  return javascript?.wire === WIRE_VERSION ? COMPACT_FORMS : undefined;
+export function formsFor(peer: HandshakeInfo): CompactForms | undefined {
+  return isPython(peer) ? undefined : COMPACT_FORMS;
 }
 
 /** Whether the peer runs Python's Dask rather than this package. */

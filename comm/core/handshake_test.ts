@@ -1,22 +1,19 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
+import { MINOR_RELEASE, VERSION } from "../../internal/versions.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { LinkPair } from "../../tests/support/links.ts";
-import type { Comm, HandshakeInfo } from "./comm.ts";
-import { connect } from "./connect.ts";
+import type { HandshakeInfo } from "./comm.ts";
 import {
-  FEATURES,
   HandshakeError,
   handshakeInfo,
+  isPython,
   negotiate,
   parseHandshake,
-  sharedFeatures,
-  WIRE_VERSION,
-  wireFault,
+  releaseMismatch,
 } from "./handshake.ts";
-import { listen } from "./listen.ts";
 
 interface Vector {
   readonly id: string;
@@ -47,11 +44,7 @@ Deno.test("handshakeInfo offers compression as Dask does: never on one host", ()
     const info = handshakeInfo(local, peer, setting(config_compression));
     assertEquals(info.compression, message?.compression ?? null, id);
     assertEquals(info["pickle-protocol"], 5, id);
-    assertEquals(
-      info.javascript,
-      { protocol: 1, wire: WIRE_VERSION, features: FEATURES, loop: EVENT_LOOP },
-      id,
-    );
+    assertEquals(info.javascript, { protocol: 1, version: VERSION, loop: EVENT_LOOP }, id);
   }
 });
 
@@ -84,15 +77,10 @@ Deno.test("negotiate takes the lower pickle protocol and compression only if equ
 Deno.test("parseHandshake recognizes peers of this package, and ignores unknown fields", () => {
   const message = { compression: null, python: [0, 0, 0], "pickle-protocol": 5 };
   assertEquals(parseHandshake({ ...message, extra: 1 }), message);
-  assertEquals(parseHandshake({ ...message, javascript: { protocol: 1, more: 2 } }).javascript, {
-    protocol: 1,
-    wire: 1,
-  });
-  const known = { protocol: 1, wire: 7, loop: "l", silence: 30_000 } as const;
-  assertEquals(parseHandshake({ ...message, javascript: known }).javascript, known);
-  const odd = { protocol: 1, wire: 2, loop: 1, silence: -1 };
-  assertEquals(parseHandshake({ ...message, javascript: odd }).javascript, { protocol: 1, wire: 2 });
-  assertEquals(parseHandshake({ ...message, javascript: { protocol: 2 } }).javascript, undefined);
+  const known = { protocol: 1, version: "1.2.3-rc.1", loop: "l", silence: 30_000 } as const;
+  assertEquals(parseHandshake({ ...message, javascript: { ...known, more: 2 } }).javascript, known);
+  const odd = { version: "1.2.3\nforged line", loop: 1, silence: -1 };
+  assertEquals(parseHandshake({ ...message, javascript: odd }).javascript, { protocol: 1 });
   assertEquals(parseHandshake({ ...message, javascript: true }).javascript, undefined);
   assertEquals(parseHandshake({ ...message, python: "3.11" }).python, []);
 });
@@ -122,42 +110,13 @@ Deno.test("compression that both sides ask for is used, also against the same-ho
   await pair[Symbol.asyncDispose]();
 });
 
-Deno.test("docs/wire.md describes the wire version and every feature", async () => {
-  const page = await Deno.readTextFile(new URL("../../docs/wire.md", import.meta.url));
-  assertEquals(page.match(/"wire": (\d+)/)?.[1], String(WIRE_VERSION));
-  assertEquals(FEATURES.filter((name) => !page.includes(`\`${name}\``)), []);
-});
-
-/** The handshake option of a role that supports these features. */
-function announcing(features: readonly string[]): Partial<HandshakeInfo> {
-  return { javascript: { protocol: 1, wire: WIRE_VERSION, features } };
-}
-
-Deno.test("both ends of a connection agree on the features that both announce", async () => {
-  const [ofServer, ofClient] = [["common", "server-only"], ["client-only", "common"]];
-  const accepted = Promise.withResolvers<Comm>();
-  await using listener = await listen("tcp://127.0.0.1:0", {
-    onComm: accepted.resolve,
-    handshake: announcing(ofServer),
-  });
-  await using client = await connect(listener.contactAddress, { handshake: announcing(ofClient) });
-  await using server = await accepted.promise;
-  assertEquals(sharedFeatures(client.peerInfo, ofClient), new Set(["common"]));
-  assertEquals(sharedFeatures(server.peerInfo, ofServer), new Set(["common"]));
-  assertEquals(sharedFeatures(server.peerInfo), new Set()); // this version knows none of these names
-});
-
-Deno.test("a peer with missing, unknown or malformed features is accepted, and shares none", () => {
-  const ours = [undefined, [], ["unknown"], "known", [7, null], { known: true }]
-    .map((features) => ({ protocol: 1, wire: 22, features }));
-  const python = undefined;
-  for (const javascript of [...ours, python]) {
-    const peer = parseHandshake({ compression: null, "pickle-protocol": 5, javascript });
-    assertEquals(wireFault(peer), undefined);
-    assertEquals(sharedFeatures(peer, ["known"]), new Set());
+Deno.test("releaseMismatch accepts Python and every patch of this minor release, and nothing else", () => {
+  const peer = (javascript: unknown) =>
+    parseHandshake({ compression: null, "pickle-protocol": 5, javascript });
+  assertEquals(releaseMismatch(peer(undefined)), undefined);
+  assertEquals(releaseMismatch(peer({ version: `${MINOR_RELEASE}.99` })), undefined);
+  for (const version of [`${MINOR_RELEASE}0.0`, `1${MINOR_RELEASE}.0`, MINOR_RELEASE, 3, undefined]) {
+    assertEquals(isPython(peer({ version })), false);
+    assert(releaseMismatch(peer({ version }))?.includes(`this end runs ${VERSION}`), String(version));
   }
-});
-
-Deno.test("the wire version stays 22, because released peers refuse any other", () => {
-  assertEquals(handshakeInfo("tcp://a", "tcp://b", null).javascript?.wire, 22);
 });

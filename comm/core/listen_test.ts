@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { FEATURES, WIRE_VERSION } from "./handshake.ts";
+import { VERSION } from "../../internal/versions.ts";
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
@@ -182,7 +182,7 @@ Deno.test("listen sends its handshake without waiting for the peer's, as in Dask
     compression: null,
     python: [0, 0, 0],
     "pickle-protocol": 5,
-    javascript: { protocol: 1, wire: WIRE_VERSION, features: FEATURES, limits, loop: EVENT_LOOP },
+    javascript: { protocol: 1, version: VERSION, limits, loop: EVENT_LOOP },
   });
 });
 

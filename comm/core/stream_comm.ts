@@ -35,8 +35,8 @@ import {
   handshakeInfo,
   negotiate,
   parseHandshake,
+  releaseMismatch,
   SpeaksTlsError,
-  wireFault,
 } from "./handshake.ts";
 import { decodeFairly } from "./large_messages.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
@@ -130,9 +130,9 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
     if (first.status === "rejected") throw first.reason;
     if (written.status === "rejected") throw closedEarly(stream, messageOf(written.reason), written.reason);
     const remote = parseHandshake(first.value);
-    // Only the dialling side checks the wire version here. A server checks it at the first request, so that
-    // it can reply with an error that older releases can read.
-    const fault = options.isAccepted ? undefined : wireFault(remote);
+    // Only the dialling side compares releases here. A server does so at each request, so that it can log the
+    // refusal and reply with it.
+    const fault = options.isAccepted ? undefined : releaseMismatch(remote);
     if (fault !== undefined) throw new HandshakeError(fault);
     const { compression: negotiated } = negotiate(local, remote);
     const decoding = decodeLimits({

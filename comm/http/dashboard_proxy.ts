@@ -16,7 +16,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { connect } from "../core/connect.ts";
 import type { CommOptions } from "../core/connection_options.ts";
-import { isPython, sharedFeatures } from "../core/handshake.ts";
+import { isPython } from "../core/handshake.ts";
 import { ConnectionPool } from "../rpc/pool.ts";
 import { eventStream, type Updates } from "./event_stream.ts";
 import { HttpListener, type Route, type Routes, text } from "./listener.ts";
@@ -93,10 +93,8 @@ type Get = (target: string, signal: AbortSignal | undefined) => Promise<Response
 
 async function checkSupport(scheduler: Address, { links, signal }: DashboardProxyOptions): Promise<void> {
   await using comm = await connect(scheduler, { ...links, expect: "scheduler", signal });
-  if (sharedFeatures(comm.peerInfo).has("dashboard-proxy")) return;
-  const why = isPython(comm.peerInfo)
-    ? "it is Dask's Python scheduler, which serves its own dashboard, by default on port 8787"
-    : "it runs an older version of this package. Upgrade it, or start it with --dashboard";
+  if (!isPython(comm.peerInfo)) return;
+  const why = "it is Dask's Python scheduler, which serves its own dashboard, by default on port 8787";
   throw new DistributedError("NO_DASHBOARD", `Cannot show the dashboard of "${scheduler}": ${why}`);
 }
 

@@ -8,7 +8,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { type Access, mayUse, whyDenied } from "../../protocol/messages/types/operation_table.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { Comm } from "../core/comm.ts";
-import { wireFault } from "../core/handshake.ts";
+import { releaseMismatch } from "../core/handshake.ts";
 import { PeerLog } from "../core/rate_limited_log.ts";
 
 const peers = PeerLog.warnings(getLogger("distributed.comm"));
@@ -28,12 +28,12 @@ export interface AccessGuardOptions {
 }
 
 /**
- * Returns a guard that checks the peer's wire version and certificate. Without `authorization` all peers may
+ * Returns a guard that checks the peer's release and certificate. Without `authorization` all peers may
  * do everything, as in Dask. An in-process comm (`inproc://`) needs no certificate.
  */
 export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard {
   return (op, access, comm) => {
-    const fault = wireFault(comm.peerInfo);
+    const fault = releaseMismatch(comm.peerInfo);
     if (fault !== undefined) {
       peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${fault}`);
       return `The ${role} refuses "${op}": ${fault}`;

@@ -1,6 +1,6 @@
 /**
- * Cancels a waiting request without closing its connection (the feature `cancel-request` in `docs/wire.md`).
- * Dask's protocol has no such message, so with other peers an abort closes the connection.
+ * Cancels a waiting request without closing its connection (`cancel-request` in `docs/wire.md`).
+ * Dask's protocol has no such message, so with Python peers an abort closes the connection.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import type { Operation } from "../../protocol/messages/types/operation_table.ts";
 import type { Comm } from "../core/comm.ts";
-import { sharedFeatures } from "../core/handshake.ts";
+import { isPython } from "../core/handshake.ts";
 
 /** Asks the server to end the previous request of this connection. The message has no reply of its own. */
 export const CANCEL_REQUEST: Readonly<{ op: "cancel-request" }> = { op: "cancel-request" };
@@ -28,6 +28,5 @@ export function isWait({ mayWait, answer }: Operation): boolean {
  * only closing the connection stops the upload.
  */
 export function mayCancel(comm: Comm): boolean {
-  return !comm.closed && (comm.queuedBytes ?? 0) === 0 &&
-    sharedFeatures(comm.peerInfo).has(CANCEL_REQUEST.op);
+  return !comm.closed && (comm.queuedBytes ?? 0) === 0 && !isPython(comm.peerInfo);
 }

@@ -3,7 +3,6 @@ import { type Operation, untyped } from "../../protocol/messages/types/operation
 import { SCHEMES, sidesOf } from "../../tests/support/links.ts";
 import { pollUntil } from "../../tests/support/poll.ts";
 import type { Comm, HandshakeInfo } from "../core/comm.ts";
-import { WIRE_VERSION } from "../core/handshake.ts";
 import { serve } from "./handlers.ts";
 import { ConnectionPool } from "./pool.ts";
 import { Server } from "./server.ts";
@@ -38,8 +37,8 @@ Deno.test("ConnectionPool.call cancels an aborted wait on the server, and keeps 
   assertEquals(await connectionsForThreeAborts({}), 1);
 });
 
-Deno.test("ConnectionPool.call closes the connection of an aborted wait if the peer can't cancel", async () => {
-  assertEquals(await connectionsForThreeAborts({ javascript: { protocol: 1, wire: WIRE_VERSION } }), 3);
+Deno.test("ConnectionPool.call closes the connection of an aborted wait if the peer is Python", async () => {
+  assertEquals(await connectionsForThreeAborts({ javascript: undefined } as never), 3);
 });
 
 Deno.test("ConnectionPool.call finishes the dial of an aborted wait, for the caller's next attempt", async () => {

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import type { Comm, HandshakeInfo } from "../core/comm.ts";
 import type { CommClosed } from "../core/errors.ts";
-import { WIRE_VERSION } from "../core/handshake.ts";
+import { VERSION } from "../../internal/versions.ts";
 import { NotAskedError } from "../core/tcp_probe.ts";
 import { systemPlatform } from "../core/injected_dependencies.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
@@ -104,7 +104,7 @@ class Fixture {
   }
 }
 
-const OTHER_LOOP = { protocol: 1, wire: WIRE_VERSION, loop: "other", silence: 10_000 } as const;
+const OTHER_LOOP = { protocol: 1, version: VERSION, loop: "other", silence: 10_000 } as const;
 
 Deno.test("LivenessMonitor drops a silent peer within the timeout if new connections to it fail", async () => {
   const fixture = new Fixture();
@@ -165,7 +165,7 @@ Deno.test("LivenessMonitor gives no extra time to a peer that shares its event l
   const fixture = new Fixture();
   fixture.reach = "machine";
   const link = { address: undefined, timeoutFactor: () => Infinity };
-  fixture.watch(new FakeComm({ protocol: 1, wire: WIRE_VERSION, loop: EVENT_LOOP }), link);
+  fixture.watch(new FakeComm({ protocol: 1, version: VERSION, loop: EVENT_LOOP }), link);
   fixture.watch(new FakeComm(OTHER_LOOP), link);
   fixture.watch(new FakeComm(undefined), link);
   await fixture.pass(50);
@@ -247,7 +247,7 @@ Deno.test("LivenessMonitor drops a connection without heartbeats if its peer ans
   fixture.watch(new FakeComm(OTHER_LOOP));
   fixture.watch(new FakeComm(OTHER_LOOP), { isRegular: () => false });
   // This peer's heartbeats are less frequent.
-  fixture.watch(new FakeComm({ protocol: 1, wire: WIRE_VERSION, silence: 60_000 }));
+  fixture.watch(new FakeComm({ protocol: 1, version: VERSION, silence: 60_000 }));
   fixture.watch(new FakeComm(undefined)); // Python peers send no heartbeats
   await fixture.pass(50);
   assertEquals(fixture.gone, [
@@ -347,7 +347,7 @@ Deno.test("LivenessMonitor has a timer only while it watches", async () => {
 Deno.test("LivenessMonitor.beatMs suits the end with the shorter timeout", () => {
   const { monitor } = new Fixture();
   const beat = (silence: number | undefined) =>
-    monitor.beatMs(new FakeComm({ protocol: 1, wire: WIRE_VERSION, ...silence && { silence } }).as());
+    monitor.beatMs(new FakeComm({ protocol: 1, version: VERSION, ...silence && { silence } }).as());
   assertEquals([beat(undefined), beat(60_000), beat(600)].map(Math.round), [1667, 1667, 100]);
 });
 

@@ -38,8 +38,7 @@ import { mismatchedVersions, tooOld } from "../python/versions.ts";
 import type { PluginBytes } from "./worker_plugin_registry.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import { logInvalidMessage } from "./unknown_message_log.ts";
-import { sharedFeatures } from "../../comm/core/handshake.ts";
-import { JOURNAL_FEATURE } from "../../protocol/messages/types/journal.ts";
+import { isPython } from "../../comm/core/handshake.ts";
 
 /** What streams need from their scheduler. */
 export interface StreamsHost extends InboxHost {
@@ -129,7 +128,7 @@ export class Streams {
 
   /** Whether the scheduler has a journal, and the peer of `comm` can continue after a restart. */
   #survivesRestart(comm: Comm): boolean {
-    return this.#host.state.hasJournal && sharedFeatures(comm.peerInfo).has(JOURNAL_FEATURE);
+    return this.#host.state.hasJournal && !isPython(comm.peerInfo);
   }
 
   /** Registers a new client and sends it `stream-start`. Returns the reason if it is refused. */

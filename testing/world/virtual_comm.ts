@@ -7,7 +7,8 @@
 
 import type { Comm, HandshakeInfo } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
-import { handshakeInfo, WIRE_VERSION } from "../../comm/core/handshake.ts";
+import { handshakeInfo } from "../../comm/core/handshake.ts";
+import { VERSION } from "../../internal/versions.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
@@ -413,5 +414,5 @@ function infoOf(role: Role, peer: Role, ours: HandshakeInfo): HandshakeInfo {
   // Pretend to a worker that its scheduler runs this package, because the worker would not register
   // otherwise.
   const isOurs = role.kind === "worker" && peer.kind === "scheduler";
-  return isOurs ? { ...info, javascript: { protocol: 1, wire: WIRE_VERSION } } : info;
+  return isOurs ? { ...info, javascript: { protocol: 1, version: VERSION } } : info;
 }

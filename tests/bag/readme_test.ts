@@ -50,7 +50,7 @@ Deno.test("README.md's Bag runs on a local cluster, and on a TLS cluster whose w
   assertEquals(registry.requests.filter((path) => path.endsWith("/bag/tasks/tasks.ts")).length, 1);
 });
 
-Deno.test("importBagFunction refuses the tasks of another version", async () => {
+Deno.test("importBagFunction refuses the tasks of another minor release", async () => {
   const body = { version: "0.0.1", export: "runPass" };
-  await assertRejects(() => importBagFunction(body), FunctionLoadError, "use the same version");
+  await assertRejects(() => importBagFunction(body), FunctionLoadError, "submit the Bag again");
 });

@@ -1,17 +1,15 @@
 /** Roles of other versions either work, or get an error that says why not. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { handshakeInfo, WIRE_VERSION } from "../../comm/core/handshake.ts";
+import { handshakeInfo } from "../../comm/core/handshake.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { listen } from "../../comm/core/listen.ts";
+import { MINOR_RELEASE, VERSION } from "../../internal/versions.ts";
 import { Client, CommClosed, Scheduler, Worker } from "../../mod.ts";
 import { RawPeer } from "../support/links.ts";
 import { registration } from "../support/matrix/peer_scripts.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
-
-/** What version 0.1.0 says first. */
-const FIRST_RELEASE = { ...handshakeInfo("tcp://a", "tcp://b", null), javascript: { protocol: 1 } };
 
 function packages(distributed: string): { host: object; packages: object } {
   return { host: {}, packages: { dask: distributed, distributed } };
@@ -70,31 +68,47 @@ Deno.test("Scheduler warns Python clients and workers whose versions differ, as 
 /** Python's handshake, as an override of ours. */
 const PYTHON = { python: [3, 12, 1], javascript: undefined } as never;
 
-Deno.test("Scheduler and Worker refuse peers with a different wire protocol version, and name both versions", async () => {
-  await using scheduler = await Scheduler.start(LOCAL);
-  await using worker = await Worker.start(scheduler.address, { nthreads: 1 });
-  const why =
-    `the other end speaks version 1 of the wire protocol, but this end speaks version ${WIRE_VERSION}: ` +
-    "run the same release of @dask/distributed at both ends";
-  const client = await ask(scheduler.address, registerClient({}), FIRST_RELEASE);
-  assertEquals(client, [{ op: "stream-start", error: `The scheduler refuses "register-client": ${why}` }]);
-  const old = await ask(scheduler.address, registration("old", "tcp://127.0.0.1:9"), FIRST_RELEASE);
-  const message = `The scheduler refuses "register-worker": ${why}`;
-  assertEquals({ ...old as object, time: 0 }, { status: "error", message, time: 0 });
-  const request = { op: "get_data", keys: ["x"], who: null };
-  const data = await ask(worker.address, request, FIRST_RELEASE) as { exception_text: string };
-  assertMatch(data.exception_text, /^PermissionError.*speaks version 1 of the wire/);
-});
+/** The `javascript` field of the handshakes of other releases, by the name that errors give the release. */
+const OTHER_RELEASES = {
+  "99.0.0": { protocol: 1, version: "99.0.0" },
+  "0.2 or earlier": { protocol: 1 },
+} as const;
 
-Deno.test("Client and Worker name both wire protocol versions if the scheduler's differs", async () => {
-  const javascript = { protocol: 1, wire: WIRE_VERSION + 1 } as const;
-  await using stack = new AsyncDisposableStack();
-  const onComm = (comm: Comm) => void stack.use(comm);
-  const other = stack.use(await listen("tcp://127.0.0.1:0", { onComm, handshake: { javascript } }));
-  const address = other.contactAddress;
-  const why = `speaks version ${
-    WIRE_VERSION + 1
-  } of the wire protocol, but this end speaks version ${WIRE_VERSION}`;
-  await assertRejects(() => Client.connect(address, { timeout: "20s" }), CommClosed, why);
-  await assertRejects(() => Worker.start(address, { nthreads: 1, deathTimeout: 20_000 }), CommClosed, why);
+for (const [release, javascript] of Object.entries(OTHER_RELEASES)) {
+  const why =
+    `the other end runs @dask/distributed ${release}, and this end runs ${VERSION}. The scheduler, ` +
+    "workers and clients of a cluster need the same minor release: upgrade the older end";
+
+  Deno.test(`Scheduler and Worker refuse a peer of ${release}, and name both versions`, async () => {
+    await using scheduler = await Scheduler.start(LOCAL);
+    await using worker = await Worker.start(scheduler.address, { nthreads: 1 });
+    const hello = { ...handshakeInfo("tcp://a", "tcp://b", null), javascript };
+    const client = await ask(scheduler.address, registerClient({}), hello);
+    assertEquals(client, [{ op: "stream-start", error: `The scheduler refuses "register-client": ${why}` }]);
+    const other = await ask(scheduler.address, registration("other", "tcp://127.0.0.1:9"), hello);
+    const message = `The scheduler refuses "register-worker": ${why}`;
+    assertEquals({ ...other as object, time: 0 }, { status: "error", message, time: 0 });
+    const request = { op: "get_data", keys: ["x"], who: null };
+    const data = await ask(worker.address, request, hello) as { exception_text: string };
+    assertMatch(data.exception_text, /^PermissionError.*need the same minor release/);
+  });
+
+  Deno.test(`Client and Worker refuse a scheduler of ${release}, and name both versions`, async () => {
+    await using stack = new AsyncDisposableStack();
+    const onComm = (comm: Comm) => void stack.use(comm);
+    const other = stack.use(await listen("tcp://127.0.0.1:0", { onComm, handshake: { javascript } }));
+    const address = other.contactAddress;
+    await assertRejects(() => Client.connect(address, { timeout: "20s" }), CommClosed, why);
+    await assertRejects(() => Worker.start(address, { nthreads: 1, deathTimeout: 20_000 }), CommClosed, why);
+  });
+}
+
+Deno.test("Scheduler accepts a client of another patch release", async () => {
+  await using scheduler = await Scheduler.start(LOCAL);
+  const javascript = { protocol: 1, version: `${MINOR_RELEASE}.99` };
+  const hello = { ...handshakeInfo("tcp://a", "tcp://b", null), javascript };
+  const [start] = await ask(scheduler.address, registerClient({}), hello) as [
+    { id?: string; error?: string },
+  ];
+  assertEquals([start.id, start.error], [scheduler.identity().id, ""]);
 });

@@ -54,7 +54,7 @@ export function fillPlaces(
  *
  * A client numbers the distinct Futures of a call, and leaves those numbers as placeholders. Placeholders
  * with the same input and number get the same object, and others get separate copies, as in a local call.
- * Python and earlier clients use null as the placeholder, so all uses of an input get the same object.
+ * Python uses null as the placeholder, so all uses of an input get the same object.
  *
  * @param references For each placeholder: its input, then its path.
  * @param decode Returns a fresh value of an input. `isRepeat` is true if that input was decoded before.

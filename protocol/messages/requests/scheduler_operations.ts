@@ -113,7 +113,7 @@ export interface DumpState extends Plain<"dump_state"> {
   readonly exclude: readonly string[];
 }
 
-/** Not in Dask, client → scheduler: requests a path of the dashboard. Needs the feature `dashboard`. */
+/** Not in Dask, client → scheduler: requests a path of the dashboard. */
 export interface DashboardGet extends Plain<"dashboard"> {
   /** Path, with an optional query. */
   readonly target: string;

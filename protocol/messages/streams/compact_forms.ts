@@ -3,7 +3,7 @@
  * see `docs/wire.md`.
  *
  * A field that a form does not write is silently dropped. So when one of these messages gets a new field,
- * make `fits` reject the messages that have it, or add a new form, which is a wire feature.
+ * make `fits` reject the messages that have it, or add a new form.
  *
  * @module
  */
@@ -143,10 +143,7 @@ const releaseWorkerData: CompactForm<ReleaseWorkerData> = { // hot: per task
   read: (from) => ({ op: "release-worker-data", key: from.next(), stimulus_id: from.repeated() }),
 };
 
-/**
- * All compact forms. Their order and their fields are part of the wire format, so adding a form requires a
- * feature that peers negotiate (`docs/wire.md`).
- */
+/** All compact forms. Their order and their fields are part of the wire format (`docs/wire.md`). */
 export const COMPACT_FORMS: CompactForms = new CompactForms(
   [computeTask, taskFinished, keyInMemory, releaseWorkerData],
   { graphs: ["update-graph"] },

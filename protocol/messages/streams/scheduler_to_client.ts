@@ -45,7 +45,7 @@ export interface Heard {
 
 /**
  * Scheduler → client, not in Dask: the journal reflects the client's messages up to this sequence number, so
- * the client need not keep them. Needs the feature `journal`.
+ * the client need not keep them.
  */
 export interface Durable {
   /** Operation name. */

@@ -14,13 +14,6 @@ import { parseTimedelta } from "../../../internal/units.ts";
 import { canonicalForm } from "../../msgpack/canonical_keys.ts";
 import { KEY_MAX, keyedFromWire, keyFromWire, keysFromWire } from "./keys.ts";
 
-/**
- * A `Base` that the type checker keeps apart from other values of that type.
- *
- * @deprecated Write `Base & { readonly __brand: Name }`.
- */
-export type Brand<Base, Name extends string> = Base & { readonly __brand: Name };
-
 // The `__brand` properties make the type checker keep the following types apart from each other and from
 // unvalidated strings. The properties don't exist at run time.
 
@@ -51,7 +44,7 @@ export type RawMessage = Readonly<Record<string, unknown>>;
 
 /**
  * A message lacks a field, or a field has the wrong type. User code gets this error if a peer's response is
- * malformed, which usually means that the peer runs a different release.
+ * malformed.
  *
  * ```ts
  * import { Client, MessageError } from "jsr:@dask/distributed";

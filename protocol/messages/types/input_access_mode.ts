@@ -28,10 +28,7 @@ export interface InputUse {
 /** The conservative default, for a function about which nothing is known. */
 export const UNKNOWN_USE: InputUse = { sharing: "none", isReadOnly: false };
 
-/**
- * Reads from a function body how the function uses its inputs. Fields that older clients sent, such as
- * `changes_nothing`, are ignored, because those clients sometimes analyzed functions wrongly.
- */
+/** Reads from a function body how the function uses its inputs. */
 export function inputUseOf(body: Readonly<Record<string, unknown>>): InputUse {
   return {
     sharing: LEVELS.find((level) => level === body["shares"]) ?? "none",

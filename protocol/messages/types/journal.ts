@@ -1,14 +1,11 @@
 /**
- * Not in Dask: the wire feature with which clients and workers continue after the restart of a scheduler that
- * has a journal, and the ids with which clients repeat their requests (`docs/wire.md`).
+ * Not in Dask: what clients and workers need to continue after the restart of a scheduler that has a journal,
+ * such as the ids with which clients repeat their requests (`docs/wire.md`).
  *
  * @module
  */
 
 import { type ClientId, isInteger, isName, optional, type RawMessage } from "./field_validators.ts";
-
-/** Name of the feature in the handshake. */
-export const JOURNAL_FEATURE = "journal";
 
 /** Default milliseconds for which clients and workers wait for a scheduler that has a journal. */
 export const JOURNAL_WAIT_MS = 300_000;

@@ -6,9 +6,6 @@
 
 import { isName, isRecord } from "./field_validators.ts";
 
-/** The wire feature of a scheduler that enforces limits. */
-export const LIMITS_FEATURE = "task-limits";
-
 /** Maximum number of starts per period of a rate, because the scheduler remembers the time of each. */
 export const RATE_COUNT_MAX = 1_000_000;
 /** Minimum period of a rate, in seconds. The scheduler does not learn of starts much faster than this. */

@@ -57,7 +57,7 @@ interface PendingRequest {
 /**
  * The datasets of a scheduler. A request arrives on another connection than its client's graphs, and can
  * overtake them. So the client also sends a flush id on its stream, and the request waits for that id.
- * Clients of older releases wait with a separate request, `publish_wait_flush`.
+ * Clients of older Dask releases wait with a separate request, `publish_wait_flush`.
  */
 export class Datasets implements Extension {
   readonly #byName = new StringMap<Key, Dataset>();
@@ -93,7 +93,7 @@ export class Datasets implements Extension {
         },
       }),
     publish_wait_flush: (m, { uid }, ask) => {
-      // Accept an id that was already used, because older clients send this request once per dataset.
+      // Accept an id that was already used, because Python clients send this request once per dataset.
       for (const flushIds of this.#flushIds.values()) if (flushIds.use(uid)) return null;
       return this.#wait(m, uid, { client: null, ask, go: () => null });
     },

@@ -5,7 +5,8 @@
  * @module
  */
 
-import { PICKLE_PROTOCOL, WIRE_VERSION } from "../../../comm/core/handshake.ts";
+import { PICKLE_PROTOCOL } from "../../../comm/core/handshake.ts";
+import { VERSION } from "../../../internal/versions.ts";
 import { encodeFrames } from "../../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../../protocol/framing/message.ts";
 import { serializeValue } from "../../../protocol/values/serialize.ts";
@@ -27,7 +28,7 @@ const HANDSHAKE = {
   compression: null,
   python: [0, 0, 0],
   "pickle-protocol": PICKLE_PROTOCOL,
-  javascript: { protocol: 1, wire: WIRE_VERSION },
+  javascript: { protocol: 1, version: VERSION },
 };
 
 function speech(message: unknown, heard: RegExp): Speech {

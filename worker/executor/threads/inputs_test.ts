@@ -74,23 +74,6 @@ Deno.test("A task that only reads its operand gets it without a copy, any other 
   }
 });
 
-Deno.test("A thread ignores the read-only analysis of earlier client versions", async () => {
-  await using harness = await Harness.start();
-  const verdicts = { reads: [0], changes_nothing: true, changes_no_typed_array: true, immediate: true };
-  const functionHash = "old" as FunctionHash;
-  const source = "(x) => ++x[0]";
-  harness.executor.addFunction(
-    functionHash,
-    encodeMsgpack({ kind: "source", name: "f", source, ...verdicts }),
-  );
-  const input = stored();
-  for (let i = 0; i < 3; i++) {
-    const request = { ...requestFor(harness, () => {}, input), functionHash };
-    harness.executor.execute([request]);
-    assertEquals(deserializeValue(success(await harness.outcome(request.key)).result), 66);
-  }
-});
-
 Deno.test("A task that has an actor gets copies, as the methods of an actor can have any name", async () => {
   await using harness = await Harness.start({ entry });
   const actor = new (class Handle {})();

@@ -7,7 +7,7 @@
 
 import { importModule } from "../../../../internal/modules/import_module.ts";
 import { packageModule } from "../../../../internal/modules/package_files.ts";
-import { VERSION } from "../../../../internal/versions.ts";
+import { isSameMinorRelease, VERSION } from "../../../../internal/versions.ts";
 import type { Imported } from "./import_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
 
@@ -16,17 +16,15 @@ const TASKS = packageModule("bag/tasks/tasks.ts");
 /**
  * Imports a function of a Bag's tasks.
  *
- * @throws {FunctionLoadError} If the client has another version, or the module can't be loaded.
+ * @throws {FunctionLoadError} If the Bag is from another minor release, or the module can't be loaded.
  */
 export async function importBagFunction(body: Readonly<Record<string, unknown>>): Promise<Imported> {
   const { version, export: name } = body;
-  // Versions may hash keys or encode pieces differently, which would give wrong results.
-  if (version !== VERSION) {
+  // A journal can hold the tasks of another minor release, which may hash keys or encode pieces differently.
+  if (!isSameMinorRelease(version)) {
     throw new FunctionLoadError(
-      `Cannot run a Bag of version ${
-        String(version)
-      } on a worker of version ${VERSION}: use the same version ` +
-        "of @dask/distributed on client and workers",
+      `Cannot run a Bag that @dask/distributed ${String(version)} submitted on a worker of ${VERSION}: ` +
+        "submit the Bag again",
     );
   }
   let exports: Readonly<Record<string, unknown>>;

@@ -54,8 +54,7 @@ function versionsOf(body: Readonly<Record<string, unknown>>, what: string): Modu
   if (web !== undefined && !(hasVersions && isWebPins(web))) {
     throw new FunctionLoadError(
       `Cannot load ${what}: the function's field "web" must have the maps "remote", "redirects" and ` +
-        `"specifiers" and the list "roots", and come with "files" and "imports"; use the same version on ` +
-        "client and worker",
+        `"specifiers" and the list "roots", and come with "files" and "imports"`,
     );
   }
   return hasVersions

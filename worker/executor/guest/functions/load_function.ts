@@ -148,7 +148,7 @@ function loadSource(fields: Fields, checks: CheckSnippets | undefined, hash: str
     throw new FunctionLoadError(
       `Cannot load a function of kind "${
         String(kind)
-      }": this version knows "source", "module", "closure" and "fused"; use the same version on client and worker`,
+      }": the kinds are "source", "module", "closure" and "fused"`,
     );
   }
   if (typeof name !== "string" || typeof source !== "string") {

@@ -1,20 +1,26 @@
 /** Files that earlier versions wrote still open. `testdata/README.md` describes them. */
 
-import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { Client, Scheduler, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
 import { root } from "../../tools/package.ts";
-import { Version } from "./versions.ts";
 
 function testFile(name: string): string {
   return fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
 }
 
+/** Runs the `dask` command, and returns its standard output. */
+async function dask(...args: string[]): Promise<string> {
+  const command = [Deno.execPath(), "run", "-A", "dask.ts", ...args] as const;
+  const { code, stdout, stderr } = await runToEnd({ command, cwd: root });
+  assertEquals(code, 0, stdout + stderr);
+  return stdout;
+}
+
 Deno.test("status, explain and story read a dump of f4abc92f", async () => {
-  const current = await Version.current();
   const dump = testFile("dump.json");
-  const ask = (...args: string[]) => current.run(current.entry("./client"), [...args, "--from", dump]);
+  const ask = (...args: string[]) => dask(...args, "--from", dump);
   const [json, status, explanation, story] = await Promise.all([
     ask("status", "--json"),
     ask("status"),
@@ -27,16 +33,6 @@ Deno.test("status, explain and story read a dump of f4abc92f", async () => {
   assertMatch(story, /released +waiting[^]*waiting +processing[^]*processing +memory[^]*on alice/);
 });
 
-Deno.test("replay reads a whole recording of f4abc92f, and says why it does not reproduce the run", async () => {
-  const { code, stdout, stderr } = await runToEnd({
-    command: [Deno.execPath(), "task", "replay", testFile("recording.jsonl")],
-    cwd: root,
-  });
-  assertEquals(code, 0, stdout + stderr);
-  assertStringIncludes(stdout, "Read 107 stimuli");
-  assertStringIncludes(stdout, "Only the version that wrote a recording can repeat its decisions");
-});
-
 Deno.test("a cluster runs with the certificate folder and the scheduler file of 0.1.0", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
@@ -45,9 +41,7 @@ Deno.test("a cluster runs with the certificate folder and the scheduler file of 
     await Deno.writeTextFile(`${folder}/${name}`, text, { mode: 0o600 });
   }
   // One client gets a new certificate, which tests the old CA key.
-  const current = await Version.current();
-  const pair = ["--pair=new-client", "--role=client", folder];
-  await current.run(current.entry("./security/create"), pair, [`--allow-write=${folder}`]);
+  await dask("certs", "--pair=new-client", "--role=client", folder);
   const securityWith = (client: string) => ({
     tlsCaFile: `${folder}/ca.pem`,
     tlsSchedulerCert: `${folder}/scheduler.pem`,
