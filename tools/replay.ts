@@ -4,7 +4,6 @@
  * @module
  */
 
-import { VERSION } from "../internal/versions.ts";
 import { replay, ReplayError } from "./replay/replay.ts";
 import { printLine } from "./run.ts";
 
@@ -28,21 +27,10 @@ async function main(args: readonly string[]): Promise<number> {
     return 2;
   }
   try {
-    const { stimuli, digests, transitions, otherVersion } = await replay({
-      [Symbol.asyncIterator]: () => linesOf(path),
-    });
-    if (otherVersion === undefined) {
-      printLine(
-        `${stimuli} stimuli, ${transitions} transitions, ${digests} digests equal: every invariant held`,
-      );
-    } else {
-      printLine(
-        `Read ${stimuli} stimuli and replayed none: ${otherVersion} wrote them, and this is ${VERSION}.`,
-      );
-      printLine(
-        "Only the version that wrote a recording can repeat its decisions. Run replay in a checkout of it.",
-      );
-    }
+    const { stimuli, digests, transitions } = await replay({ [Symbol.asyncIterator]: () => linesOf(path) });
+    printLine(
+      `${stimuli} stimuli, ${transitions} transitions, ${digests} digests equal: every invariant held`,
+    );
     return 0;
   } catch (error) {
     if (!(error instanceof ReplayError) && !(error instanceof Deno.errors.NotFound)) throw error;

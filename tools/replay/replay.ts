@@ -20,11 +20,6 @@ export interface ReplayReport {
   readonly digests: number;
   /** Number of transitions. */
   readonly transitions: number;
-  /**
-   * The version that wrote the recording, if it is not this version. In that case the stimuli were parsed but
-   * not replayed.
-   */
-  readonly otherVersion: string | undefined;
 }
 
 /** Reports where and why the replay of a recording failed. */
@@ -57,13 +52,10 @@ type MakeState = (options: SchedulerStateOptions) => SchedulerState;
  * recording is replayed again with a full validation after each of the last stimuli, to find the one at
  * fault.
  *
- * A recording of another version is parsed to its end, but not replayed: its stimuli are the workers'
- * responses to decisions that this version might not make.
- *
  * @param lines The recording. Iterated twice if a check fails.
  * @param makeState Creates the state machine. Default: the standard one of a scheduler.
- * @throws {ReplayError} If a line cannot be parsed, an invariant is violated, or the state differs from the
- * recorded one.
+ * @throws {ReplayError} If another version wrote the recording, a line cannot be parsed, an invariant is
+ * violated, or the state differs from the recorded one.
  */
 export async function replay(lines: Lines, makeState: MakeState = recordedState): Promise<ReplayReport> {
   try {
@@ -90,7 +82,6 @@ class Run {
   readonly #makeState: MakeState;
   readonly #closelyFrom: number;
   #state: SchedulerState | undefined;
-  #otherVersion: string | undefined;
   #stimuli = 0;
   #digests = 0;
   #line = 0;
@@ -115,12 +106,11 @@ class Run {
     if (text === "") return;
     const entry = decodeEntry(text);
     if ("journal" in entry) {
-      if (entry.version === VERSION) this.#state = this.#makeState({ ...entry.options, validate: true });
-      else this.#otherVersion = entry.version ?? "a version before 0.2.0";
-      return;
-    }
-    if (this.#otherVersion !== undefined) {
-      if ("stimuli" in entry) this.#stimuli += entry.stimuli.length;
+      // The stimuli are the workers' responses to decisions that another version might not make.
+      if (entry.version !== VERSION) {
+        throw new Error(`Version ${entry.version} wrote this recording: run replay in a checkout of it`);
+      }
+      this.#state = this.#makeState({ ...entry.options, validate: true });
       return;
     }
     if (this.#state === undefined) throw new SyntaxError("The header line of the recording is missing");
@@ -139,15 +129,8 @@ class Run {
   }
 
   end(): ReplayReport {
-    if (this.#state === undefined && this.#otherVersion === undefined) {
-      throw new SyntaxError("The recording is empty");
-    }
-    this.#state?.validateState();
-    return {
-      stimuli: this.#stimuli,
-      digests: this.#digests,
-      transitions: this.#state?.transitionCount ?? 0,
-      otherVersion: this.#otherVersion,
-    };
+    if (this.#state === undefined) throw new SyntaxError("The recording is empty");
+    this.#state.validateState();
+    return { stimuli: this.#stimuli, digests: this.#digests, transitions: this.#state.transitionCount };
   }
 }

@@ -267,12 +267,10 @@ Deno.test("Recorder takes digests less often when there are many tasks", () => {
   assertEquals(digests, 10);
 });
 
-Deno.test("replay only parses a recording of another version, and still finds a corrupt line", async () => {
+Deno.test("replay refuses a recording of another version, and names the version", async () => {
   const { lines } = recordedRun(1);
   const other = lines.with(0, lines[0]?.replace(/"version":"[^"]+"/, '"version":"9.0.0"') ?? "");
-  const { stimuli } = await replay(lines);
-  assertEquals(await replay(other), { stimuli, digests: 0, transitions: 0, otherVersion: "9.0.0" });
-  await assertRejects(() => replay([...other, "nonsense"]), ReplayError, `line ${lines.length + 1}`);
+  await assertRejects(() => replay(other), ReplayError, "Version 9.0.0 wrote this recording");
 });
 
 Deno.test("replay rejects a file that is not a recording, and names the line", async () => {

@@ -93,7 +93,7 @@ export interface GraphAnnotations {
   readonly retries?: number;
   /** Not in Dask: retry delays, and which errors are retried. Default: immediately, after any error. */
   readonly retry_policy?: RetryPolicy;
-  /** Not in Dask: limits the starts of the tasks. Needs the feature `task-limits`. Default: none. */
+  /** Not in Dask: limits the starts of the tasks. Default: none. */
   readonly limit?: TaskLimit;
   /** Abstract resources that each task needs while it runs. Default: none. */
   readonly resources?: Readonly<Record<string, number>>;

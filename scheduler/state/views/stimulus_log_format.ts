@@ -23,8 +23,8 @@ export type RecordedOptions = Omit<SchedulerStateOptions, "encodeError">;
 
 /** Content of a line. */
 export type RecordingEntry =
-  /** First line. `journal` is the format version; `version` is the package version, absent before 0.2.0. */
-  | { readonly journal: number; readonly version?: string; readonly options: RecordedOptions }
+  /** First line. `journal` is the format version; `version` is the package version. */
+  | { readonly journal: number; readonly version: string; readonly options: RecordedOptions }
   /** Stimuli that were handled together, and the time in seconds since the epoch. */
   | { readonly now: number; readonly stimuli: readonly SchedulerStimulus[] }
   /** Hash of the machine's snapshot after the stimuli of the lines before. */
