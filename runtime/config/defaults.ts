@@ -65,7 +65,7 @@ export const DEFAULTS: ConfigSection = {
       "thread-heap": "2GiB", // not a Dask setting
       connections: { outgoing: 50, incoming: 10 },
       lifetime: { duration: null, stagger: "0 seconds", restart: false },
-      "log-arguments": true, // not a Dask setting; Dask always logs task arguments
+      "log-arguments": false, // not a Dask setting; Dask always logs task arguments
       memory: {
         target: 0.6,
         spill: 0.7,

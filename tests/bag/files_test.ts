@@ -4,7 +4,7 @@ import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { relative } from "node:path";
 import { from, readCsv, readNdjson, readParquet, readText, type SkippedRows } from "../../bag.ts";
 import { Client, closure, FunctionLoadError } from "../../mod.ts";
-import { ProcessCluster } from "../support/clusters/process_cluster.ts";
+import { ProcessCluster, startWorkerProcess } from "../support/clusters/process_cluster.ts";
 import { startRole, type TestProcess } from "../support/processes.ts";
 import { withTax } from "./testdata/prices.ts";
 
@@ -78,15 +78,19 @@ Deno.test("Bags of files on a cluster of processes", async (t) => {
     }
   });
 
-  await t.step("the log of a failed task names its file, without the query of the URL", async () => {
+  await t.step("logged arguments name the file, without the query of its URL", async () => {
     await using server = Deno.serve(
       { hostname: "127.0.0.1", port: 0, onListen() {} },
       () => new Response("a"),
     );
     const url = `http://127.0.0.1:${server.addr.port}/a.txt`;
-    const lines = readText(client.with({ workers: ["w1"] }), `${url}?token=hidden`);
+    const config = `${folder}/arguments.yaml`;
+    await Deno.writeTextFile(config, "distributed.worker.log-arguments: true");
+    const flags = ["--name", "verbose", "--config", config];
+    await using worker = await startWorkerProcess(cluster.address, cluster.certificates, ...flags);
+    const lines = readText(client.with({ workers: ["verbose"] }), `${url}?token=hidden`);
     await assertRejects(() => lines.map((line) => JSON.parse(line)).count(), SyntaxError);
-    const [logged] = await (cluster.workers[1] as TestProcess).line(/Arguments: .*\n/);
+    const [logged] = await worker.line(/Arguments: .*\n/);
     assertEquals([logged.includes(url), logged.includes("token")], [true, false], logged);
   });
 

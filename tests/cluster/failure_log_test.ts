@@ -1,12 +1,33 @@
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { wait } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 
-Deno.test("Worker logs each failed run of a task: key, attempt, function, arguments, error", async () => {
+Deno.test("No role logs the arguments of a task, an actor or Client.run by default, at any level", async () => {
+  const program = `
+    import { Client } from ${JSON.stringify(import.meta.resolve("../../mod.ts"))};
+    await using client = await Client.connect(undefined, { config: { logging: { distributed: "debug" } } });
+    const login = { password: ["made", "up"].join("-") };
+    const query = (_login) => { throw new Error("the database is busy"); };
+    class Database {
+      constructor(_login, isDown) { if (isDown) throw new Error("the database is down"); }
+      query(_login) { throw new Error("the table is locked"); }
+    }
+    await client.with({ retries: 1 }).submit(query, login).exception();
+    await client.run(query, login).catch(() => {});
+    await client.actor(Database, login, true).then(undefined, () => {});
+    await (await client.actor(Database, login, false)).query(login).then(undefined, () => {});`;
+  const { code, stderr } = await runToEnd({ command: [Deno.execPath(), "eval", program] });
+  assertEquals(code, 0, stderr);
+  assertMatch(stderr, /Compute Failed.*the database is busy.*Compute Failed.*the database is down/s);
+  assertNotMatch(stderr, /made-up/);
+});
+
+Deno.test("Worker logs each failed run of a task: key, attempt, function, error, and arguments if asked", async () => {
   using log = new LogWatch();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await cluster.addWorker({ config: { "distributed.worker.log-arguments": true } });
   const { client } = cluster;
   const divide = (x: number, _y: unknown) => {
     throw new RangeError(`no ${x}`);

@@ -29,7 +29,8 @@ const tally = (_?: unknown) => (globalThis as Tally).calls = ((globalThis as Tal
 type Tally = { calls?: number };
 
 Deno.test("Fused chains", async (t) => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await cluster.addWorker({ config: { "distributed.worker.log-arguments": true } });
   const { client, scheduler, security } = cluster;
 
   await t.step("run as one task, whose key names the steps", async () => {

@@ -274,7 +274,7 @@ export function workerSettings(options: WorkerOptions, config: Config): WorkerSe
     loopChecks: options.loopChecks ?? config.boolean(`${WORKER}.loop-checks`) ?? true,
     transfersMax: config.wholeNumber(`${WORKER}.connections.incoming`, 1) ?? 10,
     pluginRefusal: pluginRefusal(options, config),
-    showsArguments: config.boolean(`${WORKER}.log-arguments`) ?? true,
+    showsArguments: config.boolean(`${WORKER}.log-arguments`) ?? false,
     hasProfile: hasProfile(config),
     bandwidth: config.bytes("distributed.scheduler.bandwidth") ?? 100_000_000,
     threadHeap: threadHeapOf(options, config),
