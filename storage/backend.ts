@@ -33,6 +33,15 @@ export interface StorageOptions {
 /** The contents of a file, in pieces. */
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
+/** Options for writing a file. */
+export interface WriteOptions {
+  /**
+   * Whether a local file gets the mode and group of its folder, whatever the umask, and missing folders are
+   * private to the user. Default: false, so the umask decides.
+   */
+  readonly followsFolder?: boolean;
+}
+
 /** A kind of storage. */
 export interface Backend {
   /** Returns the current version of a file, or `undefined` if there is no such file. */
@@ -49,7 +58,7 @@ export interface Backend {
    */
   read(file: FileInfo, start: number, end: number): AsyncIterable<Uint8Array>;
   /** Creates or replaces a file, and its folders. Readers see all of the file or none of it. */
-  write(url: string, chunks: Chunks): Promise<void>;
+  write(url: string, chunks: Chunks, options?: WriteOptions): Promise<void>;
   /** Deletes a file, if it exists. */
   remove(url: string): Promise<void>;
 }

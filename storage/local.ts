@@ -5,11 +5,13 @@
  */
 
 import type { Stats } from "node:fs";
-import { mkdir, open, readdir, realpath, rename, rm, stat } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readdir, realpath, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type Backend, FileChangedError, type FileInfo } from "./backend.ts";
 
 const READ_BYTES = 1024 * 1024;
+/** The sticky bit of a mode. */
+const STICKY = 0o1000;
 
 /** The backend of absolute local paths. */
 export const local: Backend = {
@@ -50,13 +52,15 @@ export const local: Backend = {
     }
   },
 
-  async write(path, chunks) {
-    await mkdir(dirname(path), { recursive: true });
+  async write(path, chunks, { followsFolder = false } = {}) {
+    const folder = dirname(path);
+    await mkdir(folder, { recursive: true, mode: followsFolder ? 0o700 : 0o777 });
     // The leading dot hides the file from globs, if the process is killed before the rename.
-    const temporary = join(dirname(path), `.${basename(path)}.${crypto.randomUUID()}.tmp`);
-    const handle = await open(temporary, "wx");
+    const temporary = join(folder, `.${basename(path)}.${crypto.randomUUID()}.tmp`);
+    const handle = await open(temporary, "wx", followsFolder ? 0o600 : 0o666);
     try {
       try {
+        if (followsFolder) await shareLike(await stat(folder), handle);
         for await (const chunk of chunks) {
           for (let done = 0; done < chunk.length;) done += (await handle.write(chunk, done)).bytesWritten;
         }
@@ -73,6 +77,16 @@ export const local: Backend = {
 
   remove: (path) => rm(path, { force: true }),
 };
+
+/** Gives those who may read or write a folder the same rights to a new private file in it. */
+async function shareLike({ mode, gid }: Stats, file: FileHandle): Promise<void> {
+  // In a sticky folder, such as /tmp, nobody may replace another user's file, so nobody may write to it.
+  let shared = mode & (mode & STICKY ? 0o044 : 0o066);
+  if (shared === 0) return;
+  // If the user is not in the folder's group, the file keeps another group, which counts as "others".
+  await file.chown(-1, gid).catch(() => shared = (shared & 0o006) * 0o011);
+  await file.chmod(0o600 | shared).catch(() => {}); // some file systems, such as FAT, have no modes
+}
 
 /** Follows the symbolic links in an absolute path. A path that does not exist stays as it is. */
 export async function realPath(path: string): Promise<string> {

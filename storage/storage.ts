@@ -14,6 +14,7 @@ import {
   displayUrl,
   type FileInfo,
   type StorageOptions,
+  type WriteOptions,
 } from "./backend.ts";
 import { local, realPath } from "./local.ts";
 
@@ -83,8 +84,8 @@ export class Storage {
    * Creates or replaces a file, and its folders. Readers see all of the file or none of it; if `chunks`
    * throws, nothing changes.
    */
-  async write(url: string, chunks: Chunks): Promise<void> {
-    await (await this.#backend(url)).write(absoluteUrl(url), chunks);
+  async write(url: string, chunks: Chunks, options?: WriteOptions): Promise<void> {
+    await (await this.#backend(url)).write(absoluteUrl(url), chunks, options);
   }
 
   /** Deletes a file, if it exists. */

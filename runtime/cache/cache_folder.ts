@@ -114,7 +114,8 @@ export class CacheFolder {
   }
 
   #write(file: string, pieces: readonly Uint8Array[]): Promise<void> {
-    return this.#access("write", () => this.#storage.write(joinUrl(this.#folder, file), pieces));
+    const url = joinUrl(this.#folder, file);
+    return this.#access("write", () => this.#storage.write(url, pieces, { followsFolder: true }));
   }
 
   #files(): Promise<FileInfo[]> {
