@@ -5,7 +5,7 @@
  */
 
 import type { Config } from "../runtime/config/config.ts";
-import { loadConfig } from "../runtime/config/load.ts";
+import { announceConfig, loadConfig } from "../runtime/config/load.ts";
 import { setLogFormat } from "../runtime/config/logging.ts";
 import { choiceFrom, type Flags, type ParsedFlags } from "./flags.ts";
 
@@ -35,4 +35,14 @@ export function configFromFlags({ text }: ParsedFlags): Config {
   // Apply the log format immediately, so that errors during start-up use it too.
   setLogFormat(choiceFrom("log-format", format, ["text", "json"]));
   return loadConfig({ path: text["config"], settings: { "distributed.admin.log-format": format } });
+}
+
+/**
+ * Like {@linkcode configFromFlags}, for a command that starts a role. Without `--config`, an operator may rely
+ * on `DASK_*` variables, so the log says if they may not be read.
+ */
+export function roleConfigFromFlags(role: "scheduler" | "worker", flags: ParsedFlags): Config {
+  const config = configFromFlags(flags);
+  announceConfig(config, role, flags.text["config"] === undefined);
+  return config;
 }

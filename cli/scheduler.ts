@@ -20,7 +20,7 @@ import {
   wholeNumber,
 } from "./flags.ts";
 import { commandLine } from "./command_name.ts";
-import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
+import { CONFIG_FLAGS, roleConfigFromFlags } from "./config_flags.ts";
 import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host_flags.ts";
 import { httpFlags, httpFromFlags } from "./http_flags.ts";
 import { PID_FILE_FLAG, withPidFile } from "./pid_file.ts";
@@ -95,7 +95,7 @@ export async function startScheduler(
     return void printText(helpText(`${commandLine("scheduler")} [OPTIONS]`, ABOUT, SCHEDULER_FLAGS));
   }
   if (flags.on["version"] === true) return void printText(`${VERSION}\n`);
-  const config = configFromFlags(flags);
+  const config = roleConfigFromFlags("scheduler", flags);
   const security = securityFromFlags("scheduler", flags, config);
   const host = hostFromFlags(flags);
   const { port, protocol, record, "idle-timeout": idleTimeout, "scheduler-file": schedulerFile } = flags.text;

@@ -27,7 +27,7 @@ import {
   wholeNumber,
 } from "./flags.ts";
 import { commandLine } from "./command_name.ts";
-import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
+import { CONFIG_FLAGS, roleConfigFromFlags } from "./config_flags.ts";
 import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host_flags.ts";
 import { httpFlags, httpFromFlags } from "./http_flags.ts";
 import { PID_FILE_FLAG, withPidFile } from "./pid_file.ts";
@@ -225,7 +225,7 @@ export async function startWorkers(
   const { "scheduler-sni": schedulerSni } = flags.text;
   const { "memory-limit": memoryLimit, "local-directory": localDirectory, resources } = flags.text;
   const { count, nthreads } = sizesFromFlags(flags, coreCount());
-  const config = configFromFlags(flags);
+  const config = roleConfigFromFlags("worker", flags);
   const security = securityFromFlags("worker", flags, config);
   const { given, rest } = argumentsOf(flags);
   const { address, schedulerFile } = schedulerFromFlags(flags, config, given);

@@ -122,7 +122,17 @@ for (const [what, text, message] of BAD_FILES) {
 
 Deno.test("loadConfig requires the file that is named on the command line", () => {
   assertThrows(() => loadConfig({ env: {}, path: "/nowhere/x.yaml" }), ConfigError, '"/nowhere/x.yaml"');
-  assertEquals(loadConfig({ env: { DASK_CONFIG: "/nowhere" } }).wholeNumber(KEY), 3);
+});
+
+Deno.test("loadConfig requires what DASK_CONFIG names, but no standard location", () => {
+  using empty = new Files({});
+  const missing = empty.path("missing");
+  const error = assertThrows(() => loadConfig({ env: { DASK_CONFIG: missing } }), ConfigError);
+  assertMatch(error.message, /^Cannot read configuration ".*missing", which DASK_CONFIG names: No such file/);
+  for (const DASK_CONFIG of ["", empty.root, "/dev/null"]) {
+    const env = { DASK_CONFIG, DASK_ROOT_CONFIG: missing, HOME: missing };
+    assertEquals(loadConfig({ env }).wholeNumber(KEY), 3);
+  }
 });
 
 const TLS_SLIPS: readonly [name: string, guess: string][] = [

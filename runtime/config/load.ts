@@ -6,7 +6,7 @@
  */
 
 import { checkStrictKeys, ineffectiveSettings } from "./unknown_settings.ts";
-import { Config, type ConfigOption } from "./config.ts";
+import { Config, type ConfigOption, type UnreadPlace } from "./config.ts";
 import { ConfigError } from "./errors.ts";
 import { PATH, RECORD, type Validator } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
@@ -21,6 +21,7 @@ import {
   readEnvironment,
   readPlace,
   readVariables,
+  UNREAD_VARIABLES,
 } from "./sources.ts";
 
 /** Options of {@linkcode loadConfig}. */
@@ -45,8 +46,8 @@ const ENVIRONMENT: Validator = {
 const OPTIONS: Validators<LoadOptions> = { path: PATH, env: ENVIRONMENT, settings: RECORD };
 
 /**
- * Reads settings from Dask's files and environment variables. It never prompts for a permission: sources that
- * the process may not read are skipped and listed in {@linkcode Config.unread}.
+ * Reads settings from Dask's files and environment variables. It never prompts for a permission: variables
+ * and standard locations that the process may not read are skipped and listed in {@linkcode Config.unread}.
  *
  * ```ts
  * import { Client, loadConfig } from "jsr:@dask/distributed";
@@ -56,8 +57,8 @@ const OPTIONS: Validators<LoadOptions> = { path: PATH, env: ENVIRONMENT, setting
  * await using client = await Client.connect(undefined, { config });
  * ```
  *
- * @throws {ConfigError} If a file is malformed, `path` can't be read, or a setting below
- * `distributed.comm.tls` or `distributed.comm.limits` is unknown.
+ * @throws {ConfigError} If a file is malformed, `path` or the path in `DASK_CONFIG` can't be read, or a
+ * setting below `distributed.comm.tls` or `distributed.comm.limits` is unknown.
  */
 export function loadConfig(options: LoadOptions = {}): Config {
   checkOptions("loadConfig", options, OPTIONS);
@@ -66,8 +67,10 @@ export function loadConfig(options: LoadOptions = {}): Config {
 
 function gather(options: LoadOptions, before?: Config): Config {
   const { env, unread } = options.env === undefined ? readEnvironment() : { env: options.env, unread: [] };
-  const found = places(env).map((place) => readPlace(place, false, before));
-  if (options.path !== undefined) found.push(readPlace(options.path, true));
+  const found = places(env).map((place) =>
+    readPlace(place, place === env["DASK_CONFIG"] ? "DASK_CONFIG" : undefined, before)
+  );
+  if (options.path !== undefined) found.push(readPlace(options.path, "option"));
   const layers = [...found.flatMap((place) => place.layers), ...readVariables(env)].map(withNewNames);
   for (const layer of layers) checkStrictKeys(layer);
   const gathered = new Config(layers, [...unread, ...found.flatMap((place) => place.unread)]);
@@ -202,8 +205,14 @@ export function configOf(option: ConfigOption | undefined, base?: Config): Confi
  * could not be read.
  *
  * @param role Selects the logger.
+ * @param expectsVariables Whether to report that `DASK_*` variables may not be read. Most programs run
+ * without access to the environment, so by default that is only a debug message.
  */
-export function announceConfig(config: Config, role: "client" | "scheduler" | "worker"): void {
+export function announceConfig(
+  config: Config,
+  role: "client" | "scheduler" | "worker",
+  expectsVariables = false,
+): void {
   if (applied.has(config)) return;
   applied.add(config);
   applyLogFormat(config);
@@ -214,9 +223,9 @@ export function announceConfig(config: Config, role: "client" | "scheduler" | "w
   if (useless !== undefined) logOnce(useless, (text) => logger.warning(text));
   const unread = unreadPlaces(config);
   if (unread === undefined) return;
-  // Running without access to the environment is the normal way to start a role, so it is no news. The errors
-  // that an unread variable can cause list the unread sources themselves.
-  const level = config.unread.every(({ flag }) => flag.startsWith("--allow-env")) ? "debug" : "info";
+  const isNews = ({ flag }: UnreadPlace) =>
+    !flag.startsWith("--allow-env") || (expectsVariables && flag === UNREAD_VARIABLES.flag);
+  const level = config.unread.some(isNews) ? "info" : "debug";
   logOnce(`Configuration not read, because permission is missing: ${unread}`, (text) => logger[level](text));
 }
 

@@ -1,6 +1,6 @@
 /**
  * Reads settings from the same sources as `dask.config`: files in standard locations, and environment
- * variables. Sources that permissions don't cover are skipped and reported; there is never a prompt.
+ * variables. Standard sources that permissions don't cover are skipped and reported; there is never a prompt.
  *
  * @module
  */
@@ -26,6 +26,9 @@ export interface Found {
   /** Sources that permissions do not cover. */
   readonly unread: readonly UnreadPlace[];
 }
+
+/** Stands for Dask's environment variables, if they may not be read. */
+export const UNREAD_VARIABLES: UnreadPlace = { what: "DASK_… variables", flag: "--allow-env=DASK_*" };
 
 const PREFIXES = ["VIRTUAL_ENV", "CONDA_PREFIX"];
 /** Dask's environment variables that hold paths of configuration files, not settings. */
@@ -61,7 +64,7 @@ export function readEnvironment(): {
   return {
     env,
     unread: [
-      ...missing.has("DASK_*") ? [{ what: "DASK_… variables", flag: "--allow-env=DASK_*" }] : [],
+      ...missing.has("DASK_*") ? [UNREAD_VARIABLES] : [],
       ...missing.has(HOME) ? [{ what: "~/.config/dask", flag: `--allow-env=${HOME}` }] : [],
     ],
   };
@@ -86,28 +89,34 @@ export function places(env: ConfigEnvironment): string[] {
     env["DASK_ROOT_CONFIG"] ?? "/etc/dask",
     ...PREFIXES.flatMap((name) => env[name] === undefined ? [] : [`${env[name]}/etc/dask`]),
     ...home === undefined ? [] : [`${home}/.config/dask`],
-    ...env["DASK_CONFIG"] === undefined ? [] : [env["DASK_CONFIG"]],
+    ...env["DASK_CONFIG"] ? [env["DASK_CONFIG"]] : [],
   ];
   return all.filter((place, at) => all.lastIndexOf(place) === at);
 }
 
+/** What named a path of configuration files: the environment variable, or `--config` and its equivalents. */
+export type NamedBy = "DASK_CONFIG" | "option";
+
 /**
- * Reads the settings in a file, or in all `*.yaml`, `*.yml` and `*.json` files of a folder, sorted by name. A
- * missing path has no settings.
+ * Reads the settings in a file, or in all `*.yaml`, `*.yml` and `*.json` files of a folder, sorted by name.
  *
- * @param isNamed Whether the path was given explicitly, in which case it must exist and be readable.
+ * @param namedBy Set if the user gave the path, in which case it must exist and be readable. A standard
+ * location that is missing has no settings.
  * @param before For a reload: the previous result.
  * @throws {ConfigError} If a file is malformed, reading it gives an I/O error, or it was read before and is
  * now unreadable.
  */
-export function readPlace(place: string, isNamed = false, before?: Found): Found {
+export function readPlace(place: string, namedBy?: NamedBy, before?: Found): Found {
+  const isNamed = namedBy !== undefined;
+  const cannotRead = (path: string) =>
+    `Cannot read configuration "${path}"${namedBy === "DASK_CONFIG" ? ", which DASK_CONFIG names" : ""}`;
   // The errors below quote the path, but the contents of a file may include a private key.
   if (isNamed && place.includes("\n")) {
     throw new ConfigError("Cannot read configuration: give the path of a file, not its contents");
   }
   if (!mayRead(place)) {
     const flag = `${runtime.readFlag}=${place}`;
-    if (isNamed) throw new ConfigError(`Cannot read configuration "${place}": add ${flag}`);
+    if (isNamed) throw new ConfigError(`${cannotRead(place)}: add ${flag}`);
     return { layers: [], unread: [{ what: place, flag }] };
   }
   const unread: UnreadPlace[] = [];
@@ -120,7 +129,7 @@ export function readPlace(place: string, isNamed = false, before?: Found): Found
       if (!isNamed && runtime.faultOf(cause) === "absent") return [];
       const why = cause instanceof Error ? cause.message : String(cause);
       if (isNamed || isRequired(path, cause, before)) {
-        throw new ConfigError(`Cannot read configuration "${path}": ${why}`, { cause });
+        throw new ConfigError(`${cannotRead(path)}: ${why}`, { cause });
       }
       unread.push({ what: `${path} (${why})`, flag: "the right to read it" });
       return [];

@@ -4,6 +4,7 @@
  */
 
 import { X509Certificate } from "node:crypto";
+import { fileURLToPath } from "node:url";
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { Client, CommAuthError, type Security } from "../../mod.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
@@ -109,7 +110,12 @@ Deno.test("a role logs which config files it lacks permission to read, with the 
   const args = [...LISTEN, "--protocol", "tcp", "--idle-timeout", "1ms"];
   const without = await ending({ module: "scheduler.ts", args });
   assertEquals(without.code, 0);
-  assertNotMatch(without.stderr, /not read/, "running without the environment is normal");
+  assertEquals(without.stderr.match(/not read.*DASK_… variables.*--allow-env=DASK_\*/g)?.length, 1);
+
+  await using certificates = await Certificates.make();
+  const file = await write(certificates, "a.yaml", "{}");
+  const named = await ending({ module: "scheduler.ts", args: [...args, "--config", file] });
+  assertNotMatch(named.stderr, /not read/, "a role with --config needs no environment");
 
   const all = await ending({ module: "scheduler.ts", args, permissions: ["--allow-env=DASK_*,HOME"] });
   assertNotMatch(all.stderr, /not read/);
@@ -124,6 +130,38 @@ Deno.test("a role logs which config files it lacks permission to read, with the 
     narrow.stderr,
     /\/etc\/dask, \/nowhere\/\.config\/dask \(--allow-read=\/etc\/dask,\/nowhere\/\.config\/dask\)/,
   );
+});
+
+Deno.test("workers that may not read DASK_* variables say so once, and clients never", async () => {
+  await using scheduler = start({ module: "scheduler.ts", args: LISTEN });
+  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tcp:\S+)/);
+  const args = [address, "--nworkers", "2", "--nthreads", "1", "--lifetime", "1ms"];
+  const workers = await ending({ module: "worker.ts", args, permissions: ["--allow-run"] });
+  assertEquals(workers.stderr.match(/not read/g)?.length, 1, workers.stderr);
+  const status = await ending({ module: "client.ts", args: ["status", address] });
+  assertEquals([status.code, status.stderr], [0, ""]);
+});
+
+Deno.test("no role or client starts if DASK_CONFIG names a file that is missing or outside --allow-read", async () => {
+  await using certificates = await Certificates.make();
+  const file = await write(certificates, "a.yaml", "{}");
+  const address = `tcp://127.0.0.1:${await freePort()}`;
+  const starts = [["scheduler.ts", ...LISTEN], ["worker.ts", address], ["client.ts", "status", address]];
+  for (const [module = "", ...args] of starts) {
+    const url = new URL(`../../${module}`, import.meta.url);
+    const run = (DASK_CONFIG: string, read: string) =>
+      runToEnd({
+        command: [Deno.execPath(), "run", "--no-prompt", "-N", "-E=DASK_*", read, url.href, ...args],
+        env: { DASK_CONFIG },
+      });
+    const [missing, outside] = await Promise.all([
+      run(`${file}.typo`, "--allow-read"),
+      run(file, `--allow-read=${fileURLToPath(new URL(".", url))}`),
+    ]);
+    assertEquals([missing.code, outside.code], [1, 1]);
+    assertMatch(missing.stderr, /a\.yaml\.typo", which DASK_CONFIG names: No such file/);
+    assertMatch(outside.stderr, /a\.yaml", which DASK_CONFIG names: add --allow-read=.*a\.yaml/);
+  }
 });
 
 Deno.test("an invalid setting makes a role exit with code 1, naming the file and the setting", async () => {

@@ -54,7 +54,7 @@ spec:
             - --tls-key=/tls/scheduler.key
             - --probe-address=:8080
           env:
-            - { name: DENO_FLAGS, value: --allow-write=/journal }
+            - { name: DENO_FLAGS, value: --allow-write=/journal --allow-env=DASK_* }
           ports:
             - { name: scheduler, containerPort: 8786 }
             - { name: health, containerPort: 8080 }
