@@ -24,6 +24,7 @@ import {
   type TaskRow,
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
+import { isKeyInUse } from "../../protocol/messages/types/keys.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import { NoWorkerWarning, runningWorkers } from "./wait_for_workers.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
@@ -58,7 +59,7 @@ import type { FirstConnection } from "./register.ts";
 import type { SchedulerConnection } from "./scheduler_connection.ts";
 import type { TopicListener } from "../shared/requests.ts";
 import { sharesMemory } from "../submit/inproc_payload_copies.ts";
-import { KnownTasks } from "../submit/resubmit_warning.ts";
+import { SharedTasks } from "../submit/shared_tasks.ts";
 import { LargeArguments } from "../submit/large_arguments.ts";
 import { SubmitSpans } from "../submit/tracing.ts";
 import { ClientState, type ClientStateOptions } from "../state/client_state.ts";
@@ -96,8 +97,8 @@ export class Session implements FutureOwner {
   readonly routes: WorkerRoutes;
   /** Configuration. */
   readonly config: Config;
-  /** The definitions of submitted tasks, for warnings about conflicting resubmissions. */
-  readonly knownTasks: KnownTasks = new KnownTasks();
+  /** Checks calls that may share a task with an earlier one. */
+  readonly sharedTasks: SharedTasks = new SharedTasks();
   /** Creates tracing spans for submitted tasks; undefined if tracing is off. */
   readonly spans: SubmitSpans | undefined = SubmitSpans.open();
   readonly #parts: SessionParts;
@@ -558,6 +559,9 @@ export class Session implements FutureOwner {
     if (state.status === "error") {
       markObserved(state);
       return taskError(state.key, decodeError(state.exception), state.blame);
+    }
+    if (isKeyInUse(state.reason)) {
+      return new DistributedError("KEY_IN_USE", `Task "${state.key}" was refused: ${state.reason}`);
     }
     return this.#lost ?? new CancelledError(state.key, state.reason);
   }

@@ -20,6 +20,7 @@ import type {
   StillWanted,
 } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import type { ClientId, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
+import { isKeyInUse } from "../../protocol/messages/types/keys.ts";
 import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { ClientEffects } from "./effects.ts";
 import { FunctionUses } from "./function_refcounts.ts";
@@ -634,11 +635,12 @@ export class ClientState {
    * If no reference is left although a later message requested the key, that message has made the scheduler
    * recreate the task, so the key is released. Dask's scheduler sends no acknowledgements from which to tell
    * this, so it is always sent the release. So is a scheduler with a journal, because a restart can undo the
-   * cancellation.
+   * cancellation. After a refusal of a key in use, the release says that no more dependents will follow.
    */
   #cancelledKeys({ keys, reason, msg }: CancelledKeys): void {
     const why = [reason, msg].filter(Boolean).join(": ") || undefined;
     const reached = this.#cancellations.reached(keys, this.#heard);
+    const needsRelease = this.#heard === Infinity || this.#isJournaled || isKeyInUse(why);
     for (const key of keys) {
       const record = this.#reported(key);
       if (record === undefined) continue;
@@ -650,9 +652,7 @@ export class ClientState {
       if (newer.length > 0) record.keyRefs = record.keyRefs.slice(0, -newer.length);
       this.#notify(this.#drop(record, why));
       if (newer.length > 0) this.#startOver(newer, record.last);
-      else if (record.last > this.#heard || this.#heard === Infinity || this.#isJournaled) {
-        this.#outbox.releaseKey(key);
-      }
+      else if (needsRelease || record.last > this.#heard) this.#outbox.releaseKey(key);
     }
     for (const keyRef of reached) {
       if (!this.has(keyRef)) continue;

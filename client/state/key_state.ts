@@ -48,6 +48,13 @@ export interface KeyState extends KeyRefId {
    * code that requested the key sets it; the state machine does not use it.
    */
   contentKey: Key | undefined;
+  /** Whether there is no content key because this or an earlier task did not state `pure`. Set likewise. */
+  isPureUnstated: boolean;
+  /**
+   * A hash of the function and arguments, if this client submitted the task under a user-chosen key. Set
+   * likewise; later references to the key inherit it.
+   */
+  definition: string | undefined;
 }
 
 /** One reference to a key; only `client/state/` mutates it. Later references to the key can outlive it. */
@@ -63,6 +70,8 @@ export class KeyRef implements KeyState {
   futures = 1;
   ends = 0;
   contentKey: Key | undefined = undefined;
+  isPureUnstated = false;
+  definition: string | undefined;
 
   constructor(record: KeyRecord, want: number, since: number, functionHash: FunctionHash | undefined) {
     assert(since >= record.since, "A key reference is older than its record");
@@ -70,6 +79,7 @@ export class KeyRef implements KeyState {
     this.want = want;
     this.since = since;
     this.functionHash = functionHash;
+    this.definition = record.newest?.definition;
   }
 
   get key(): Key {

@@ -25,6 +25,7 @@ Deno.test("Outbox gives no task an annotation of its neighbour, whichever that i
     ...{ retry_policy: {} as RetryPolicy, actor: true, timeout: 1, permissions: {}, own: { a: 1 } },
     limit: { concurrency: 1 },
     pure: true,
+    named: true,
   };
   for (const [name, value] of Object.entries(all)) {
     const given = [{}, { [name]: value }, {}];

@@ -8,16 +8,13 @@
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { permissionsFrom } from "../../protocol/messages/types/permissions.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
-import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
-import { toInline } from "../../protocol/values/payload_kinds.ts";
-import { serializeArguments } from "../../protocol/values/serialize.ts";
 import { isFuture, stateOf } from "../futures/future.ts";
-import { type Delayed, isDelayed, planOf } from "./delayed.ts";
-import { type Handle, handlesIn } from "./find_dependencies.ts";
+import { type Delayed, type Handle, heldState, isDelayed, planOf } from "./delayed.ts";
 import { type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
+import type { KeyState } from "../state/key_state.ts";
 import type { TaskOptions } from "./task_options.ts";
 import { type CachedTask, wrapperOf } from "../cache/cached_tasks.ts";
-import { contentKeyOf } from "./content_keys.ts";
+import { contentKeyOf, pureNotStated } from "./content_keys.ts";
 
 /** The tasks of a graph that have one content key. */
 interface Row {
@@ -34,7 +31,7 @@ interface Row {
  * Returns how the tasks of a graph use the cache in `folder`. Tasks without a content key are left out.
  *
  * @param options Default options for all tasks.
- * @throws {TypeError} If a task can't be sent.
+ * @throws {TypeError} If a task can't be sent, or `pure` is not stated for it or its inputs.
  */
 export function cachedGraph(
   host: NodeHost,
@@ -42,7 +39,7 @@ export function cachedGraph(
   options: TaskOptions,
   folder: string,
 ): ReadonlyMap<Delayed<unknown>, CachedTask> {
-  const graph = new Rows();
+  const graph = new Rows(host);
   for (const node of graphNodes(host, wanted, options)) graph.add(node);
   for (const task of wanted) graph.require(task);
   const rows = Array.from(graph.byKey.values(), ({ contentKey, isStored, dependents }) => {
@@ -63,14 +60,21 @@ class Rows {
   readonly bodies: Uint8Array[] = [];
   /** Positions in `bodies`, by hash. */
   readonly #functions = new Map<string, number>();
-  /** Tasks with a key that the user chose. Another task may already have that key on the cluster. */
+  /** Tasks with a key that the user chose. They may share the task of a caller that is not pure. */
   readonly #named = new Set<Handle>();
+  /** See {@linkcode KeyState.isPureUnstated}. */
+  readonly #unstated = new Set<Handle>();
+  readonly #host: NodeHost;
+
+  constructor(host: NodeHost) {
+    this.#host = host;
+  }
 
   /** Adds a task, after its inputs. */
   add(node: GraphNode): void {
-    const { task, body, options } = node;
-    const { args, handles } = handlesIn(node.call.args);
-    const contentKey = this.#contentKeyOf(node, args, handles.map(({ handle }) => handle));
+    const { task, body, options, call: { handles } } = node;
+    this.#checkPureIsStated(node);
+    const contentKey = this.#contentKeyOf(node);
     if (contentKey === undefined) {
       for (const { handle } of handles) this.require(handle);
       return;
@@ -98,23 +102,32 @@ class Rows {
     return isDelayed(task) ? this.byTask.get(task) : undefined;
   }
 
-  #contentKeyOf(node: GraphNode, args: readonly unknown[], handles: readonly Handle[]): Key | undefined {
-    let hasActor = false;
-    const serialized = serializeArguments(args, (object) => {
-      const address = sendActor(object);
-      hasActor ||= address !== undefined;
-      return address;
-    });
-    if (!node.isPure || hasActor) return undefined;
+  /** Refuses a graph before any of its tasks is submitted. */
+  #checkPureIsStated({ task, call, options: { pure, cache } }: GraphNode): void {
+    const isUnstated = (input: Handle) => this.#unstated.has(input) || this.#heldState(input)?.isPureUnstated;
+    const input = pure ? call.handles.find(({ handle }) => isUnstated(handle))?.handle : undefined;
+    if (pure !== undefined && input === undefined) return;
+    if (cache !== false) throw pureNotStated(`"${task.name}"`, isFuture(input) ? input.key : input?.name);
+    this.#unstated.add(task);
+  }
+
+  /** Returns the state of an input that is not submitted with the graph. */
+  #heldState(input: Handle): KeyState | undefined {
+    const plan = isDelayed(input) ? planOf(input) : input;
+    return isFuture(plan) ? stateOf(plan) : heldState(this.#host, plan);
+  }
+
+  #contentKeyOf(node: GraphNode): Key | undefined {
+    const { args, handles } = node.call;
+    if (!node.isPure || args.hasActor) return undefined;
     return contentKeyOf({
       fn: node.body,
       name: node.body.name,
-      args: serialized instanceof Uint8Array ? serialized : toInline(serialized) ?? serialized,
+      args: args.payload,
       references: node.places.map((path): Reference => ["" as Key, ...path]),
-      inputs: handles.map((handle) => {
-        const plan = isDelayed(handle) ? planOf(handle) : handle;
-        return isFuture(plan) ? stateOf(plan) : this.#named.has(handle) ? undefined : this.#rowOf(handle);
-      }),
+      inputs: handles.map(({ handle }) =>
+        this.#heldState(handle) ?? (this.#named.has(handle) ? undefined : this.#rowOf(handle))
+      ),
       permissions: JSON.stringify(permissionsFrom(node.options.permissions)) ?? "",
     });
   }

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { wrongArgument } from "../../internal/errors.ts";
 import { isRange } from "../../internal/modules/package_versions.ts";
 import { isRecord, type Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
@@ -47,6 +48,22 @@ export function contentKeyOf(call: PureCall, ordinary?: Key): Key | undefined { 
   if (inputs.some((input) => input?.contentKey === undefined)) return undefined;
   const byContent = references.map(([, ...path], i): Reference => [inputs[i]?.contentKey as Key, ...path]);
   return keyOf(name, taskToken(fn.hash, args, byContent, permissions));
+}
+
+/**
+ * Returns the error for a cached call that does not say whether it is pure.
+ *
+ * @param what The function, or the Bag.
+ * @param input The input that does not say so, itself or in a task before it. Default: the call itself.
+ */
+export function pureNotStated(what: string, input?: string): TypeError {
+  const whose = input === undefined ? "" : ` for its input "${input}", or for a task before that`;
+  return wrongArgument(
+    `Cannot use "cache" for ${what}, because "pure" is not stated${whose}. A result is found by its code ` +
+      "and arguments alone: the cache can't see files, the environment, the network or the time. If the " +
+      "result depends on none of them, add pure: true. With pure: false a task runs each time, and neither " +
+      "it nor its dependents are stored",
+  );
 }
 
 const warned = new WeakSet<NamedFunctionBody>();

@@ -169,7 +169,7 @@ function nativeOptions({ allow_other_workers: isLoose, ...options }: GraphAnnota
 function graphOf(
   tasks: ReadonlyMap<unknown, PyObject>,
   token: string,
-  { own, actor = false, pure: _, ...options }: GraphAnnotations,
+  { own, actor = false, pure: _, named: __, ...options }: GraphAnnotations,
   fifo_timeout: number,
   isNative: boolean,
 ): RawMessage {

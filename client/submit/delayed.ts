@@ -10,10 +10,15 @@ import { showAs } from "../../internal/inspect.ts";
 import { BOOLEAN, FUNCTION } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { adviseAgainstSending } from "../../protocol/values/clone/error_hints.ts";
 import { argumentsFor, functionBody, placeholderFor, refuseAsTask } from "../functions/function_source.ts";
 import { type Future, isFuture } from "../futures/future.ts";
+import type { KeyState } from "../state/key_state.ts";
+import { handleNumbers, IN_ARGUMENTS, isFlat } from "./arguments.ts";
 import { currentClient } from "./current_client.ts";
+import { type PathStep, replaceHandles } from "./nested_futures.ts";
+import { pack, type PackedArguments, snapshot } from "./packed_arguments.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions } from "./task_options.ts";
 import type { IsTuple, WholeValue } from "./types.ts";
 
@@ -80,18 +85,33 @@ export const GRAPH_OPTIONS: Validators<GraphOptions> = { fuse: BOOLEAN };
 
 const COMPUTE_OPTIONS: Validators<WaitOptions & GraphOptions> = { ...WAIT_OPTIONS, ...GRAPH_OPTIONS };
 
+/** An argument that stands for the result of another task. */
+export type Handle = Delayed<unknown> | Future<unknown>;
+
+/** A handle, with its path within the arguments. */
+export interface PlacedHandle {
+  readonly handle: Handle;
+  readonly path: readonly PathStep[];
+}
+
 /** The call that a delayed task stands for. */
 export interface DelayedCall {
   /** The task's function. */
   readonly fn: (...args: never[]) => unknown;
-  /** The arguments, which may contain Futures and other delayed tasks. */
-  readonly args: readonly unknown[];
+  /** The arguments as they were at the call, with a number in place of each of `handles`. */
+  readonly args: PackedArguments;
+  /** The Futures and delayed tasks among the arguments. */
+  readonly handles: readonly PlacedHandle[];
   /** Options of the task. */
   readonly options: TaskOptions;
   /**
    * The random key suffix of an impure task. It is set at the first submit, so later graphs reuse the key.
    */
   token: string | undefined;
+  /** The key of the last submit, if submitting the call again could run an impure task again. */
+  key: Key | undefined;
+  /** See {@linkcode KeyState.definition}; of the last submit. */
+  definition: string | undefined;
 }
 
 let newDelayed: <T>(name: string, plan: DelayedCall) => Delayed<T>;
@@ -178,7 +198,7 @@ adviseAgainstSending(
  * Wraps `fn`, so that calling it returns a task of a graph. Nothing runs, and nothing is sent, until the
  * graph is passed to {@linkcode Client.compute}, {@linkcode Client.graph} or {@linkcode Client.persist}.
  * Arguments can contain other delayed tasks and Futures at any depth; the function receives their results.
- * Other arguments are serialized when the graph is submitted, so don't mutate them before that.
+ * Other arguments are copied at the call, which throws a `SerializationError` if they can't be sent.
  *
  * ```ts
  * import { Client, delayed } from "jsr:@dask/distributed";
@@ -210,7 +230,41 @@ export function delayed<P extends readonly unknown[], R>(
   const own = mergeOptions({}, options); // one object for all calls, so that they share a message
   return refuseAsTask((...given) => {
     const body = functionBody(fn as (...args: never[]) => unknown); // a closure's values may have changed
-    const args = argumentsFor(body, given);
-    return newDelayed(name, { fn: placeholderFor(body), args, options: own, token: undefined });
+    return newDelayed(name, callOf(placeholderFor(body), argumentsFor(body, given), own));
   }, ALREADY_DELAYED);
+}
+
+const NO_HANDLES: readonly PlacedHandle[] = [];
+
+/** @throws {TypeError} If an argument can't be serialized, or a handle is where it can't be replaced. */
+// hot: per task
+function callOf(fn: DelayedCall["fn"], given: readonly unknown[], options: TaskOptions): DelayedCall {
+  let [plain, handles] = [given, NO_HANDLES];
+  if (!isFlat(given)) {
+    const found: PlacedHandle[] = [];
+    const numberOf = handleNumbers();
+    plain = replaceHandles(given, isHandle, (handle, path) => {
+      found.push({ handle, path });
+      return numberOf(handle);
+    }, IN_ARGUMENTS) as readonly unknown[];
+    handles = found.slice(); // without spare capacity, because a graph can have millions of calls
+  }
+  const args = snapshot(pack(plain));
+  return { fn, args, handles, options, token: undefined, key: undefined, definition: undefined };
+}
+
+function isHandle(value: unknown): value is Handle {
+  return isDelayed(value) || isFuture(value);
+}
+
+/**
+ * Returns the state of a call that was submitted before, if the client still holds it. Its task is then used
+ * as it is, because submitting its inputs again would rerun those that were freed.
+ */
+export function heldState(
+  host: { get(key: Key): KeyState | undefined },
+  { key, definition }: DelayedCall,
+): KeyState | undefined { // hot: per task
+  const state = key === undefined ? undefined : host.get(key);
+  return state?.definition === definition ? state : undefined;
 }

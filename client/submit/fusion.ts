@@ -20,6 +20,7 @@ import type { Delayed, DelayedCall } from "./delayed.ts";
 import { ARGUMENT_BYTES_MAX, type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
 import type { TaskOptions } from "./task_options.ts";
 import { limitOf } from "./limit_options.ts";
+import { repack } from "./packed_arguments.ts";
 import { scopedToken } from "./tokenize.ts";
 
 const logger = getLogger("distributed.client");
@@ -119,13 +120,16 @@ class FusedCalls {
     const steps = later.map(({ body, inlineArgs, places }): FusedStep => {
       return [bodies.indexOf(body), inlineArgs as Uint8Array, places];
     });
-    const { options } = first.call;
+    const { args, handles, options } = first.call;
     return {
       fn: this.#functionOf(bodies),
-      args: [first.call.args, encodeSteps(steps)],
+      args: repack(args, (own) => [own, encodeSteps(steps)]),
+      handles: handles.map(({ handle, path }) => ({ handle, path: [0, ...path] })),
       options: nodes.every(({ isPure }) => isPure) ? options : this.#asImpure(options),
       // Made from the steps, so that the same chain has the same key in a later graph.
       token: scopedToken(first.id, later.map(({ id }) => id).join("")),
+      key: undefined,
+      definition: undefined,
     };
   }
 

@@ -1,11 +1,11 @@
-import { assert, assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { decodeSteps } from "../../protocol/messages/types/fused_steps.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { isColumns } from "../../protocol/values/columns/format.ts";
-import { SerializationError, type Serialized } from "../../protocol/msgpack/serialized.ts";
-import { serializeArguments } from "../../protocol/values/serialize.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { deserializeArguments } from "../../protocol/values/serialize.ts";
 import { functionBody } from "../functions/function_source.ts";
 import { readOnly } from "../functions/read_only_inputs.ts";
 import { type Delayed, delayed } from "./delayed.ts";
@@ -16,6 +16,7 @@ const HOST = {
   platform: systemPlatform,
   schedulerAddress: "tcp://127.0.0.1:8786" as Address,
   later: (act: () => void) => act(),
+  get: () => undefined,
 };
 
 const pass = (...args: unknown[]): unknown => args;
@@ -24,7 +25,7 @@ const step = delayed(pass);
 /** Returns the number of steps of each fused task. */
 function lengthsOf(wanted: Delayed<unknown>[], options: TaskOptions = {}): number[] {
   const calls = fuseChains(HOST, wanted, options).values();
-  return Array.from(calls, ({ args }) => 1 + decodeSteps(args[1]).length);
+  return Array.from(calls, ({ args }) => 1 + decodeSteps(deserializeArguments(args.payload)[1]).length);
 }
 
 Deno.test("fuseChains fuses a task with its only input, if it is that input's only dependent", () => {
@@ -92,20 +93,10 @@ Deno.test("fuseChains does not add a step that would force a copy of a shared in
   assertEquals(lengthsOf([0, 1].map((i) => marked(marked(table, i)))), [2, 2]);
 });
 
-Deno.test("fuseChains refuses tasks that can't be sent", () => {
-  assertThrows(() => lengthsOf([step(step(), () => 1)]), SerializationError, "args[1]");
-});
-
-Deno.test("fuseChains leaves a cyclic graph unchanged", () => {
-  const circle: unknown[] = [];
-  circle.push(step(step(circle)));
-  assertEquals(lengthsOf([step(step(1)), step(circle)]), []);
-});
-
 Deno.test("fuseChains keeps arguments plain, or eligible for columnar encoding", () => {
   const encoded = (argument: unknown) => {
     const [call] = fuseChains(HOST, [step(step(argument))], {}).values();
-    return serializeArguments(call?.args ?? []);
+    return call?.args.payload;
   };
   assert(encoded(1) instanceof Uint8Array);
   const { frames: [body] } = encoded(Array.from({ length: 300 }, (_, id) => ({ id }))) as Serialized;

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { isDeepStrictEqual } from "node:util";
 import { wrongArgument } from "../../internal/errors.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
@@ -13,16 +12,22 @@ import type { KeyState } from "../state/key_state.ts";
 import { cachedGraph } from "./cached_graph.ts";
 import type { CachedTask } from "../cache/cached_tasks.ts";
 import { absoluteFolder } from "../cache/location.ts";
-import { isFlat, referenceAt, referenceTo } from "./arguments.ts";
-import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
+import { referenceAt, referenceTo } from "./arguments.ts";
+import {
+  type Delayed,
+  type DelayedCall,
+  heldState,
+  isDelayed,
+  type PlacedHandle,
+  planOf,
+} from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
-import { type HandlesAt, handlesIn, type PlacedHandle } from "./find_dependencies.ts";
 import { replaceHandles, WITHOUT_PATHS } from "./nested_futures.ts";
 import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
 import { type TaskOptions, withSignal } from "./task_options.ts";
 
 /** A task whose inputs are being submitted. */
-interface OpenTask extends LinkedArguments, HandlesAt {
+interface OpenTask extends LinkedArguments {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
   /**
@@ -56,12 +61,10 @@ export class GraphSubmission {
   /** Submitters by the options of the tasks: tasks with the same options share a message. */
   readonly #submitters = new Map<TaskOptions, TaskSubmitter>();
   /**
-   * The state of each submitted task; `null` while the task's inputs are still being submitted. States are
-   * stored instead of Futures, because Futures cost more and only the requested tasks need one.
+   * The state of each submitted task. States are stored instead of Futures, because Futures cost more and
+   * only the requested tasks need one.
    */
-  readonly #states = new Map<Delayed<unknown>, KeyState | null>();
-  /** The definitions of the tasks with a user-chosen key, by that key. */
-  readonly #named = new Map<string, readonly unknown[]>();
+  readonly #states = new Map<Delayed<unknown>, KeyState>();
   /** Tasks with a signal of their own. */
   readonly #signalled = new Set<KeyState>();
   /** The fused call for each chain, by the chain's last task. */
@@ -88,7 +91,7 @@ export class GraphSubmission {
    * intermediate results are freed after their last use.
    *
    * @param fuse Whether each linear chain becomes one task. Not with a cache, which stores each result.
-   * @throws {TypeError} If a task can't be sent, or depends on itself. No task of the graph is kept then.
+   * @throws {TypeError} If a task can't be sent. No task of the graph is kept then.
    */
   submit(wanted: Iterable<Delayed<unknown>>, fuse = false): ReadonlyMap<Delayed<unknown>, Future<unknown>> {
     const tasks = [...wanted];
@@ -101,7 +104,7 @@ export class GraphSubmission {
       for (const task of tasks) found.set(task, this.#host.future(this.#stateOf(task)));
     } finally {
       const unwanted: KeyState[] = [];
-      this.#states.forEach((state, task) => state !== null && !found.has(task) && unwanted.push(state));
+      this.#states.forEach((state, task) => !found.has(task) && unwanted.push(state));
       this.#release(unwanted, found);
     }
     return found;
@@ -141,9 +144,8 @@ export class GraphSubmission {
    */
   #stateOf(task: Delayed<unknown>): KeyState {
     const plan = planOf(task);
-    return isFuture(plan)
-      ? this.#submitterOf(NO_OPTIONS).desireAgain(plan)
-      : this.#states.get(task) as KeyState;
+    if (!isFuture(plan)) return this.#states.get(task) as KeyState;
+    return this.#submitterOf(NO_OPTIONS).desireAgain(stateOf(plan), ownStates(this.#host, [plan]));
   }
 
   /**
@@ -161,7 +163,7 @@ export class GraphSubmission {
     const stack: OpenTask[] = [];
     this.#begin(first, plan, stack);
     for (let open = stack.at(-1); open !== undefined; open = stack.at(-1)) {
-      if (open.linked < open.handles.length) this.#link(open, stack);
+      if (open.linked < open.call.handles.length) this.#link(open, stack);
       else {
         this.#submitCall(open.task, open.call, open);
         stack.pop();
@@ -169,18 +171,15 @@ export class GraphSubmission {
     }
   }
 
-  /**
-   * Submits a task with only primitive arguments, and returns its state. Pushes any other task on `stack`.
-   */
+  /** Returns the state of a task that has no inputs to submit first. Pushes any other task on `stack`. */
   // hot: per task
   #begin(task: Delayed<unknown>, own: DelayedCall, stack: OpenTask[]): KeyState | undefined {
+    const held = heldState(this.#host, own);
+    if (held !== undefined) return this.#keep(task, own, this.#submitterOf(own.options).desireAgain(held));
     const call = this.#fused?.get(task) ?? own;
-    if (isFlat(call.args)) {
-      return this.#submitCall(task, call, { args: call.args, references: NONE, inputs: NONE });
-    }
-    const { args, handles } = handlesIn(call.args);
-    this.#states.set(task, null);
-    stack.push({ task, call, args, handles, references: new Array(handles.length), linked: 0, inputs: [] });
+    const { args, handles: { length } } = call;
+    if (length === 0) return this.#submitCall(task, call, { args, references: NONE, inputs: NONE });
+    stack.push({ task, call, args, references: new Array(length), linked: 0, inputs: [] });
     return undefined;
   }
 
@@ -189,7 +188,7 @@ export class GraphSubmission {
    * stack instead, and this is called again after it was submitted.
    */
   #link(open: OpenTask, stack: OpenTask[]): void { // hot: per input
-    const { handle, path } = open.handles[open.linked] as PlacedHandle;
+    const { handle, path } = open.call.handles[open.linked] as PlacedHandle;
     const plan = isDelayed(handle) ? planOf(handle) : handle;
     if (isFuture(plan)) {
       open.references[open.linked++] = referenceTo(plan, path, refusalBy(this.#host));
@@ -197,11 +196,7 @@ export class GraphSubmission {
       return;
     }
     const task = handle as Delayed<unknown>;
-    const known = this.#states.get(task);
-    if (known === null) {
-      throw wrongArgument(`Cannot submit "${task.name}": it needs its own result (a dependency cycle)`);
-    }
-    const state = known ?? this.#begin(task, plan, stack);
+    const state = this.#states.get(task) ?? this.#begin(task, plan, stack);
     if (state === undefined) return;
     open.references[open.linked++] = referenceAt(state.key, path);
     open.inputs.push(state);
@@ -210,7 +205,6 @@ export class GraphSubmission {
   #submitCall(task: Delayed<unknown>, call: DelayedCall, args: LinkedArguments): KeyState { // hot: per task
     const { fn, options } = call;
     const hasKey = options.key !== undefined;
-    if (options.key !== undefined) this.#checkKey(options.key, [fn, args.args, args.references]);
     const name = hasKey ? undefined : this.#names.get(task);
     const submitter = name === undefined
       ? this.#submitterOf(options)
@@ -218,20 +212,18 @@ export class GraphSubmission {
     const token = hasKey ? undefined : call.token ??= this.#host.platform.ids.token();
     const state = submitter.submitPart(fn, args, token, this.#cached?.get(task));
     if (!state.ended) noteRun(state);
+    if (!submitter.pure || call.handles.some(mayRerun)) {
+      const own = planOf(task) as DelayedCall;
+      own.key = state.key;
+      own.definition = state.definition;
+    }
+    return this.#keep(task, call, state);
+  }
+
+  #keep(task: Delayed<unknown>, { options }: DelayedCall, state: KeyState): KeyState { // hot: per task
     if (options.signal !== undefined) this.#signalled.add(state);
     this.#states.set(task, state);
     return state;
-  }
-
-  /** Refuses two different tasks with the same key, of which only one would run. */
-  #checkKey(key: string, definition: readonly unknown[]): void {
-    const first = this.#named.get(key) ?? definition;
-    this.#named.set(key, first);
-    if (isDeepStrictEqual(first, definition)) return;
-    throw wrongArgument(
-      `Cannot submit the graph: two different tasks have the key "${key}". Call a delayed function with a "key" option ` +
-        "only once, or name the tasks with client.graph({ name: task })",
-    );
   }
 
   /** A task's own options override the client's, but both signals apply. */
@@ -247,4 +239,10 @@ export class GraphSubmission {
     }
     return submitter;
   }
+}
+
+/** Whether submitting an input again could run an impure task again. */
+function mayRerun({ handle }: PlacedHandle): boolean {
+  const plan = isDelayed(handle) ? planOf(handle) : handle;
+  return !isFuture(plan) && plan.key !== undefined;
 }

@@ -4,16 +4,13 @@
  * @module
  */
 
-import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { toInline } from "../../protocol/values/payload_kinds.ts";
-import { serializeArguments } from "../../protocol/values/serialize.ts";
 import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import { isFuture } from "../futures/future.ts";
 import { referenceAt, referenceTo } from "./arguments.ts";
-import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
-import { type Handle, type HandlesAt, handlesIn } from "./find_dependencies.ts";
+import { type Delayed, type DelayedCall, type Handle, heldState, isDelayed, planOf } from "./delayed.ts";
 import type { PathStep } from "./nested_futures.ts";
 import { refusalBy, type SubmitHost } from "./submit.ts";
 import type { TaskOptions } from "./task_options.ts";
@@ -23,7 +20,7 @@ import { taskToken } from "./tokenize.ts";
 export const ARGUMENT_BYTES_MAX = 256 * 1024;
 
 /** What {@linkcode graphNodes} needs from a client. */
-export type NodeHost = Pick<SubmitHost, "platform" | "later" | "schedulerAddress">;
+export type NodeHost = Pick<SubmitHost, "platform" | "later" | "schedulerAddress" | "get">;
 
 /** A task that is not submitted yet. */
 export interface GraphNode {
@@ -51,7 +48,7 @@ export interface GraphNode {
 }
 
 /** A task whose inputs are being visited. */
-interface OpenTask extends HandlesAt {
+interface OpenTask {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
   /** Number of inputs (entries of `handles`) visited so far. */
@@ -59,7 +56,7 @@ interface OpenTask extends HandlesAt {
 }
 
 /**
- * Returns `wanted` and their dependencies in topological order; nothing if the graph has a cycle.
+ * Returns `wanted` and their dependencies in topological order, without the tasks that the client holds.
  *
  * @throws {TypeError} If a task can't be sent.
  */
@@ -69,7 +66,8 @@ export function graphNodes(
   options: TaskOptions,
 ): Iterable<GraphNode> {
   const graph = new Graph(host, options);
-  return wanted.every((task) => graph.addWanted(task)) ? graph.nodes.values() : [];
+  for (const task of wanted) graph.addWanted(task);
+  return graph.nodes.values();
 }
 
 class Graph {
@@ -79,7 +77,6 @@ class Graph {
   /** Merged options, by the tasks' own options. */
   readonly #options = new Map<TaskOptions, TaskOptions>();
   readonly #uses = new Map<string, GraphNode["uses"]>();
-  readonly #entered = new Set<Handle>();
 
   constructor(host: NodeHost, options: TaskOptions) {
     this.#host = host;
@@ -87,51 +84,41 @@ class Graph {
   }
 
   /**
-   * Adds a requested task and its dependencies. Returns false if they contain a cycle. It uses an explicit
-   * stack instead of recursion, because chains can be very long.
+   * Adds a requested task and its dependencies. It uses an explicit stack instead of recursion, because
+   * chains can be very long.
    */
-  addWanted(task: Delayed<unknown>): boolean {
+  addWanted(task: Delayed<unknown>): void {
     const stack: OpenTask[] = [];
     this.#enter(task, stack);
     for (let open = stack.at(-1); open !== undefined; open = stack.at(-1)) {
-      const next = open.handles[open.done++];
+      const next = open.call.handles[open.done++];
       if (next === undefined) this.#add(stack.pop() as OpenTask);
-      else if (!this.#enter(next.handle, stack)) return false;
+      else this.#enter(next.handle, stack);
     }
     const node = this.nodes.get(task);
     if (node !== undefined) node.uses.count = Infinity;
-    return true;
   }
 
-  /** Pushes a new task on `stack`. Returns false if the task is already on it, which means a cycle. */
-  #enter(task: Handle, stack: OpenTask[]): boolean {
-    if (!isDelayed(task) || this.nodes.has(task)) return true;
-    if (this.#entered.has(task)) return false;
+  /** Pushes a new task on `stack`. */
+  #enter(task: Handle, stack: OpenTask[]): void {
+    if (!isDelayed(task) || this.nodes.has(task)) return;
     const call = planOf(task);
-    if (isFuture(call)) return true;
-    this.#entered.add(task);
-    stack.push({ task, call, ...handlesIn(call.args), done: 0 });
-    return true;
+    if (!isFuture(call) && heldState(this.#host, call) === undefined) stack.push({ task, call, done: 0 });
   }
 
-  #add({ task, call, args, handles }: OpenTask): void { // hot: per task
+  #add({ task, call }: OpenTask): void { // hot: per task
+    const { args: { payload, hasActor }, handles } = call;
     const body = functionBody(call.fn, this.#host.later);
     const options = this.#optionsOf(call.options);
-    let hasActor = false;
-    const serialized = serializeArguments(args, (object) => {
-      const address = sendActor(object);
-      hasActor ||= address !== undefined;
-      return address;
-    });
-    const inline = serialized instanceof Uint8Array ? serialized : toInline(serialized, ARGUMENT_BYTES_MAX);
+    const inline = payload instanceof Uint8Array ? payload : toInline(payload, ARGUMENT_BYTES_MAX);
     const isPure = options.pure === true;
     const references = handles.map(({ handle, path }) => this.#referenceTo(handle, path));
     const id = isPure
-      ? taskToken(body.hash, inline ?? serialized, references)
+      ? taskToken(body.hash, payload, references)
       : call.token ??= this.#host.platform.ids.token();
     const uses = this.#uses.get(id) ?? { count: 0 };
     this.#uses.set(id, uses);
-    const inputs = [...new Set(handles.map(({ handle }) => this.nodes.get(handle)))]; // undefined for Futures
+    const inputs = [...new Set(handles.map(({ handle }) => this.nodes.get(handle)))]; // undefined if held
     for (const input of inputs) if (input !== undefined) input.uses.count++;
     this.nodes.set(task, {
       task,
@@ -155,7 +142,7 @@ class Graph {
   #referenceTo(handle: Handle, path: readonly PathStep[]): Reference {
     const plan = isDelayed(handle) ? planOf(handle) : handle;
     if (isFuture(plan)) return referenceTo(plan, path, refusalBy(this.#host));
-    return referenceAt(this.nodes.get(handle)?.id as Key, path);
+    return referenceAt((this.nodes.get(handle)?.id ?? plan.key) as Key, path);
   }
 
   #optionsOf(own: TaskOptions): TaskOptions {

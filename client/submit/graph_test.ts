@@ -6,7 +6,7 @@ import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts"
 import { KeyRecord, KeyRef, type KeyState } from "../state/key_state.ts";
 import { type Delayed, delayed } from "./delayed.ts";
 import { GraphSubmission } from "./graph.ts";
-import { KnownTasks } from "./resubmit_warning.ts";
+import { SharedTasks } from "./shared_tasks.ts";
 import { LargeArguments } from "./large_arguments.ts";
 import type { SubmitHost } from "./submit.ts";
 
@@ -21,7 +21,7 @@ class Host implements SubmitHost {
   readonly schedulerAddress = ADDRESS;
   readonly sharesMemory = false;
   readonly limits = UNLIMITED;
-  readonly knownTasks = new KnownTasks();
+  readonly sharedTasks = new SharedTasks();
   readonly submitted: string[] = [];
   readonly released: string[] = [];
 
@@ -95,13 +95,11 @@ Deno.test("A graph task can have more inputs than a function call can take as ar
   assertEquals(host.submitted.length, inputs.length + 1);
 });
 
-Deno.test("GraphSubmission keeps no task of a graph that is cyclic, or has a task that can't be sent", () => {
-  const circle: unknown[] = [one(1)];
-  circle.push(sum([sum(circle)]));
-  const cases = [[sum(circle), "it needs its own result"], [sum([one(1), () => 1]), "args[0][1]"]] as const;
-  for (const [wrong, text] of cases) {
-    const host = new Host();
-    assertThrows(() => new GraphSubmission(host, {}).submit([one(0), wrong]), Error, text);
-    assertEquals([host.submitted.length, host.released], [2, host.submitted]);
-  }
+Deno.test("GraphSubmission keeps no task of a graph that has a task that can't be sent", () => {
+  const host = new Host();
+  const owner = { schedulerAddress: "tls://127.0.0.1:8787", platform: systemPlatform };
+  const foreign = makeFuture<number>(owner as unknown as FutureOwner, host.desire("x" as Key));
+  const wrong = sum([one(1), foreign]);
+  assertThrows(() => new GraphSubmission(host, {}).submit([one(0), wrong]), TypeError, "args[0][1]");
+  assertEquals([host.submitted.length, host.released], [2, host.submitted]);
 });

@@ -18,12 +18,19 @@ export function sharesMemory(address: Address): boolean {
 }
 
 /**
- * Copies freshly serialized arguments if they still refer to the user's buffers, which may change before the
+ * Copies serialized arguments if they still refer to the user's buffers, which may change before the
  * message is sent. Large plain arguments are put into a separate frame, so that they are not copied into a
  * message body at every hop.
+ *
+ * @param mayAlias Whether they refer to such buffers. The default holds for freshly serialized arguments.
  */
-export function argumentsToSend(args: TaskArguments, sharesMemory: boolean): TaskArguments { // hot: per task
-  if (args instanceof Serialized) return sharesMemory || isBorrowed(args) ? isolated(args) : args;
+// hot: per task
+export function argumentsToSend(
+  args: TaskArguments,
+  sharesMemory: boolean,
+  mayAlias: boolean = args instanceof Serialized && isBorrowed(args),
+): TaskArguments {
+  if (args instanceof Serialized) return sharesMemory || mayAlias ? isolated(args) : args;
   const own = sharesMemory ? isolated(args) : args;
   return own.byteLength >= BIG_FRAME_BYTES ? payloadOfKind(PayloadKind.plain, own) : own;
 }

@@ -9,6 +9,7 @@ import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts"
 import type { Future } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./iterable_reader.ts";
 import type { UploadBackpressure } from "./upload_backpressure.ts";
+import { checkUsedUp } from "./zip.ts";
 
 /** Maximum number of tasks that are submitted ahead of the loop over their Futures. */
 const AHEAD = 1000;
@@ -34,7 +35,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   #stopListening: (() => void) | undefined;
 
   /**
-   * Starts reading immediately. Each task gets one element of each iterable, until the shortest ends.
+   * Starts reading immediately. Each task gets one element of each iterable, as in `zip.ts`.
    *
    * @param signal Fails the stream with its reason, even while the stream waits for arguments.
    */
@@ -87,13 +88,20 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
       signal?.throwIfAborted();
       this.#stopListening = signal && onAbort(signal, () => this.#fail(signal.reason));
       for (const iterable of iterables) this.#sources.push(new Source(iterable));
+      let rows = 0;
       while (this.#end === undefined) {
         if (this.#ready.length >= AHEAD) {
           await this.#change.next;
           continue;
         }
         const steps = await Promise.all(this.#sources.map((source) => source.next()));
-        if (this.#end !== undefined || steps.some((step) => step.done === true)) break;
+        if (this.#end !== undefined) break;
+        const ended = steps.findIndex((step) => step.done === true);
+        if (ended >= 0) {
+          checkUsedUp(iterables, ended, rows);
+          break;
+        }
+        rows++;
         this.#ready.push(this.#submit(steps.map((step) => step.value)));
         this.#change.notify();
         if (this.#pace.isAhead) await this.#pace.wait();

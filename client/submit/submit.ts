@@ -8,17 +8,13 @@ import { FUNCTION } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions } from "../../internal/options/options.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
-import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
 import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { CachedCall } from "../../protocol/messages/types/cached_tasks.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
-import type { AddressOf } from "../../protocol/values/clone/format.ts";
-import { toInline } from "../../protocol/values/payload_kinds.ts";
-import { Pickled, SerializationError } from "../../protocol/msgpack/serialized.ts";
-import { serializeArguments } from "../../protocol/values/serialize.ts";
+import { SerializationError } from "../../protocol/msgpack/serialized.ts";
 import { type CachedTask, cachedTask } from "../cache/cached_tasks.ts";
-import { contentKeyOf, warnNotCached } from "./content_keys.ts";
+import { contentKeyOf, pureNotStated, warnNotCached } from "./content_keys.ts";
 import { absoluteFolder } from "../cache/location.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
 import type { Later } from "../functions/call_sites.ts";
@@ -28,9 +24,10 @@ import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futu
 import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
 import { argumentsToSend } from "./inproc_payload_copies.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
-import type { KnownTasks } from "./resubmit_warning.ts";
+import type { SharedTasks } from "./shared_tasks.ts";
 import type { LargeArguments } from "./large_arguments.ts";
 import { MapStream } from "./map_stream.ts";
+import { pack, type PackedArguments, repack, sizeOf } from "./packed_arguments.ts";
 import { pickleCall, pickleOf, pythonTask, resultAt } from "./python_task.ts";
 import { MAP_STREAM_OPTIONS, type MapStreamOptions, Results, type ResultStream } from "./result_stream.ts";
 import { checkTaskSize } from "./task_size.ts";
@@ -60,14 +57,15 @@ interface PreparedTask {
   readonly inputs: readonly KeyState[];
   /** See {@linkcode KeyState.contentKey}. */
   readonly contentKey: Key | undefined;
+  /** See {@linkcode KeyState.definition}. */
+  readonly definition: string | undefined;
   /** The function that is sent in place of the task's own, if the task uses a cache. */
   readonly wrapper?: FunctionBody;
 }
 
 /** The arguments of a task, with placeholders for its inputs. */
 export interface LinkedArguments {
-  /** The arguments. */
-  readonly args: readonly unknown[];
+  readonly args: PackedArguments;
   /** The key and path of each input in `args`. */
   readonly references: readonly Reference[];
   /** This client's states of the inputs. Futures of other clients are not included. */
@@ -86,8 +84,8 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
   readonly limits: MessageLimits;
   /** Warns about arguments that should be scattered instead. */
   readonly largeArguments: LargeArguments;
-  /** The definitions of submitted tasks, for warnings about conflicting resubmissions. */
-  readonly knownTasks: KnownTasks;
+  /** Checks calls that may share a task with an earlier one. */
+  readonly sharedTasks: SharedTasks;
   /** Creates tracing spans for submitted tasks, if tracing is on. */
   readonly spans?: Pick<SubmitSpans, "mark"> | undefined;
   /** Returns the state of a key that the client holds a Future of. */
@@ -120,22 +118,19 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
 export class TaskSubmitter {
   #host: SubmitHost;
   #key: string | undefined;
-  #isPure: boolean;
+  /** Undefined if the options do not state it. */
+  readonly pure: boolean | undefined;
   /** Absolute path or URL of the cache, if results are stored. */
   #cache: string | undefined;
-  #hasOptions: boolean;
+  /** The annotations that a call loses if it shares an earlier task; undefined if there are none. */
+  #options: GraphAnnotations | undefined;
   #annotations: GraphAnnotations;
+  /** The annotations of a task whose whole key the user chose. */
+  #namedAnnotations: GraphAnnotations | undefined;
   /** The permissions as JSON, which are part of a pure task's token; empty if none were given. */
   #permissionsText: string;
   #cancellation: Cancellation | undefined;
   #refusal: Refusal;
-  /** Number of actors in all arguments so far. */
-  #actors = 0;
-  readonly #sendActor: AddressOf = (object) => {
-    const address = sendActor(object);
-    if (address !== undefined) this.#actors++;
-    return address;
-  };
 
   /**
    * @param isActor Whether the tasks create actors.
@@ -146,12 +141,12 @@ export class TaskSubmitter {
     this.#host = host;
     this.#refusal = refusalBy(host);
     this.#key = options.key;
-    this.#isPure = options.pure === true;
+    this.pure = options.pure;
     this.#cache = options.cache ? absoluteFolder(options.cache) : undefined;
     if (this.#cache !== undefined) host.useCache();
     const annotations: GraphAnnotations = { ...annotationsOf(options), ...isActor && { actor: true } };
     const names = Object.keys(annotations);
-    this.#hasOptions = names.some((name) => name !== "pure");
+    this.#options = names.some((name) => name !== "pure") ? annotations : undefined;
     this.#annotations = names.length > 0 ? annotations : NO_ANNOTATIONS;
     this.#permissionsText = JSON.stringify(this.#annotations.permissions) ?? "";
     this.#cancellation = options.signal && new Cancellation(host, options.signal);
@@ -160,8 +155,8 @@ export class TaskSubmitter {
   /** Submits `fn(...args)`; see `Client.submit`. */
   submit(fn: TaskFunction, args: readonly unknown[]): Future<unknown> {
     checkArgument("Client.submit", "fn", fn, FUNCTION);
-    const body = functionBody(fn, this.#host.later);
-    return this.#send(body, this.#prepare(body, this.#linked(argumentsFor(body, args)), false), false);
+    const body = this.#bodyOf(fn);
+    return this.#send(body, this.#prepare(body, this.#linked(argumentsFor(body, args)), false));
   }
 
   /**
@@ -179,22 +174,26 @@ export class TaskSubmitter {
     cached?: CachedTask,
   ): KeyState {
     this.#checkOpen();
-    const body = functionBody(fn, this.#host.later);
+    const body = this.#bodyOf(fn);
     const isMapped = token !== undefined;
     const task = cached === undefined
       ? this.#prepare(body, args, isMapped, token)
       : this.#prepareCached(body, args, isMapped, cached);
-    return this.#register(body, task, isMapped);
+    return this.#register(body, task);
   }
 
-  /** Creates another reference to the key of `future`. The caller wraps it in a Future. */
-  desireAgain(future: Future<unknown>): KeyState {
-    const inputs = ownStates(this.#host, [future]);
+  /**
+   * Creates another reference to the key of `state`. The caller must wrap it in a Future, or release it.
+   *
+   * @param inputs States whose signals may also cancel the new reference.
+   */
+  desireAgain(state: KeyState, inputs: readonly KeyState[] = NO_STATES): KeyState {
     const inherited = inheritedSignal(inputs);
-    const state = this.#host.desire(keyOfFuture(future), this.#cancellation?.signal ?? inherited);
-    state.contentKey = stateOf(future).contentKey;
-    this.#obeySignals(state, inputs, inherited);
-    return state;
+    const again = this.#host.desire(state.key, this.#cancellation?.signal ?? inherited);
+    again.contentKey = state.contentKey;
+    again.isPureUnstated = state.isPureUnstated;
+    this.#obeySignals(again, inputs, inherited);
+    return again;
   }
 
   /** Submits the call of a function to Python workers; see `Client.python`. */
@@ -220,30 +219,34 @@ export class TaskSubmitter {
     const { args, references, futures } = extractFutures(given, this.#refusal, () => resultAt(count++));
     const call = pickleCall(fn, args);
     this.#host.largeArguments.note(fn, call.byteLength);
-    const token = this.#isPure ? taskToken(fn.hash, call, references) : this.#host.platform.ids.token();
-    const key = this.#key === undefined ? keyOf(fn.name, token) : keyOf(this.#key);
+    const named = this.#chosenKey(false);
+    const token = this.pure || named !== undefined
+      ? taskToken(fn.hash, call, references)
+      : this.#host.platform.ids.token();
+    const key = named ?? keyOf(fn.name, token);
     const spec = pythonTask(key, call, futures.map(keyOfFuture));
     checkTaskSize(key, pickleOf(spec).byteLength, NO_ARGUMENTS, references, this.#host.limits);
     const inputs = ownStates(this.#host, futures);
     const row: TaskRow = [key, spec, references];
-    return this.#send(fn, { row, nbytes: call.byteLength, inputs, contentKey: undefined }, false);
+    const definition = named === undefined ? undefined : token;
+    return this.#send(fn, { row, nbytes: call.byteLength, inputs, contentKey: undefined, definition });
   }
 
   /** Submits a task for each row of arguments; see `Client.map`. */
   map(fn: TaskFunction, iterables: readonly unknown[]): Future<unknown>[] | MapStream<unknown> {
     checkArgument("Client.map", "fn", fn, FUNCTION);
     if (this.#key !== undefined) checkArgument("Client.map", "key", this.#key, KEY_PREFIX);
-    const body = functionBody(fn, this.#host.later);
+    const body = this.#bodyOf(fn);
     if (checkIterables("Client.map", iterables)) {
       const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
       const pace = new UploadBackpressure(this.#host);
       const prepare = this.#elementsOf(body, pace);
-      const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), true);
+      const submit = (args: readonly unknown[]) => this.#send(body, prepare(args));
       return new MapStream(this.#host, sources, submit, pace, this.#cancellation?.signal);
     }
     // Serialize all rows before sending the first, so that no task runs if one of them fails.
     return zip(iterables as readonly Iterable<unknown>[], this.#elementsOf(body))
-      .map((row) => this.#send(body, row, true));
+      .map((row) => this.#send(body, row));
   }
 
   /** Submits a task for each element of a source, as results are read; see `Client.mapStream`. */
@@ -252,10 +255,10 @@ export class TaskSubmitter {
     if (this.#key !== undefined) checkArgument("Client.mapStream", "key", this.#key, KEY_PREFIX);
     checkOptions("Client.mapStream", options, MAP_STREAM_OPTIONS);
     checkIterables("Client.mapStream", [source]);
-    const body = functionBody(fn, this.#host.later);
+    const body = this.#bodyOf(fn);
     const pace = new UploadBackpressure(this.#host);
     const prepare = this.#elementsOf(body, pace);
-    const submit = (element: unknown) => this.#send(body, prepare([element]), true);
+    const submit = (element: unknown) => this.#send(body, prepare([element]));
     const all = withSignal({ ...options }, this.#cancellation?.signal);
     return new Results(this.#host, source as Iterable<unknown> | AsyncIterable<unknown>, submit, pace, all);
   }
@@ -263,6 +266,13 @@ export class TaskSubmitter {
   #checkOpen(): void { // hot: per task
     this.#host.checkOpen();
     this.#cancellation?.signal.throwIfAborted();
+  }
+
+  /** Serializes the function of tasks, and refuses it if their options have `cache` without `pure`. */
+  #bodyOf(fn: TaskFunction): NamedFunctionBody { // hot: per task
+    const body = functionBody(fn, this.#host.later);
+    if (this.#cache !== undefined && this.pure === undefined) throw pureNotStated(`"${body.name}"`);
+    return body;
   }
 
   /**
@@ -294,7 +304,7 @@ export class TaskSubmitter {
   #linked(given: readonly unknown[]): LinkedArguments { // hot: per task
     this.#checkOpen(); // first, because "client is closed" is a better error than "Future is unusable"
     const { args, references, futures } = extractFutures(given, this.#refusal);
-    return { args, references, inputs: ownStates(this.#host, futures) };
+    return { args: pack(args), references, inputs: ownStates(this.#host, futures) };
   }
 
   // hot: per task
@@ -305,34 +315,33 @@ export class TaskSubmitter {
     impureToken?: string,
   ): PreparedTask {
     const { args, references, inputs } = linked;
-    const actorsBefore = this.#actors;
-    const serialized = serializeArguments(args, this.#sendActor);
-    const hasActor = this.#actors > actorsBefore;
-    const isPure = this.#isPure;
-    const packed = serialized instanceof Uint8Array ? serialized : toInline(serialized) ?? serialized;
-    const nbytes = packed instanceof Uint8Array ? packed.byteLength : packed.nbytes;
+    const { payload } = args;
+    const nbytes = sizeOf(args);
     this.#host.largeArguments.note(fn, nbytes);
     const named = this.#chosenKey(isMapped);
     const name = named === undefined ? this.#key ?? fn.name : fn.name;
     const permissions = this.#permissionsText;
     const key = named ?? keyOf(
       name,
-      isPure
-        ? taskToken(fn.hash, packed, references, permissions)
+      this.pure
+        ? taskToken(fn.hash, payload, references, permissions)
         : impureToken ?? this.#host.platform.ids.token(),
     );
     let contentKey: Key | undefined;
-    if (isPure && !hasActor && (named === undefined || this.#cache !== undefined)) {
-      const call = { fn, name, args: packed, references, inputs, permissions };
+    if (this.pure && !args.hasActor && (named === undefined || this.#cache !== undefined)) {
+      const call = { fn, name, args: payload, references, inputs, permissions };
       contentKey = contentKeyOf(call, named === undefined ? key : undefined);
     }
-    if (this.#cache !== undefined && isPure) {
+    if (this.#cache !== undefined && this.pure) {
+      const unstated = inputs.find(isPureUnstated);
+      if (unstated !== undefined) throw pureNotStated(`"${fn.name}"`, unstated.key);
       if (contentKey === undefined) warnNotCached(fn);
       else return this.#prepareCached(fn, linked, isMapped, cachedTask(this.#cache, fn, contentKey));
     }
-    checkTaskSize(key, fn.body.byteLength, packed, references, this.#host.limits);
-    const row: TaskRow = [key, argumentsToSend(packed, this.#host.sharesMemory), references];
-    return { row, nbytes, inputs, contentKey };
+    checkTaskSize(key, fn.body.byteLength, payload, references, this.#host.limits);
+    const row: TaskRow = [key, argumentsToSend(payload, this.#host.sharesMemory, args.mayAlias), references];
+    const definition = named === undefined ? undefined : taskToken(fn.hash, payload, references);
+    return { row, nbytes, inputs, contentKey, definition };
   }
 
   /** Returns the whole key of a task, if the user chose it. */
@@ -349,32 +358,36 @@ export class TaskSubmitter {
   ): PreparedTask {
     const { wrapper, contentKey, scope } = cached;
     const places = cached.isInGraph ? references.map(([, ...path]) => path) : [];
-    const packed = serializeArguments([...args, [cached.fn, cached.row, places] satisfies CachedCall]);
+    const packed = repack(args, (own) => [...own, [cached.fn, cached.row, places] satisfies CachedCall]);
     const named = this.#chosenKey(isMapped);
     const key = named ?? keyOf(this.#key ?? fn.name, scopedToken(contentKey, scope));
-    checkTaskSize(key, wrapper.body.byteLength, packed, references, this.#host.limits);
+    checkTaskSize(key, wrapper.body.byteLength, packed.payload, references, this.#host.limits);
     return {
-      row: [key, argumentsToSend(packed, this.#host.sharesMemory), references],
-      nbytes: packed instanceof Uint8Array ? packed.byteLength : packed.nbytes,
+      row: [key, argumentsToSend(packed.payload, this.#host.sharesMemory, packed.mayAlias), references],
+      nbytes: sizeOf(packed),
       inputs,
-      // The cluster may already have another task under a chosen key, so dependents can't rely on this one.
+      // Dependents can't rely on a chosen key, because its task may be that of a caller that is not pure.
       contentKey: named === undefined ? contentKey : undefined,
+      definition: named === undefined ? undefined : taskToken(fn.hash, args.payload, references),
       wrapper,
     };
   }
 
-  #send(fn: NamedFunctionBody, task: PreparedTask, isMapped: boolean): Future<unknown> { // hot: per task
-    return this.#host.future(this.#register(fn, task, isMapped));
+  #send(fn: NamedFunctionBody, task: PreparedTask): Future<unknown> { // hot: per task
+    return this.#host.future(this.#register(fn, task));
   }
 
-  // hot: per task
-  #register(fn: NamedFunctionBody, task: PreparedTask, isMapped: boolean): KeyState {
-    const { row, inputs, wrapper = fn } = task;
-    const [key, args, references] = row;
-    const isNamed = this.#key !== undefined && !isMapped;
-    const hasOptions = isNamed || this.#hasOptions;
-    const before = hasOptions || !this.#host.knownTasks.isEmpty ? this.#host.get(key) : undefined;
-    const annotations = this.#host.spans?.mark(fn.name, this.#annotations) ?? this.#annotations;
+  #register(fn: NamedFunctionBody, task: PreparedTask): KeyState { // hot: per task
+    const { row, inputs, definition, wrapper = fn } = task;
+    const { sharedTasks } = this.#host;
+    const mayShare = this.pure || definition !== undefined;
+    const before = mayShare ? this.#host.get(row[0]) : undefined;
+    let own = this.#annotations;
+    if (definition !== undefined) {
+      sharedTasks.claimKey(row[0], definition, before, this.#host.isPython);
+      own = this.#namedAnnotations ??= { ...own, named: true };
+    }
+    const annotations = this.#host.spans?.mark(fn.name, own) ?? own;
     const inherited = inheritedSignal(inputs);
     const state = this.#host.submit(
       wrapper,
@@ -384,12 +397,9 @@ export class TaskSubmitter {
       this.#cancellation?.signal ?? inherited,
     );
     state.contentKey = task.contentKey;
-    if (hasOptions || before !== undefined) {
-      const content = args instanceof Pickled ? pickleOf(args) : args;
-      const token = isNamed ? taskToken(fn.hash, content, references) : undefined;
-      const definition = { hash: fn.hash, token, annotations: this.#annotations };
-      this.#host.knownTasks.check(state, before, fn, definition, hasOptions);
-    }
+    state.isPureUnstated = this.pure === undefined || (this.pure && inputs.some(isPureUnstated));
+    state.definition = definition;
+    if (mayShare) sharedTasks.checkOptions(state, before, fn, this.#options);
     this.#obeySignals(state, inputs, inherited);
     return state;
   }
@@ -400,6 +410,10 @@ export class TaskSubmitter {
     if (inherited !== undefined) noteInputs(state, inputs, inherited);
     this.#cancellation?.add(state);
   }
+}
+
+function isPureUnstated(state: KeyState): boolean {
+  return state.isPureUnstated;
 }
 
 /** Returns the states of the Futures that belong to `host`. */

@@ -33,7 +33,7 @@ export interface TaskOptions extends LimitOptions {
   /**
    * Key of the task, unique in the cluster; for `map` and `scatter`, the prefix of the keys. Default: the
    * function's name, followed by a hash of the function and its arguments if `pure`, otherwise by random
-   * characters.
+   * characters. Equal calls under one key share a task. A different call fails with the code `"KEY_IN_USE"`.
    */
   key?: string;
   /**
@@ -44,8 +44,8 @@ export interface TaskOptions extends LimitOptions {
   pure?: boolean;
   /**
    * A folder or `s3:` URL that all workers reach. Results of pure tasks are stored there, and a later run
-   * computes only what is missing (`docs/cache.md`). A task that opens files by itself must take their
-   * version as an argument. With `false`, results are not stored. Default: false.
+   * computes only what is missing (`docs/cache.md`). It is refused unless `pure` is stated, also for the
+   * task's inputs. With `false`, results are not stored. Default: false.
    */
   cache?: string | false;
   /**

@@ -1,5 +1,6 @@
 /**
- * Rows of arguments for `map`: one element of each iterable, until the shortest ends.
+ * Rows of arguments for `map`: one element of each iterable. Iterables of known length, such as arrays,
+ * must be used up. Any other may be longer, because it may be endless.
  *
  * @module
  */
@@ -12,7 +13,7 @@ const FOR_CONSTANTS = "To give all calls the same value, use closure({ value }, 
 /**
  * Validates the iterables of `map`, and returns whether any of them is async.
  *
- * @throws {TypeError} If one is not iterable, or there is none.
+ * @throws {TypeError} If one is a string or not iterable, if their lengths differ, or if there is none.
  */
 export function checkIterables(what: string, iterables: readonly unknown[]): boolean {
   if (iterables.length === 0) {
@@ -20,14 +21,45 @@ export function checkIterables(what: string, iterables: readonly unknown[]): boo
   }
   let isAsync = false;
   iterables.forEach((value, i) => {
-    if (has(value, Symbol.iterator)) return;
+    if (has(value, Symbol.iterator) && typeof value !== "string") return;
     if (has(value, Symbol.asyncIterator)) isAsync = true;
     else {
       const which = iterables.length === 1 ? "" : `, for parameter ${i + 1}. ${FOR_CONSTANTS}`;
-      throw wrongArgument(`${what} takes iterables, such as arrays, not ${described(value)}${which}`);
+      const characters = typeof value === "string" ? ". For its characters, pass [...text]" : "";
+      throw wrongArgument(
+        `${what} takes iterables, such as arrays, not ${described(value)}${which}${characters}`,
+      );
     }
   });
+  checkLengths(what, iterables.map(lengthOf));
   return isAsync;
+}
+
+/**
+ * Refuses to end a `map` before an iterable of known length is used up.
+ *
+ * @param ended Index of the iterable that has ended.
+ * @param rows Number of its elements.
+ */
+export function checkUsedUp(iterables: readonly unknown[], ended: number, rows: number): void {
+  if (!iterables.some((iterable) => (lengthOf(iterable) ?? 0) > rows)) return;
+  checkLengths("Client.map", iterables.map((iterable, i) => i === ended ? rows : lengthOf(iterable)));
+}
+
+function checkLengths(what: string, lengths: readonly (number | undefined)[]): void {
+  const first = lengths.findIndex((length) => length !== undefined);
+  const other = lengths.findIndex((length) => length !== undefined && length !== lengths[first]);
+  if (other < 0) return;
+  throw wrongArgument(
+    `${what} takes iterables of equal length, but that for parameter ${first + 1} has the length ` +
+      `${lengths[first]}, and that for parameter ${other + 1} has ${lengths[other]}. ${FOR_CONSTANTS}`,
+  );
+}
+
+/** Returns the number of elements of an iterable, if that is known without reading it. */
+function lengthOf(iterable: unknown): number | undefined {
+  if (Array.isArray(iterable) || ArrayBuffer.isView(iterable)) return (iterable as unknown[]).length;
+  return iterable instanceof Set || iterable instanceof Map ? iterable.size : undefined;
 }
 
 function has(value: unknown, method: symbol): boolean {
@@ -51,7 +83,10 @@ export function zip<T>(iterables: readonly Iterable<unknown>[], take: (row: unkn
       for (const iterator of iterators) {
         open.delete(iterator); // an iterator that finishes or throws must not be closed
         const next = iterator.next();
-        if (next.done === true) return rows;
+        if (next.done === true) {
+          checkUsedUp(iterables, row.length, rows.length);
+          return rows;
+        }
         open.add(iterator);
         row.push(next.value);
       }

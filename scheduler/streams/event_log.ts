@@ -76,11 +76,6 @@ export function logEvent(event: SchedulerEvent): void {
           ? `Tasks that no client waits for (fireAndForget): ${event.text}`
           : `Warned ${event.client}: ${event.text}`,
       );
-    case "task-redefined":
-      return logger.warning(
-        `Task ${keyText(event.key)} of ${event.client} was submitted before with a different function or ` +
-          `arguments. The first definition applies while a client needs the task: keys must be unique`,
-      );
     case "semaphore-overbooked":
       return logger.warning(
         `Lock or semaphore ${

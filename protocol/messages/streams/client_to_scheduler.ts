@@ -101,6 +101,8 @@ export interface GraphAnnotations {
   readonly actor?: boolean;
   /** Not in Dask: the tasks return the same results if they run again. Absent if they may not. */
   readonly pure?: true;
+  /** Not in Dask: the user chose the keys, so a task is refused if a different one has its key. */
+  readonly named?: true;
   /** Not in Dask: seconds that a run may take. Default: no limit. */
   readonly timeout?: number;
   /** Not in Dask: restricts the tasks to fewer permissions than their workers have. */
@@ -328,6 +330,7 @@ const ANNOTATIONS: Readonly<Record<string, (value: unknown) => boolean>> = {
   resources: isResources,
   actor: (value) => typeof value === "boolean",
   pure: (value) => value === true,
+  named: (value) => value === true,
   timeout: (value) => typeof value === "number" && value > 0,
   permissions: (value) => isRecord(value) && PERMISSIONS.accepts(value),
   own: OWN_ANNOTATIONS.accepts,

@@ -77,3 +77,16 @@ export function recordsByTask<Row extends object>(
   }
   return all;
 }
+
+const IN_USE = "is in use by a different call. Choose another key, or first release all Futures of that " +
+  "task and of its dependents";
+
+/** Returns the reason for refusing a call under `key`, and the tasks that depend on that call. */
+export function keyInUse(key: string): string {
+  return `the key "${key}" ${IN_USE}`;
+}
+
+/** Whether the reason of a cancellation ends with one from {@linkcode keyInUse}. */
+export function isKeyInUse(reason: string | undefined): boolean {
+  return reason?.endsWith(IN_USE) === true;
+}

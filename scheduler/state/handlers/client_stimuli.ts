@@ -97,8 +97,14 @@ export function releaseKeys(m: SchedulerMachine, cs: ClientState, keys: readonly
   for (const key of keys) {
     const ts = m.find(key, cs.wantsWhat.first);
     if (ts !== undefined && ts.whoWants.has(cs)) releaseTask(m, cs, ts);
-    else m.promised.release(key, cs);
+    else releaseWithoutTask(m, cs, key);
   }
+}
+
+/** Releases a key for which the client has no task: it is promised, or was refused. */
+function releaseWithoutTask(m: SchedulerMachine, cs: ClientState, key: Key): void {
+  m.promised.release(key, cs);
+  cs.refusedKeys.delete(key);
 }
 
 /** Releases one task for a client (Dask's `_client_releases_keys`). */
@@ -166,7 +172,7 @@ function areAlike(left: CancelKeys, right: CancelKeys): boolean {
 export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: CancelKeys): Afterwards {
   const { keys: { length: count }, force = false } = message;
   m.extensions.logEvent(m, [cs.id], { action: "cancel", count, force });
-  for (const key of message.keys) m.promised.release(key, cs);
+  for (const key of message.keys) releaseWithoutTask(m, cs, key);
   const cancelled = new Map<ClientState, Map<TaskState | undefined, Key[]>>();
   const named = new Set(message.keys.flatMap((key) => m.tasks.get(key) ?? []));
   for (const [ts, input] of withInputs(named)) {

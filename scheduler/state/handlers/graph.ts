@@ -21,7 +21,8 @@ import { EMPTY, type Key } from "../../../protocol/messages/types/field_validato
 import type { RunSpec } from "../../../protocol/messages/types/run_spec.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
-import { warnOfIgnoredOptions, warnOfRedefinition } from "./resubmission_warnings.ts";
+import { warnOfIgnoredOptions } from "./ignored_options.ts";
+import { withoutConflicts } from "./key_conflicts.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { GraphRow, orderRows } from "./graph_order.ts";
 import { joinSpans } from "../model/spans.ts";
@@ -61,8 +62,9 @@ export function wantTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): v
 }
 
 /** Creates the tasks of a graph, in the state `released`. No client wants them yet. */
-export function addTasks(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
-  m.extensions.graphArrived(m, cs, message);
+export function addTasks(m: SchedulerMachine, cs: ClientState, graph: UpdateGraph): GraphTasks {
+  m.extensions.graphArrived(m, cs, graph);
+  const message = withoutConflicts(m, cs, graph);
   const tasks = takesResults(message) ? addLinked(m, cs, message) : addIndependent(m, cs, message);
   if (tasks.known.length > 0) {
     beginGeneration(m, message.fifo_timeout);
@@ -95,7 +97,6 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
   factory?.end(created);
   const first = created[0];
   if (first !== undefined && message.more === true && message.groups.length === 1) first.group.isLarge = true;
-  warnOfRedefinition(m, cs, message, known);
   return { created, known };
 }
 
@@ -110,7 +111,6 @@ function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): 
     for (const row of ordered) row.order = order++;
   }
   const accepted = ordered.filter((row) => accept(m, cs, row));
-  warnOfRedefinition(m, cs, message, known);
   return { created: accepted.length > 0 ? createTasks(m, cs, accepted, message) : [], known };
 }
 
@@ -273,7 +273,8 @@ function relinkInputs(m: SchedulerMachine, ts: TaskState): void {
  * be larger than the tasks.
  */
 function annotationsToSend(annotations: GraphAnnotations): Readonly<Record<string, unknown>> {
-  const { workers, own, actor: _, retry_policy: __, limit: ___, pure: ____, ...others } = annotations;
+  const { workers, own, actor: _, retry_policy: __, limit: ___, pure: ____, named: _____, ...others } =
+    annotations;
   const sent = {
     ...own,
     ...workers !== undefined && workers.length <= NAMES_SENT && { workers },

@@ -1,6 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { ClientId, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { keyInUse } from "../../../protocol/messages/types/keys.ts";
 import {
   A,
   ALICE,
@@ -66,39 +67,35 @@ Deno.test("SchedulerState keeps the first definition of a key", () => {
   fixture.client(ALICE, updateGraph([["x"], ["x", ["x"]]]));
   fixture.client(BOB, updateGraph([["y"], ["x", ["y"]]]));
   assertEquals(fixture.state.tasks.get("x" as Key)?.dependencies.size, 0);
-  fixture.state.takeEvents();
-  fixture.client(BOB, updateGraph([["x", [], "another"]]));
-  assertEquals(fixture.state.takeEvents(), [{ event: "task-redefined", client: BOB, key: "x" as Key }]);
-  fixture.client(BOB, updateGraph([["x"]]));
-  assertEquals(fixture.state.takeEvents(), []);
   assertEquals(fixture.finish("x"), ["alice key-in-memory x", "bob key-in-memory x"]);
 });
 
-Deno.test("SchedulerState warns a client whose key another client defined with a different function", () => {
+const NAMED: GraphAnnotations = { named: true };
+const refusal = (key: string) => `bob cancelled-keys ${key}: ${keyInUse(key)}`;
+
+Deno.test("SchedulerState refuses only the calls that differ from the task with their chosen key", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
-  fixture.client(ALICE, updateGraph([["x"], ["y"], ["z"]]));
-  const submit = (client: ClientId, ...row: Parameters<typeof updateGraph>[0][number]) =>
-    fixture.client(client, updateGraph([row]));
-  const [told, ...more] = submit(BOB, "x", [], "another");
-  assertMatch(
-    told ?? "",
-    /^bob event Task "x" already exists with a different function or arguments/,
-  );
-  assertEquals(more, []);
-  assertEquals(submit(BOB, "y", [], "another"), [], "told of this function");
-  assertEquals(submit(BOB, "y"), [], "the same function");
-  const { groups: [group], ...graph } = updateGraph([["z"]]);
-  const tasks = [["z" as Key, new Uint8Array([1]), []]] as const;
-  const [line] = fixture.client(BOB, {
-    ...graph,
-    groups: [{ ...group, function: "f" as FunctionHash, tasks }],
-  });
-  assertMatch(
-    line ?? "",
-    /^bob event Task "z" already exists with a different function or arguments/,
-  );
-  assertEquals(submit(ALICE, "x", [], "another"), [], "its client knows that");
+  fixture.client(ALICE, updateGraph([["a"], ["b"], ["x"], ["y", ["a"]], ["z"]], NAMED));
+  assertEquals(fixture.client(BOB, updateGraph([["x", [], "another"], ["z"]], NAMED)), [refusal("x")]);
+  assertEquals(fixture.client(BOB, updateGraph([["y", ["b"]]], NAMED)), [refusal("y")]);
+  const tasks = [["a" as Key, new Uint8Array([1]), []]] as const;
+  const groups = [{ function: "f" as FunctionHash, tasks }];
+  assertEquals(fixture.client(BOB, { ...updateGraph([["a"]], NAMED), groups }), [refusal("a")]);
+  assertEquals(Array.from(fixture.state.clients.get(BOB)?.wantsWhat ?? [], ({ key }) => key), keys("z"));
+});
+
+Deno.test("SchedulerState refuses the dependents of a refused call, until its key is released", () => {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(A);
+  fixture.client(ALICE, updateGraph([["x"]], NAMED));
+  fixture.client(BOB, updateGraph([["x", [], "another"]], NAMED));
+  assertEquals(fixture.client(BOB, updateGraph([["y", ["x"]], ["z", ["y"]]])), [
+    `bob cancelled-keys y z: ${keyInUse("x")}`,
+  ]);
+  fixture.client(BOB, { op: "client-releases-keys", keys: keys("x", "y", "z") });
+  assertEquals(fixture.client(BOB, updateGraph([["y", ["x"]]])), []);
+  assertEquals(fixture.state.clients.get(BOB)?.refusedKeys.size, 0);
 });
 
 Deno.test("SchedulerState warns a client once if its restrictions are ignored because the task exists", () => {
@@ -121,7 +118,7 @@ Deno.test("SchedulerState warns a client once if its restrictions are ignored be
     const [line = "", ...more] = told(first, second);
     assertMatch(
       line,
-      /^bob event Task "x" already exists with different workers or resources, .* pure: false/,
+      /^bob event Task "x" already exists with different workers or resources, .* leave out pure/,
     );
     assertEquals(more, []);
     assertEquals(told(first, second, ALICE), [], "its client knows that");

@@ -5,7 +5,7 @@
  */
 
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import type { ClientId, FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
+import type { ClientId, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Members } from "../../../internal/collections/compact_sets.ts";
 import { TaskDetails } from "./task_options_and_failures.ts";
 import { WantedTasks } from "./task_set.ts";
@@ -56,8 +56,11 @@ export class ClientState {
   disconnectedAt = 0;
   /** Index in the heap of disconnected clients. Owned by `DisconnectedClients`. */
   heapIndex = -1;
-  /** Functions for which the client was warned that a key already has a different definition. */
-  readonly warnedOfDefinition: Set<FunctionHash> = new Set();
+  /**
+   * Why keys of this client were refused, until it releases them. It may have sent dependents meanwhile,
+   * which must not take the result of the other task with that key.
+   */
+  readonly refusedKeys: Map<Key, string> = new Map();
   /** Functions for which the client was warned that its options are ignored; null stands for Python tasks. */
   readonly warnedOfOptions: Set<FunctionHash | null> = new Set();
   /** Whether the client has read-only access. */

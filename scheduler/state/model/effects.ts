@@ -181,8 +181,6 @@ export type SchedulerEvent =
   }
   /** A client was warned that no worker can run its tasks yet. */
   | { readonly event: "client-waits"; readonly client: ClientId; readonly text: string }
-  /** A client submitted an existing key with a different definition. The old definition stays. */
-  | { readonly event: "task-redefined"; readonly client: ClientId; readonly key: Key }
   /** An expired lease was renewed, so the semaphore has more leases than it allows. */
   | { readonly event: "semaphore-overbooked"; readonly name: Key; readonly lease: string }
   /** The scheduler continues from its journal, and waits for these numbers of clients and workers. */

@@ -91,7 +91,9 @@ export function stateName(state: State): StateName {
 }
 
 function framesOf(args: TaskArguments | OpaqueSpec | null): readonly Uint8Array[] {
-  return args instanceof Uint8Array ? [args] : args?.frames ?? [];
+  if (args instanceof Uint8Array) return [args];
+  const pickle = args instanceof Pickled ? args.header["pickled-obj"] : undefined;
+  return [...pickle instanceof Uint8Array ? [pickle] : [], ...args?.frames ?? []];
 }
 
 /**
@@ -214,19 +216,15 @@ export class TaskState extends DetailedTask {
     return this.#alone ??= new Members([this]);
   }
 
-  /**
-   * Whether `row` defines this same task: the same function, arguments and inputs. Always true for scattered
-   * values and Python tasks, which are not compared.
-   */
+  /** Whether `row` defines this same task: the same function, arguments and inputs. */
   isDefinedAs(hash: FunctionHash, [, args, references]: TaskRow): boolean {
-    const work = this.#work;
-    if (this.group.function === null) return true;
-    if (this.group.function !== hash || references.length !== this.references.length) return false;
-    const [own, theirs] = [framesOf(work), framesOf(args)];
+    const isPython = args instanceof Pickled; // its pickle contains the function and the keys of the inputs
+    if (this.isData || this.group.function !== (isPython ? null : hash)) return false;
+    const [own, theirs] = [framesOf(this.#work), framesOf(args)];
     if (own.length !== theirs.length || !own.every((frame, i) => hasSameBytes(frame, theirs[i] ?? frame))) {
       return false;
     }
-    return references.every(([key], i) => key === this.references[i]?.[0]);
+    return isPython || JSON.stringify(references) === JSON.stringify(this.references);
   }
 
   /** Whether this is a scattered value, which can't be recomputed. */

@@ -1,7 +1,7 @@
 /**
- * Warns a client that the function, arguments or options that it submitted are ignored, because the key
- * already exists with different ones. A client itself checks the tasks for which it holds Futures
- * (`client/submit/resubmit_warning.ts`); only the scheduler knows the rest. Dask does not warn about options.
+ * Warns a client that the options that it submitted are ignored, because its call shares a task that has
+ * other ones. A client itself checks the tasks for which it holds Futures (`client/submit/shared_tasks.ts`);
+ * only the scheduler knows the rest. Dask does not warn about options.
  *
  * @module
  */
@@ -17,41 +17,11 @@ import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
 
-/**
- * Maximum number of functions about which one client is warned. Warnings about ignored definitions and about
- * ignored options are counted separately.
- */
+/** Maximum number of functions about which one client is warned. */
 const WARNINGS_MAX = 100;
-
-const REDEFINED =
-  "already exists with a different function or arguments, which stay in effect while that task is " +
-  "needed: use another key";
 
 type Workers = readonly string[] | null | undefined;
 type Resources = Readonly<Record<string, number>> | null | undefined;
-
-/** Warns of keys that exist with a different function or arguments, once per client and function. */
-export function warnOfRedefinition(
-  m: SchedulerMachine,
-  cs: ClientState,
-  { groups }: UpdateGraph,
-  known: readonly TaskState[],
-): void {
-  if (known.length === 0) return;
-  for (const { function: hash, tasks } of groups) {
-    for (const row of tasks) {
-      const [key] = row;
-      const ts = m.tasks.get(key);
-      if (ts === undefined || ts.isDefinedAs(hash, row)) continue;
-      if (cs.warnedOfDefinition.size === WARNINGS_MAX) return;
-      if (cs.warnedOfDefinition.has(hash)) break;
-      cs.warnedOfDefinition.add(hash);
-      m.emit({ event: "task-redefined", client: cs.id, key });
-      if (!cs.wantsWhat.has(ts)) warn(m, cs, key, REDEFINED); // otherwise the client warns by itself
-      return;
-    }
-  }
-}
 
 /** Warns if existing tasks differ from the options that a graph asks for, once per client and function. */
 export function warnOfIgnoredOptions(
@@ -106,17 +76,17 @@ function ignoredOptionWarning(
   }
   if (asked.limit !== undefined && ts.state < State.MEMORY && !hasLimit(ts, asked.limit)) {
     return "already exists with a different rate or concurrency, which stays in effect while that task is " +
-      "needed: use another key, or client.with({ pure: false }), for a task of its own";
+      "needed: use another key, or leave out pure, for a task of its own";
   }
   const hasOtherRetries = retries > 0 && retries !== ts.annotations["retries"] && ts.state !== State.MEMORY;
   if (hasOtherRetries && ts.state === State.ERRED) {
-    return "has already failed, and a new retries option does not rerun it: call retry(), or use " +
-      "client.with({ pure: false }) for a task of its own";
+    return "has already failed, and a new retries option does not rerun it: call retry(), or " +
+      "leave out pure and key for a task of its own";
   }
   const fits = place.fits(ts);
   if (fits && !hasOtherRetries) return undefined;
   return `already exists with different ${fits ? "retries" : "workers or resources"}, which stay in effect ` +
-    "while that task is needed: use another key, or client.with({ pure: false }), for a task of its own";
+    "while that task is needed: use another key, or leave out pure, for a task of its own";
 }
 
 function hasLimit({ limit }: TaskState, { name, rate, concurrency }: TaskLimit): boolean {
