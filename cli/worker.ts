@@ -6,6 +6,8 @@
 
 import { withoutPort } from "../comm/core/address.ts";
 import { RESOURCES } from "../protocol/messages/types/name_validators.ts";
+import { permissionsFrom } from "../protocol/messages/types/permissions.ts";
+import { holeIn } from "../protocol/messages/types/sandbox.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/driver/executor_selection.ts";
 import type { Validator } from "../internal/options/validators.ts";
 import { MEMORY_LIMIT, RETIRE_TIMEOUT_MS, THREAD_HEAP } from "../worker/driver/options.ts";
@@ -383,6 +385,8 @@ function executorFromFlags({ text }: ParsedFlags): ExecutorChoice {
   };
   check("executor", "executor", executor);
   check("taskPermissions", "task-permissions", taskPermissions);
+  const hole = holeIn(permissionsFrom(taskPermissions) ?? {});
+  if (hole !== undefined) throw new UsageError(`Cannot use --task-permissions: ${hole}`);
   const tasks = tasksPerProcess === undefined ? undefined : Number(tasksPerProcess);
   check("tasksPerProcess", "tasks-per-process", tasks);
   return {

@@ -37,6 +37,8 @@ export interface TaskServices {
   readonly scheduler: string;
   /** The worker's settings for clients, by dotted name. Absent if the worker runs version 0.1. */
   readonly clientSettings?: Readonly<Record<string, unknown>>;
+  /** The permissions that subtasks inherit; absent unless the tasks here are sandboxed. */
+  readonly sandbox?: Readonly<Record<string, true | readonly string[]>> | undefined;
   /** Returns an object that stands for the calling task; undefined if there is none. */
   task(): { readonly key: string } | undefined;
   /** Opens a connection through the worker. `first` is sent without waiting for the worker's confirmation. */

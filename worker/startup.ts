@@ -104,8 +104,8 @@ export async function startWorkerShell(
       parking: memory?.parking,
       scheduler: comm.peerAddress,
       clientSettings: taskClientSettings(config),
-      startProxy: (answer, permissions) =>
-        new TaskConnectionProxy(() => credentials.ofTasks.options(), answer, permissions, despiteRestarts),
+      startProxy: (answer, sandbox) =>
+        new TaskConnectionProxy(() => credentials.ofTasks.options(), answer, sandbox, despiteRestarts),
       callActor: (...args) => self.shell?.actorRoutes.call(...args),
       onConsole: (line) => self.shell?.forwardConsole(line),
       ...given,

@@ -10,6 +10,7 @@
 
 import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { CommClosed } from "./errors.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import type { CommMessageLimits } from "./message_limits.ts";
@@ -40,6 +41,8 @@ export interface JavascriptHandshake {
   readonly loop?: string;
   /** Milliseconds without incoming data after which the sender drops its peer. Absent: no timeout. */
   readonly silence?: number;
+  /** The sender's permissions, if it is a sandboxed task. The task's worker writes this field. */
+  readonly sandbox?: Permissions;
 }
 
 /** A connection that carries messages. */

@@ -10,6 +10,7 @@ import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { described } from "../../internal/options/options.ts";
 import { isSameMinorRelease, VERSION } from "../../internal/versions.ts";
 import { isRecord, type RawMessage } from "../../protocol/messages/types/field_validators.ts";
+import { permissionsFrom } from "../../protocol/messages/types/permissions.ts";
 import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import type { CompactForms } from "../../protocol/msgpack/compact_forms.ts";
 import type { HandshakeInfo, JavascriptHandshake } from "./comm.ts";
@@ -114,7 +115,7 @@ export function parseHandshake(message: unknown): HandshakeInfo {
 }
 
 function parseJavascript(javascript: RawMessage): JavascriptHandshake {
-  const { version, loop, silence } = javascript;
+  const { version, loop, silence, sandbox } = javascript;
   const limits = parseMessageLimits(javascript["limits"]);
   return {
     protocol: 1,
@@ -122,6 +123,7 @@ function parseJavascript(javascript: RawMessage): JavascriptHandshake {
     ...limits !== undefined && { limits },
     ...typeof loop === "string" && { loop },
     ...typeof silence === "number" && silence > 0 && { silence },
+    ...sandbox !== undefined && { sandbox: permissionsFrom(sandbox) ?? {} },
   };
 }
 

@@ -11,6 +11,8 @@
 import { FairQueue } from "../../internal/async/fair_queue.ts";
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import { sum } from "../../internal/sum.ts";
+import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { Grant } from "../../protocol/messages/types/access_grant.ts";
 import { encodeFrames, type FrameMemory, FrameReader } from "../../protocol/framing/frames.ts";
 import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
@@ -104,6 +106,25 @@ export function encodedHandshake(
   options: StreamCommOptions & { readonly compression: null },
 ): readonly Uint8Array[] {
   return bytesOf(ownTerms(options).local);
+}
+
+/**
+ * Returns an encoded handshake again, with the permissions of the sandboxed task that sends it.
+ *
+ * @throws {Error} If `encoded` is not a whole handshake of this package, or the permissions don't fit.
+ */
+export function withSandbox(encoded: Uint8Array, sandbox: Permissions): readonly Uint8Array[] {
+  const { handshakeFrames: frames, handshakeBytes: bytes } = DEFAULT_LINK_LIMITS;
+  const reader = new FrameReader({ frames, bytes });
+  reader.push(encoded);
+  const message = reader.next();
+  const { javascript, ...rest } = parseHandshake(message && decodeMessage(message));
+  if (javascript === undefined) throw new HandshakeError("a sandboxed task can't connect as a Python peer");
+  const chunks = bytesOf({ ...rest, javascript: { ...javascript, sandbox } });
+  if (sum(chunks, (chunk) => chunk.length) <= bytes) return chunks;
+  throw new HandshakeError(
+    `the task's permissions exceed the ${bytes} bytes of a handshake: name fewer paths and hosts`,
+  );
 }
 
 /**

@@ -13,6 +13,18 @@ import { PeerLog } from "../core/rate_limited_log.ts";
 
 const peers = PeerLog.warnings(getLogger("distributed.comm"));
 
+/** Operations that run code outside of tasks, or forward any request in the scheduler's name. */
+const OUTSIDE_SANDBOX: ReadonlySet<string> = new Set([
+  "run",
+  "broadcast",
+  "proxy",
+  "plugin-add",
+  "plugin_add",
+  "register_worker_plugin",
+  "register_nanny_plugin",
+  "register_scheduler_plugin",
+]);
+
 /**
  * Returns why the peer of `comm` may not use the operation `op`, which needs the rights `access`; undefined
  * if it may. Every refusal is logged. A refusal for insufficient rights also increments the refusal counter.
@@ -28,12 +40,12 @@ export interface AccessGuardOptions {
 }
 
 /**
- * Returns a guard that checks the peer's release and certificate. Without `authorization` all peers may
- * do everything, as in Dask. An in-process comm (`inproc://`) needs no certificate.
+ * Returns a guard that checks the peer's release, sandbox and certificate. Without `authorization` all other
+ * peers may do everything, as in Dask. An in-process comm (`inproc://`) needs no certificate.
  */
 export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard {
   return (op, access, comm) => {
-    const fault = releaseMismatch(comm.peerInfo);
+    const fault = releaseMismatch(comm.peerInfo) ?? sandboxFault(op, comm);
     if (fault !== undefined) {
       peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${fault}`);
       return `The ${role} refuses "${op}": ${fault}`;
@@ -45,4 +57,9 @@ export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard 
     peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
     return `The ${role} refuses "${op}": ${reason}`;
   };
+}
+
+function sandboxFault(op: string, { peerInfo }: Comm): string | undefined {
+  if (peerInfo.javascript?.sandbox === undefined || !OUTSIDE_SANDBOX.has(op)) return undefined;
+  return "a sandboxed task can't use Client.run or plugins, which would run outside its sandbox. Use Client.submit";
 }

@@ -29,6 +29,7 @@ import type { ClientPeer, Peers, WorkerPeer } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import { extraFieldsFor, isAutomaticSubscription } from "../python/peer_adapter.ts";
+import { confined } from "./subtask_sandbox.ts";
 import { unsupportedOpLogger } from "./unknown_message_log.ts";
 
 /** Before handling a worker's batch with more messages than this, the scheduler yields to the event loop. */
@@ -59,8 +60,13 @@ export function clientInbox(
 ): OnMessages {
   const onSkipped = unsupportedOpLogger(host.log, peer.comm, `client ${client}`);
   const onInvalid = (raw: RawMessage, error: MessageError) => answerInvalid(raw, error, peer, host.log);
+  const sandbox = peer.comm.peerInfo.javascript?.sandbox;
+  const parse: typeof parseClientStreamMessage = sandbox === undefined ? parseClientStreamMessage : (raw) => {
+    const message = parseClientStreamMessage(raw);
+    return message && confined(message, sandbox);
+  };
   return (batch) => {
-    const parsed = parseBatch(batch, parseClientStreamMessage, onSkipped, onInvalid);
+    const parsed = parseBatch(batch, parse, onSkipped, onInvalid);
     const messages = permitted(parsed, peer, host);
     checkFunctions(messages);
     if (host.peers.clients.get(client) !== peer) return undefined;

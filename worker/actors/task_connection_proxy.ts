@@ -8,6 +8,7 @@
 import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
 import { dialBytes } from "../../comm/core/dial.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
+import { withSandbox } from "../../comm/core/stream_comm.ts";
 import { probePort } from "../../comm/core/tcp_probe.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
@@ -15,7 +16,13 @@ import { DistributedError, messageOf } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
-import { freeChunk, type ProxyMessage, type ProxyServer, Receipts } from "../executor/connection_proxy.ts";
+import {
+  freeChunk,
+  type ProxiedSandbox,
+  type ProxyMessage,
+  type ProxyServer,
+  Receipts,
+} from "../executor/connection_proxy.ts";
 import type { DespiteRestarts } from "./actor_routes.ts";
 import { ConnectionRelay } from "./connection_relay.ts";
 
@@ -32,32 +39,34 @@ interface ProxiedConnection {
   readonly relay: ConnectionRelay;
   /** Counts the bytes that the task sends, to decide when to acknowledge them. */
   readonly receipts: Receipts;
+  /** Whether the next chunk is the handshake of a sandboxed task. */
+  awaitsHandshake: boolean;
 }
 
 /** Proxies the connections of the tasks in one thread or process. */
 export class TaskConnectionProxy implements ProxyServer {
   readonly #links: () => Promise<CommOptions>;
   readonly #answer: (message: ProxyMessage) => void;
-  readonly #permissions: Permissions;
+  readonly #sandbox: ProxiedSandbox;
   readonly #despiteRestarts: DespiteRestarts;
   readonly #connections = new Map<number, ProxiedConnection>();
 
   /**
    * @param links Returns the options to dial with; not called until a task opens a connection.
    * @param answer Sends a message to the thread or process.
-   * @param permissions The tasks' permissions. Default: whatever the worker may reach.
+   * @param sandbox The tasks' permissions. Default: whatever the worker may reach.
    * @param despiteRestarts Repeats a dial of the scheduler while that restarts. Default: one attempt.
    */
   constructor(
     links: () => Promise<CommOptions>,
     answer: (message: ProxyMessage) => void,
-    permissions: Permissions = { net: true },
+    sandbox: ProxiedSandbox = { permissions: { net: true }, isChosen: false },
     despiteRestarts: DespiteRestarts = (attempt) => attempt(),
   ) {
     this.#despiteRestarts = despiteRestarts;
     this.#links = links;
     this.#answer = answer;
-    this.#permissions = permissions;
+    this.#sandbox = sandbox;
   }
 
   /** See {@linkcode ProxyServer.handle}. */
@@ -71,6 +80,7 @@ export class TaskConnectionProxy implements ProxyServer {
         dialled: Promise.withResolvers(),
         relay: new ConnectionRelay((bytes) => this.#answer({ kind: "bytes", id, bytes })),
         receipts: new Receipts(),
+        awaitsHandshake: this.#sandbox.isChosen,
       };
       this.#connections.set(id, connection);
       void this.#open(message, connection);
@@ -94,7 +104,7 @@ export class TaskConnectionProxy implements ProxyServer {
   ): Promise<void> {
     const { id, address, expect } = message;
     try {
-      checkNet(address, this.#permissions);
+      checkNet(address, this.#sandbox.permissions);
       const { signal } = connection.closed;
       if (expect === "machine") {
         // Probe with plain TCP instead of TLS. A busy peer would not answer a TLS handshake. An idle peer
@@ -131,14 +141,31 @@ export class TaskConnectionProxy implements ProxyServer {
 
   async #write(id: number, connection: ProxiedConnection, bytes: ArrayBuffer): Promise<void> {
     const getsReceipt = connection.receipts.count(bytes.byteLength);
+    const chunks = connection.awaitsHandshake ? this.#stamp(id, connection, bytes) : [new Uint8Array(bytes)];
+    if (chunks === undefined) return;
     try {
       // Await only if necessary, because the task may close the connection in this same event-loop turn.
       if (connection.stream === undefined) await connection.dialled.promise;
-      await connection.stream?.write([new Uint8Array(bytes)]);
+      await connection.stream?.write(chunks);
       freeChunk(bytes);
       if (getsReceipt) this.#answer({ kind: "taken", id });
     } catch {
       // Ignore the write error: the read loop in `#open` reports the broken connection.
+    }
+  }
+
+  /**
+   * Writes the sandbox into the task's handshake, where the task can't remove it. The peer then keeps what
+   * the task submits inside that sandbox. If the chunk is no handshake, ends the connection instead.
+   */
+  #stamp(id: number, connection: ProxiedConnection, bytes: ArrayBuffer): readonly Uint8Array[] | undefined {
+    connection.awaitsHandshake = false;
+    try {
+      return withSandbox(new Uint8Array(bytes), this.#sandbox.permissions);
+    } catch (error) {
+      this.#end(id, connection, false);
+      this.#answer({ kind: "end", id, error: messageOf(error) });
+      return undefined;
     }
   }
 

@@ -26,7 +26,7 @@ function joined(
   const server = new TaskConnectionProxy(
     () => Promise.resolve(options),
     soon((message) => links.handle(message)),
-    permissions,
+    permissions && { permissions, isChosen: false },
   );
   const links = new TaskConnections(soon((message) => server.handle(message)));
   return { links, server };

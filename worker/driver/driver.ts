@@ -64,8 +64,8 @@ const logger = getLogger("distributed.worker");
 
 /** The error message for a task that requests its own permissions on a worker without a sandbox. */
 const NO_SANDBOX =
-  "the task requests its own permissions, but this worker runs tasks in threads, which share the " +
-  "worker's permissions. Start workers with --executor processes to run such tasks";
+  "the task requests its own permissions or inherits its parent's, but this worker runs tasks in threads, " +
+  "which share the worker's permissions. Start workers with --executor processes to run such tasks";
 
 /** Fetches results from other workers. */
 export interface PeerData {

@@ -19,6 +19,7 @@ import {
   permissionsFrom,
   type TaskPermissions,
 } from "../../protocol/messages/types/permissions.ts";
+import { holeIn } from "../../protocol/messages/types/sandbox.ts";
 import type { Sampling, StartExecutor } from "../executor/executor.ts";
 
 /** Options that select where tasks run, and with which permissions. */
@@ -31,7 +32,8 @@ export interface ExecutorChoice {
   executor?: "threads" | "processes";
   /**
    * The Deno permissions of tasks: `"none"`, a string such as `"read=/data,net=example.com"`, or an object
-   * such as `{ read: ["/data"], net: true }`. Requires `executor: "processes"`. Default:
+   * such as `{ read: ["/data"], net: true }`. Requires `executor: "processes"`. Permissions that tasks could
+   * escape are refused: a limit on `read` with npm imports, and `run` or `ffi` with any other limit. Default:
    * `distributed.worker.task-permissions`, else the permissions that the worker holds without restriction.
    */
   taskPermissions?: TaskPermissions;
@@ -65,7 +67,7 @@ const WORKER = "distributed.worker";
 /**
  * Returns the task limits that only the process executor can enforce.
  *
- * @throws {TypeError} If such a limit is set but tasks run in threads.
+ * @throws {TypeError} If such a limit is set but tasks run in threads, or tasks could escape the permissions.
  */
 export function processLimitsOf(
   choice: ExecutorChoice,
@@ -174,10 +176,15 @@ function needsProcesses(reason: string): TypeError {
 }
 
 function permissionsOf({ taskPermissions }: ExecutorChoice, config: Config): Permissions | undefined {
-  if (taskPermissions !== undefined) return permissionsFrom(taskPermissions);
   const name = `${WORKER}.task-permissions`;
-  const given = config.get(name) ?? undefined;
+  const given = taskPermissions ?? config.get(name) ?? undefined;
   const permissions = permissionsFrom(given);
+  const hole = permissions && holeIn(permissions);
+  if (hole !== undefined) {
+    throw taskPermissions === undefined
+      ? new ConfigError(`Cannot use "${name}" (${config.origin(name)}): ${hole}`)
+      : wrongArgument(`Cannot use "taskPermissions": ${hole}`);
+  }
   if (given === undefined || permissions !== undefined) return permissions;
   const fault = PERMISSIONS.fault?.(given);
   const not = fault === undefined ? "" : `, not ${fault}`;

@@ -62,11 +62,19 @@ export interface ProxyServer {
   close(): void;
 }
 
+/** The permissions of the tasks whose connections are proxied. */
+export interface ProxiedSandbox {
+  /** Deno's permissions. */
+  readonly permissions: Permissions;
+  /** Whether somebody chose these permissions, as opposed to the worker's own. Subtasks then inherit them. */
+  readonly isChosen: boolean;
+}
+
 /**
- * Creates the worker's side of the proxy. `answer` sends messages back to the tasks. `permissions` are the
- * permissions of those tasks, and default to those of the worker.
+ * Creates the worker's side of the proxy. `answer` sends messages back to the tasks. Without `sandbox`, those
+ * tasks have the permissions of the worker.
  */
-export type StartProxy = (answer: (message: ProxyMessage) => void, permissions?: Permissions) => ProxyServer;
+export type StartProxy = (answer: (message: ProxyMessage) => void, sandbox?: ProxiedSandbox) => ProxyServer;
 
 /** The error with which an executor that has no proxy refuses to open a connection. */
 export const NO_PROXY_ERROR = "only tasks can open connections through the worker";

@@ -12,6 +12,7 @@ import type { ActorReplies, RelayedCalls } from "../../protocol/messages/request
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
+import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
 import type { InlinedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { StartProxy } from "./connection_proxy.ts";
@@ -52,7 +53,7 @@ export interface ExecutionRequest {
   /** Inputs that were inlined in the task, with their paths in the arguments. Default: none. */
   readonly carried?: InlinedInputs | undefined;
   /** Permissions that restrict this task further than others. Requires {@linkcode Executor.isSandbox}. */
-  readonly permissions?: Permissions | undefined;
+  readonly permissions?: RequestedPermissions | undefined;
   /** W3C trace context of the parent of the task's span. Default: none. */
   readonly traceparent?: string;
   /**

@@ -5,6 +5,7 @@
  */
 
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import { messageMax } from "../../protocol/values/errors/size_limits.ts";
 import type { ExecutorOptions, Parking, Sampling } from "./executor.ts";
 
@@ -22,6 +23,8 @@ export interface GivenPermissions {
   readonly text: string;
   /** Whether the client, not the worker, chose these permissions. */
   readonly byClient: boolean;
+  /** The permissions that subtasks inherit; absent if tasks merely have those of the worker. */
+  readonly chosen?: Permissions | undefined;
 }
 
 /** Settings for running tasks. They are the same in all threads of a worker. */

@@ -7,7 +7,7 @@
  */
 
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { Permissions } from "../../protocol/messages/types/permissions.ts";
+import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type {
   AddKeys,
@@ -35,7 +35,7 @@ export interface Execute {
   /** Maximum run time in seconds; `Infinity` for no limit. */
   readonly timeout: number;
   /** The task's own, narrower permissions; `null` for the worker's default. */
-  readonly permissions: Permissions | null;
+  readonly permissions: RequestedPermissions | null;
   /** Keys of the task's inputs, all of which are on this worker. */
   readonly dependencies: readonly Key[];
   /** Whether the task constructs an actor. */

@@ -17,7 +17,7 @@ import {
   type RemoveReplicas,
   type StealRequest,
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
-import { permissionsFrom } from "../../protocol/messages/types/permissions.ts";
+import { requestedFrom } from "../../protocol/messages/types/sandbox.ts";
 import type { WorkerMachine } from "./state_machine_data.ts";
 import { type Run, State, stateName, type TaskState } from "./task_state.ts";
 import { timeoutOf } from "./task_timeouts.ts";
@@ -84,7 +84,7 @@ function runOf(stimulus: ComputeTask): Run { // hot: per task
     attempt: stimulus.attempt ?? 1,
     isActor: stimulus.actor,
     timeout: timeoutOf(stimulus),
-    permissions: permissions === undefined ? null : permissionsFrom(permissions) ?? {},
+    permissions: permissions === undefined ? null : requestedFrom(permissions) ?? {},
     annotations,
   };
 }

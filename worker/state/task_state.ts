@@ -10,7 +10,7 @@ import type { HeapItem } from "../../internal/collections/heap.ts";
 import { IntrusiveOrderedSet } from "../../internal/collections/intrusive_ordered_set.ts";
 import { type Members, NONE } from "../../internal/collections/compact_sets.ts";
 import type { Address, Key, Priority } from "../../protocol/messages/types/field_validators.ts";
-import type { Permissions } from "../../protocol/messages/types/permissions.ts";
+import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { StartStop } from "../../protocol/messages/types/start_stop.ts";
 import type { ExecuteFailure, ExecuteSuccess, Secede } from "./stimulus.ts";
@@ -103,7 +103,7 @@ export interface Run {
   /** Maximum run time in seconds; `Infinity` for no limit. */
   readonly timeout: number;
   /** The task's own, narrower permissions; `null` for the worker's default. */
-  readonly permissions: Permissions | null;
+  readonly permissions: RequestedPermissions | null;
   /** The task's annotations. */
   readonly annotations: Readonly<Record<string, unknown>>;
 }

@@ -119,6 +119,22 @@ export function excessOf(inner: Permissions, outer: Permissions): string | undef
   return undefined;
 }
 
+/** Returns what both sets of permissions allow. */
+export function intersection(some: Permissions, others: Permissions): Permissions {
+  const common = (name: PermissionName, inner: Permissions, outer: Permissions): readonly string[] => {
+    const values = inner[name];
+    if (values === undefined || values === true) return [];
+    return values.filter((value) => excessOf({ [name]: [value] }, outer) === undefined);
+  };
+  const both: { [Name in PermissionName]?: true | readonly string[] } = {};
+  for (const name of PERMISSION_NAMES) {
+    const values = new Set([...common(name, some, others), ...common(name, others, some)]);
+    if (some[name] === true && others[name] === true) both[name] = true;
+    else if (values.size > 0) both[name] = [...values].sort();
+  }
+  return both;
+}
+
 const isSame = (outer: string, inner: string): boolean => outer === inner;
 
 const isBelow = (folder: string, path: string): boolean =>

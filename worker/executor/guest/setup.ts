@@ -118,6 +118,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   registerTaskServices({
     scheduler: settings.scheduler,
     clientSettings: settings.clientSettings,
+    sandbox: settings.permissions?.chosen,
     task: () => loop.caller(),
     open: (address, expect, first) => links.open(address, expect, first),
     noteClient: () => noteClient(loop),

@@ -5,14 +5,32 @@
  * @module
  */
 
-import { fileURLToPath } from "node:url";
+import { createRequire } from "node:module";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { importModule, tryResolveHere } from "../../../internal/modules/import_module.ts";
 import { IS_COMPILED } from "../../../internal/modules/package_files.ts";
-import { excessOf, type Permissions } from "../../../protocol/messages/types/permissions.ts";
-import { NPM_HOST } from "../guest/guards/missing_permission.ts";
+import type { Permissions } from "../../../protocol/messages/types/permissions.ts";
+import { mayUseNpm } from "../../../protocol/messages/types/sandbox.ts";
 
-/** The only npm package that a client needs, with the specifier that the published modules use. */
-const PARSER = "npm:acorn@8.19.0";
+/**
+ * The npm packages that tasks load, each with its version and the file name of its ES module: the JavaScript
+ * parser of clients, and the libraries for S3, Parquet and CSV.
+ */
+const LIBRARIES: readonly { readonly name: string; readonly version: string; readonly module: string }[] = [
+  { name: "acorn", version: "8.19.0", module: "acorn.mjs" },
+  { name: "aws4fetch", version: "1.0.20", module: "aws4fetch.esm.mjs" },
+  { name: "hyparquet", version: "1.35.0", module: "index.js" },
+  { name: "hyparquet-writer", version: "0.17.0", module: "index.js" },
+  { name: "udsv", version: "0.7.3", module: "uDSV.mjs" },
+];
+
+/** File names of the libraries' modules, by the specifiers of a checkout and of the published package. */
+const LIBRARY_MODULES: ReadonlyMap<string, string> = new Map(
+  LIBRARIES.flatMap(({ name, version, module }) => [[name, module], [`npm:${name}@${version}`, module]]),
+);
+
+/** Milliseconds to wait for the libraries, because a firewall may drop the requests to the registry. */
+const FETCH_MS = 15_000;
 
 /**
  * The npm package that the vendored stand-in for `@std/yaml` depends on (`docs/design.md`). The real
@@ -20,22 +38,16 @@ const PARSER = "npm:acorn@8.19.0";
  */
 const YAML_OF_STAND_IN = "npm:js-yaml@4.1.0";
 
-/**
- * The specifiers of this package's dependencies, except the libraries for file formats and S3. In a checkout,
- * only its `deno.json` resolves them.
- */
-export const DEPENDENCIES: readonly string[] = [
-  PARSER,
-  "acorn",
-  "@std/cli/parse-args",
-  "@std/streams/text-line-stream",
-  "@std/yaml/parse",
-];
+const STANDARD_MODULES = ["@std/cli/parse-args", "@std/streams/text-line-stream", "@std/yaml/parse"];
+
+/** The specifiers of this package's dependencies. In a checkout, only its `deno.json` resolves them. */
+export const DEPENDENCIES: readonly string[] = [...LIBRARY_MODULES.keys(), ...STANDARD_MODULES];
 
 /** The specifiers that the dependencies have in `node_modules`, where JSR has rewritten them. */
 const INSTALLED_NAMES: readonly string[] = !IS_COMPILED ? [] : [
   "js-yaml",
-  ...DEPENDENCIES.filter((name) => name !== PARSER).map((name) => name.replace("@std/", "@jsr/std__")),
+  ...LIBRARIES.map(({ name }) => name),
+  ...STANDARD_MODULES.map((name) => name.replace("@std/", "@jsr/std__")),
 ];
 
 /**
@@ -54,24 +66,32 @@ const HIDING_FLAGS = Deno.build.os === "windows"
   ? undefined
   : ["--config=/dev/null", "--node-modules-dir=auto"];
 
-/** Whether tasks may import npm packages. */
-export function mayUseNpm(permissions: Permissions): boolean {
-  return excessOf({ import: [`${NPM_HOST}:443`] }, permissions) === undefined;
-}
-
 /** Whether tasks can read more files than these permissions allow (`docs/executors.md`). */
 export function leaksFiles(permissions: Permissions): boolean {
   return permissions.read !== true && (mayUseNpm(permissions) || HIDING_FLAGS === undefined);
 }
 
+/** Whether tasks have a use for the libraries, but may not download them. */
+export function needsLibraries(permissions: Permissions): boolean {
+  return !mayUseNpm(permissions) && (permissions.read ?? permissions.write ?? permissions.net) !== undefined;
+}
+
+let fetched: Promise<unknown> | undefined;
+
 /**
- * Prefetches the JavaScript parser (acorn) that clients need, for tasks that may create a client but may not
- * download npm packages.
+ * Downloads the libraries into Deno's cache, once. It never rejects: if an import fails here, it fails again
+ * in the task that needs the library, which reports the error.
  */
-export async function fetchParser(permissions: Permissions): Promise<void> {
-  if (mayUseNpm(permissions) || permissions.import === undefined || permissions.net === undefined) return;
-  // If the import fails here, it fails again in the task that needs the parser, which reports the error.
-  if (fileOf(PARSER) === undefined) await importModule(PARSER).catch(() => {});
+export async function fetchLibraries(): Promise<void> {
+  if (IS_COMPILED) return; // they were installed with the package
+  const late = Promise.withResolvers<void>();
+  const timer = setTimeout(late.resolve, FETCH_MS);
+  fetched ??= Promise.race([
+    Promise.allSettled(LIBRARIES.map(({ name, version }) => importModule(`npm:${name}@${version}`))),
+    late.promise,
+  ]);
+  await fetched;
+  clearTimeout(timer);
 }
 
 /**
@@ -79,26 +99,67 @@ export async function fetchParser(permissions: Permissions): Promise<void> {
  * files.
  */
 export function flagsWithoutNpm({ read }: Permissions): string[] {
-  const files = (read === true ? [] : [PARSER, YAML_OF_STAND_IN, ...INSTALLED_NAMES])
-    .flatMap((name) => fileOf(name) ?? []).map((url) => fileURLToPath(url));
+  const { imports, scopes } = importMap();
+  const libraries = [...LIBRARY_MODULES.keys()].filter((name) => name.startsWith("npm:") || IS_COMPILED);
+  const readable = [
+    ...[YAML_OF_STAND_IN, ...INSTALLED_NAMES].map((name) => imports[name]),
+    ...libraries.map((name) => imports[name] && folderOf(imports[name])),
+    ...Object.values(scopes).map((scope) => scope["hyparquet/src/"]),
+  ].flatMap((url) => url === undefined ? [] : [new URL(url)]);
   return [
     "--no-npm",
     ...HIDING_FLAGS ?? ["--no-config"],
-    importMapFlag(),
-    // Skip paths with a comma: Deno would split the path there, and allow both parts.
-    ...files.filter((path) => !path.includes(",")).map((path) => `--allow-read=${path}`),
+    importMapFlag({ imports, scopes }),
+    ...read === true ? [] : readFlags(readable),
   ];
 }
 
+/** Returns the flags that allow reading these local files and folders. */
+export function readFlags(urls: readonly URL[]): string[] {
+  // Skip paths with a comma: Deno would split the path there, and allow both parts.
+  return urls.map((url) => fileURLToPath(url)).filter((path) => !path.includes(","))
+    .map((path) => `--allow-read=${path}`);
+}
+
+/** URLs by specifier. JSON leaves out those that are undefined. */
+type Imports = Readonly<Record<string, string | undefined>>;
+
+interface ImportMap {
+  readonly imports: Imports;
+  readonly scopes: Readonly<Record<string, Imports>>;
+}
+
 /** Returns the flag that maps this package's names and dependencies to local files. */
-export function importMapFlag(): string {
+export function importMapFlag(map: ImportMap = importMap()): string {
+  return `--import-map=data:application/json,${encodeURIComponent(JSON.stringify(map))}`;
+}
+
+function importMap(): ImportMap {
   const names = [...OWN_NAMES, ...DEPENDENCIES, YAML_OF_STAND_IN, ...INSTALLED_NAMES];
   const imports = Object.fromEntries(names.map((name) => [name, fileOf(name)]));
-  return `--import-map=data:application/json,${encodeURIComponent(JSON.stringify({ imports }))}`;
+  const writers = names.filter((name) => /^(?:npm:)?hyparquet-writer\b/.test(name));
+  return { imports, scopes: Object.fromEntries(writers.flatMap((name) => scopeOfWriter(imports[name]))) };
+}
+
+/** Returns the scope in which hyparquet-writer finds its own version of hyparquet, if both are installed. */
+function scopeOfWriter(writer: string | undefined): [string, Imports][] {
+  if (writer === undefined) return [];
+  try {
+    const folder = folderOf(pathToFileURL(createRequire(writer).resolve("hyparquet")).href);
+    return [[folderOf(writer), { "hyparquet": `${folder}index.js`, "hyparquet/src/": folder }]];
+  } catch {
+    return [];
+  }
+}
+
+function folderOf(url: string): string {
+  return new URL(".", url).href;
 }
 
 /** Resolves a specifier in this process. Returns undefined unless it is a local file. */
 function fileOf(name: string): string | undefined {
   const url = tryResolveHere(name);
-  return url?.startsWith("file:") ? url : undefined;
+  if (!url?.startsWith("file:")) return undefined;
+  const module = LIBRARY_MODULES.get(name); // the main module, beside it, may be CommonJS or made for Node
+  return module === undefined ? url : new URL(module, url).href;
 }

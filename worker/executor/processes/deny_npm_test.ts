@@ -6,7 +6,6 @@ Deno.test("DEPENDENCIES lists every specifier that roles and clients import, and
   const manifest = await readManifest();
   const names = new Set<string>();
   for (const path of (await publishedFiles(manifest)).filter((path) => path.endsWith(".ts"))) {
-    if (/^(?:bag|storage)\//.test(path)) continue; // their libraries need npm, as docs/files.md says
     const text = await Deno.readTextFile(new URL(path, root));
     for (const [, name = ""] of text.matchAll(/^(?:import .*|\}) from "(?!\.|node:)(.*)";/gm)) {
       names.add(name).add(manifest.imports[name] ?? name);

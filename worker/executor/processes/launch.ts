@@ -10,19 +10,15 @@ import { fileURLToPath } from "node:url";
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
 import { IS_COMPILED, PACKAGE } from "../../../internal/modules/package_files.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
-import {
-  PERMISSION_NAMES,
-  type Permissions,
-  permissionsText,
-} from "../../../protocol/messages/types/permissions.ts";
+import { PERMISSION_NAMES, type Permissions } from "../../../protocol/messages/types/permissions.ts";
+import { mayUseNpm, NPM_HOST } from "../../../protocol/messages/types/sandbox.ts";
 import { spawnCommand } from "../../../runtime/processes/deno_command.ts";
-import { NPM_HOST } from "../guest/guards/missing_permission.ts";
 import type { TaskSettings } from "../task_settings.ts";
 import type { CallActor } from "../executor.ts";
-import type { StartProxy } from "../connection_proxy.ts";
+import type { ProxiedSandbox, StartProxy } from "../connection_proxy.ts";
 import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
-import { flagsWithoutNpm, importMapFlag, mayUseNpm } from "./deny_npm.ts";
+import { flagsWithoutNpm, importMapFlag, readFlags } from "./deny_npm.ts";
 
 /**
  * The command-line argument of a task process. All users of the machine can see it, so it must hold no
@@ -49,6 +45,14 @@ export interface ProcessOptions extends EntryArguments {
   readonly callActor?: CallActor | undefined;
 }
 
+/** The permissions of a task process. There is one object for each set of permissions in use. */
+export interface Sandbox extends ProxiedSandbox {
+  /** The permissions, formatted as a string. */
+  readonly name: string;
+  /** Whether a client, not the worker, chose these permissions. */
+  readonly byClient: boolean;
+}
+
 /** A spawned task process. */
 export interface Launched extends Pick<Deno.ChildProcess, "pid" | "stdin" | "status" | "kill"> {
   /** Carries the process's reports. */
@@ -59,6 +63,16 @@ export interface Launched extends Pick<Deno.ChildProcess, "pid" | "stdin" | "sta
 
 /** Milliseconds to wait before retrying after the system failed to spawn a process. */
 const REFUSED_MS = 1000;
+
+/** The folders of this package with the code that a Bag's tasks load. Sandboxed tasks may read them. */
+const BAG_FOLDERS: readonly URL[] = [
+  "bag",
+  "internal",
+  "protocol",
+  "storage",
+  ...IS_COMPILED ? ["vendor"] : [],
+]
+  .map((name) => new URL(`${name}/`, PACKAGE));
 
 /** Hosts from which Deno allows imports by default. */
 const IMPORT_HOSTS = [
@@ -73,17 +87,14 @@ const IMPORT_HOSTS = [
 /**
  * Spawns a process whose tasks have these permissions. It exits when its stdin closes. If spawning fails,
  * returns a stub that behaves like a process that fails at start-up.
- *
- * @param byClient Whether a client, not the worker, chose these permissions.
  */
 export function launch(
   { command, entry, heapMib, settings: common, memoryBytes }: ProcessOptions,
-  permissions: Permissions,
-  byClient: boolean,
+  { name: text, permissions, byClient, isChosen }: Sandbox,
 ): Launched {
   const { protocol, host } = new URL(entry);
   const ownHost = permissions.import === undefined && /^https?:$/.test(protocol) ? host : undefined;
-  const settings = { ...common, permissions: { text: permissionsText(permissions), byClient } };
+  const settings = { ...common, permissions: { text, byClient, ...isChosen && { chosen: permissions } } };
   const { read = [] } = permissions;
   const ownFolder = read === true ? undefined : unreadableFolder(read);
   const entryArguments: EntryArguments = { settings, memoryBytes, ownHost, ownFolder };
@@ -96,7 +107,7 @@ export function launch(
       // task starts could read data that other tasks have stored.
       `--location=http://${crypto.randomUUID()}.invalid`,
       ...permissionFlags(permissions, ownHost),
-      ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`],
+      ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`, ...readFlags(BAG_FOLDERS)],
       read === true ? entry : sandboxEntry(entry),
       JSON.stringify(entryArguments),
     ],

@@ -15,6 +15,12 @@ import {
   type Permissions,
   permissionsText,
 } from "../../../protocol/messages/types/permissions.ts";
+import {
+  grantedTo,
+  holeIn,
+  mayUseNpm,
+  type RequestedPermissions,
+} from "../../../protocol/messages/types/sandbox.ts";
 import { BaseExecutor } from "../base_executor.ts";
 import { blame, secededLast, withActorCaveat } from "../crash_attribution.ts";
 import type {
@@ -30,11 +36,11 @@ import { heapMibOf, settingsOf } from "../task_settings.ts";
 import { logFromTask } from "../failure_and_output_reports.ts";
 import { timeoutError } from "../stopped_task_errors.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
-import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
+import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions, type Sandbox } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
 import { SpareProcesses } from "./spare_processes.ts";
-import { Entry, type ProcessEnd, type ProcessListener, type Sandbox, TaskProcess } from "./task_process.ts";
-import { fetchParser, leaksFiles, mayUseNpm } from "./deny_npm.ts";
+import { Entry, type ProcessEnd, type ProcessListener, TaskProcess } from "./task_process.ts";
+import { fetchLibraries, leaksFiles, needsLibraries } from "./deny_npm.ts";
 
 const logger = getLogger("distributed.worker.executor");
 
@@ -86,6 +92,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   /** The sandbox for tasks that request no permissions of their own. */
   #usual: Sandbox;
   #hasWarnedOfFiles = false;
+  #libraries: "absent" | "fetching" | "fetched" = "absent";
   readonly #processes: TaskProcess[] = [];
   /** Processes outside the pool, because all their tasks have seceded and are waiting. */
   readonly #aside = new Set<TaskProcess>();
@@ -131,7 +138,13 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       },
       onEnd: (process, end) => this.#onEnd(process, end),
     };
-    this.#usual = this.#default = { name: permissionsText(permissions), permissions, byClient: false };
+    const isChosen = options.permissions !== undefined;
+    this.#usual = this.#default = {
+      name: permissionsText(permissions),
+      permissions,
+      byClient: false,
+      isChosen,
+    };
     for (let i = 1; i <= this.nthreads; i++) this.#processes.push(this.#startProcess(i, this.#default));
     this.#timer = setInterval(() => {
       this.#pollProcesses();
@@ -151,7 +164,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     await cacheEntry(command, entry);
     const permissions = options.permissions ?? await ownPermissions(entry);
     if (mayUseNpm(permissions)) warnOfUnknownRegistries();
-    await fetchParser(permissions);
+    if (needsLibraries(permissions)) await fetchLibraries();
     const executor = new ProcessExecutor(options, command, permissions);
     try {
       await executor.#started.promise;
@@ -185,15 +198,16 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     if (this.#processes.length < this.nthreads) this.#startMissing();
     for (let i = 0; i < batch.length; i++) { // hot: per task
       const request = batch[i] as ExecutionRequest;
-      const excess = request.permissions && excessOf(request.permissions, this.#default.permissions);
-      const sandbox = request.permissions === undefined || excess !== undefined
+      const { key, permissions } = request;
+      const refusal = permissions && refusalOf(key, permissions, this.#default);
+      const sandbox = permissions === undefined || refusal !== undefined
         ? this.#usual
-        : this.#sandboxOf(request.permissions);
+        : this.#sandboxOf(grantedTo(permissions, this.#default.permissions));
       if (this.#keepsState) this.#usual = sandbox;
       const entry = new Entry(request, this.functionBody(request.functionHash), sandbox);
-      this.entries.set(request.key, entry);
-      if (excess === undefined) this.#enqueue(entry);
-      else this.reportSoon(this.#failure(entry, 0, notAllowed(request.key, excess, this.#default)));
+      this.entries.set(key, entry);
+      if (refusal === undefined) this.#enqueue(entry);
+      else this.reportSoon(this.#failure(entry, 0, refusal));
     }
     this.#feed();
   }
@@ -275,8 +289,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
    */
   #sandboxOf(permissions: Permissions): Sandbox {
     const known = [this.#default, ...this.#queues.keys(), ...this.#active.map(({ sandbox }) => sandbox)];
-    return known.find((sandbox) => areSame(sandbox.permissions, permissions)) ??
-      { name: permissionsText(permissions), permissions, byClient: true };
+    return known.find((sandbox) => sandbox.isChosen && areSame(sandbox.permissions, permissions)) ??
+      { name: permissionsText(permissions), permissions, byClient: true, isChosen: true };
   }
 
   #startProcess(number: number, sandbox: Sandbox): TaskProcess {
@@ -284,8 +298,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       this.#hasWarnedOfFiles = true;
       logger.warning(
         `Tasks with the permissions "${sandbox.name}" can read every file of this user, because of a Deno bug ` +
-          "that affects tasks with npm access, and perhaps all tasks on Windows. If they are not trusted, give " +
-          '"import" a list of hosts without registry.npmjs.org',
+          "that affects tasks with npm access, and perhaps all tasks on Windows. If they are not trusted, " +
+          "limit them with --task-permissions, on Linux or macOS",
       );
     }
     return new TaskProcess(number, sandbox, this.#options, this.#listener);
@@ -294,6 +308,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   /** Hands waiting requests to idle processes. */
   #feed(): void {
     for (const [sandbox, waiting] of [...this.#queues]) {
+      if (sandbox !== this.#default && this.#awaitsLibraries(sandbox)) continue;
       this.#dispatch(sandbox, waiting);
       // Dispatch again after making room: an already running process that rejoins the pool can take requests
       // at once.
@@ -301,6 +316,19 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       this.#queues.delete(sandbox);
       if (waiting.length > 0) this.#queues.set(sandbox, waiting); // re-inserted last, for round-robin order
     }
+  }
+
+  /** Whether a client's sandbox must wait for the libraries that replace npm. The first one fetches them. */
+  #awaitsLibraries({ permissions }: Sandbox): boolean {
+    if (this.#libraries === "fetched" || !needsLibraries(permissions)) return false;
+    if (this.#libraries === "absent") {
+      this.#libraries = "fetching";
+      void fetchLibraries().then(() => {
+        this.#libraries = "fetched";
+        this.#feed();
+      });
+    }
+    return true;
   }
 
   /** Moves requests from `waiting` to the processes that have capacity. */
@@ -547,8 +575,19 @@ function describeEnd(end: ProcessEnd, { heapMib, memoryBytes }: ProcessOptions):
   return `its process ended (code ${end.code}): a task must not call Deno.exit, process.exit or close`;
 }
 
-function notAllowed(key: Key, excess: string, { name }: Sandbox): TaskPermissionError {
-  return new TaskPermissionError(
-    `Cannot run task "${key}" with the permission "${excess}": its worker allows ${name} (--task-permissions)`,
-  );
+/** Returns the error for a task that can't have the permissions it names; never for inherited ones. */
+function refusalOf(
+  key: Key,
+  requested: RequestedPermissions,
+  { name, permissions: allowed }: Sandbox,
+): TaskPermissionError | undefined {
+  if (requested.inherited === true) return undefined;
+  const excess = excessOf(requested, allowed);
+  if (excess !== undefined) {
+    return new TaskPermissionError(
+      `Cannot run task "${key}" with the permission "${excess}": its worker allows ${name} (--task-permissions)`,
+    );
+  }
+  const hole = holeIn(requested);
+  return hole === undefined ? undefined : new TaskPermissionError(`Cannot run task "${key}": ${hole}`);
 }

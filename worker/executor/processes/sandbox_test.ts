@@ -229,14 +229,12 @@ Deno.test("ProcessExecutor lets no task without npm read files through Deno's np
 Deno.test("ProcessExecutor gives packages of npm to tasks that may have them, and warns if that voids a limit", async () => {
   using log = new LogWatch();
   const warnings = () => log.lines.filter((line) => line.includes("can read every file")).length;
-  const permissions = { import: ["registry.npmjs.org"] };
-  await using limited = await Harness.startProcesses({ permissions });
+  const npm = { import: ["registry.npmjs.org"] };
+  await using free = await Harness.startProcesses({ permissions: { ...npm, read: true } });
+  assertEquals([await free.run(load, ["npm:acorn@8.19.0"]), warnings()], ["8.19.0", 0]);
+  // What tasks inherit from a worker that may read only some folders.
+  await using limited = await Harness.startProcesses({ permissions: npm });
   assertEquals([await limited.run(load, ["npm:acorn@8.19.0"]), warnings()], ["8.19.0", 1]);
-  await using free = await Harness.startProcesses({});
-  assertEquals(warnings(), 1);
-  free.executor.execute(["a", "b"].map((key) => ({ ...free.request(() => 1, [], { key }), permissions })));
-  await free.outcome("b");
-  assertEquals(warnings(), 2);
 });
 
 Deno.test("ProcessExecutor lets tasks without npm import a checkout by the name of the package", async () => {

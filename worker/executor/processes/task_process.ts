@@ -7,7 +7,6 @@
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
-import type { Permissions } from "../../../protocol/messages/types/permissions.ts";
 import type { ExecutionOutcome, ExecutionRequest, LineLevel, ProcessUsage, StopReason } from "../executor.ts";
 import { NO_PROXY_ERROR, type ProxyMessage, type ProxyServer, type StartProxy } from "../connection_proxy.ts";
 import { isRegistered } from "../../../runtime/telemetry/opentelemetry_api.ts";
@@ -17,7 +16,7 @@ import type { ThreadCommand } from "../channel/messages.ts";
 import { OutcomeKind, type PackedBytes } from "../channel/batch_format.ts";
 import { SLOTS, StopRequest } from "../channel/shared_task_status.ts";
 import { keptBytesOf, PipedFrames } from "./frame_cache.ts";
-import { launch, type Launched, type ProcessOptions } from "./launch.ts";
+import { launch, type Launched, type ProcessOptions, type Sandbox } from "./launch.ts";
 import {
   encodeCallReply,
   encodeCommand,
@@ -96,16 +95,6 @@ export class Entry {
     this.body = body ?? NO_BODY;
     this.sandbox = sandbox;
   }
-}
-
-/** The permissions of a task process. There is one object for each set of permissions in use. */
-export interface Sandbox {
-  /** The permissions, formatted as a string. */
-  readonly name: string;
-  /** Deno's permissions. */
-  readonly permissions: Permissions;
-  /** Whether a client, not the worker, chose these permissions. */
-  readonly byClient: boolean;
 }
 
 /** How a process ended. */
@@ -234,7 +223,7 @@ export class TaskProcess {
     this.#tasksPerThread = options.settings.tasksPerThread;
     this.#maxMemory = maxMemory(options.memoryBytes);
     this.#frames = new PipedFrames(keptBytesOf(options.memoryBytes));
-    this.#child = launch(options, sandbox.permissions, sandbox.byClient);
+    this.#child = launch(options, sandbox);
     this.#pipes = new Pipes(this.#child, {
       // Tasks can write to the same pipe, so every report is validated.
       read: (given) => this.#read(reportFrom(given)),
@@ -558,7 +547,7 @@ export class TaskProcess {
   /** Passes a message to the proxy for the connections of tasks' clients. */
   #onLink(message: ProxyMessage): void {
     const answer = (given: ProxyMessage) => this.#send({ op: "link", message: given });
-    this.#links ??= this.#startProxy?.(answer, this.sandbox.permissions);
+    this.#links ??= this.#startProxy?.(answer, this.sandbox);
     if (this.#links !== undefined) return this.#links.handle(message);
     if (message.kind === "open") answer({ kind: "end", id: message.id, error: NO_PROXY_ERROR });
   }

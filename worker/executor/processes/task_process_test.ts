@@ -9,7 +9,7 @@ import { encodeReport, encodeWithdraw } from "./ipc_messages.ts";
 import { encodeIpcMessage, IpcKind } from "./ipc_framing.ts";
 import { Entry, TaskProcess } from "./task_process.ts";
 
-const SANDBOX = { name: "none", permissions: {}, byClient: false };
+const SANDBOX = { name: "none", permissions: {}, byClient: false, isChosen: true };
 
 /** Starts a process whose reports the test injects. In a real process, two threads race to write them. */
 async function startPlayed(keepsState = false, isReady = true) {

@@ -8,14 +8,14 @@
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PACKAGE } from "../../../../internal/modules/package_files.ts";
+import { permissionsFrom } from "../../../../protocol/messages/types/permissions.ts";
+import { holeIn, NPM_HOST } from "../../../../protocol/messages/types/sandbox.ts";
 import type { GivenPermissions, TaskSettings } from "../../task_settings.ts";
 
 /** Matches Deno's error message for a missing permission. */
 const MISSING = /Requires (\w+) access(?: to "([^"\n]*)")?, run again with the --allow-\w+ flag/g;
 /** Deno's error message for an npm import under `--no-npm`. */
 const NO_NPM = "npm specifiers were requested; but --no-npm is specified";
-/** The host that stands for all npm packages, from any registry, in the `import` permission. */
-export const NPM_HOST = "registry.npmjs.org";
 /** The error for a task that may not read every file. It suggests no grant: that would void the limit. */
 const NPM_REFUSAL = "This task may not import from npm, because Deno would then let it read every file: " +
   "bundle the package into the task's module";
@@ -46,29 +46,28 @@ export function explainPermissionError(
     const wanted = place === undefined
       ? name
       : `${name}=${/[^\w./:@~*\\-]/.test(place) ? `"${place}"` : place}`;
+    const all = given === undefined || given.text === "none" ? wanted : `${given.text},${wanted}`;
+    const hole = given && holeIn(permissionsFrom(all) ?? {}); // never suggest what would be refused
+    if (hole !== undefined && given?.chosen !== undefined) {
+      return name === "import" ? NPM_REFUSAL : `${access}, which this task lacks, and ${hole}`;
+    }
     if (local !== undefined && given?.byClient !== true) {
       return `${access}, ${localAdvice(name, wanted, given, local)}`;
     }
-    if (given === undefined) {
-      return `${access}, which this worker lacks: add --allow-${wanted} to its flags, or to --deno-flags ` +
+    if (given === undefined || hole !== undefined) {
+      const flag = given === undefined ? wanted : name; // processes inherit only unrestricted permissions
+      return `${access}, which this worker lacks: add --allow-${flag} to its flags, or to --deno-flags ` +
         "if it has a nanny";
     }
-    if (name === "import" && isNpm(value) && !given.text.split(",").includes("read")) return NPM_REFUSAL;
     if (given.byClient) {
       return `${access}, which the task's client did not ask for: add ${wanted} to its permissions`;
     }
-    const all = given.text === "none" ? wanted : `${given.text},${wanted}`;
     return `${access}, which tasks of this worker lack: start it with --task-permissions ${all}`;
   };
   rewrite(error, explain);
   if (given !== undefined) {
     rewriteError(error, (text) => text.replace(NO_NPM, () => explain("import", NPM_HOST)));
   }
-}
-
-/** Whether the `import` permission for `host`, or for all hosts, includes npm. */
-function isNpm(host: string | undefined): boolean {
-  return host === undefined || host.split(":")[0] === NPM_HOST;
 }
 
 /**

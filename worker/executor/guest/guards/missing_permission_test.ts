@@ -1,5 +1,6 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { PACKAGE } from "../../../../internal/modules/package_files.ts";
+import { permissionsFrom } from "../../../../protocol/messages/types/permissions.ts";
 import { explainPermissionError, suggestReadFolder } from "./missing_permission.ts";
 
 const missing = (what: string, flag: string) =>
@@ -8,7 +9,8 @@ const missing = (what: string, flag: string) =>
 Deno.test("explainPermissionError says which flag of the worker gives a task its permission", () => {
   const said = (what: string, flag: string, given?: string, byClient = false) => {
     const error = new Error("Cannot begin", { cause: missing(what, flag) });
-    explainPermissionError(error, given === undefined ? undefined : { text: given, byClient });
+    const chosen = permissionsFrom(given);
+    explainPermissionError(error, given === undefined ? undefined : { text: given, byClient, chosen });
     const { message, stack = "" } = error.cause as Error;
     assertEquals(stack.split("\n")[0], `NotCapable: ${message}`);
     return message.replace(/^.*?: /, "");
@@ -28,11 +30,19 @@ Deno.test("explainPermissionError says which flag of the worker gives a task its
   assertEquals(said(npm, "import", "read"), `${start} read,import=registry.npmjs.org:443`);
 });
 
+Deno.test("explainPermissionError never suggests a sandbox that would be refused", () => {
+  const [chosen, inherited] = [missing('run access to "ls"', "run"), missing('env access to "HOME"', "env")];
+  explainPermissionError(chosen, { text: "read", byClient: false, chosen: { read: true } });
+  assertMatch(chosen.message, /which this task lacks, and the sandbox "read,run=ls" can't hold/);
+  explainPermissionError(inherited, { text: "read,run", byClient: false });
+  assertMatch(inherited.message, /which this worker lacks: add --allow-env to its flags/);
+});
+
 Deno.test("explainPermissionError asks for the whole package directory if one of its modules can't be read", () => {
   const root = PACKAGE.pathname.replace(/\/$/, "");
   const error = missing(`read access to "${root}/client/worker_client.ts"`, "read");
-  explainPermissionError(error, { text: "import,net", byClient: false });
-  assertEquals(error.message.split(" ").at(-1), `import,net,read=${root}`);
+  explainPermissionError(error, { text: "import=jsr.io,net", byClient: false });
+  assertEquals(error.message.split(" ").at(-1), `import=jsr.io,net,read=${root}`);
 });
 
 Deno.test("explainPermissionError leaves other errors as they are, and those that can't be changed", () => {
