@@ -15,6 +15,7 @@ import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
 import type { Sink, WriteCsvOptions, WriteParquetOptions, WriteTextOptions } from "./formats/format.ts";
 import { sinkOf } from "./formats/options.ts";
 import { Job, JOB_OPTIONS, type JobOptions } from "./job.ts";
+import { lastStage, type Plan } from "./plans.ts";
 import { partitionRows, persistedPieces, writeParts, type Written } from "./results.ts";
 import { aggregated, passes, repartitioned, shuffled, type Stage, stageOf, withStep } from "./stages.ts";
 import type { Scored } from "./tasks/aggregates.ts";
@@ -62,11 +63,8 @@ const ITERATE_OPTIONS: Validators<IterateOptions> = { ...QUIET_OPTIONS, prefetch
 /** Maximum number of partitions that `take` searches at once. */
 const TAKE_AHEAD = 256;
 
-/** Builds the last stage of a Bag for one job. */
-type Plan = (job: Job) => Stage | Promise<Stage>;
-
-/** Creates a Bag. */
-export let newBag: <T>(submitter: Submitter, plan: Plan) => Bag<T>;
+/** Creates a Bag that is not made from another. */
+export let newBag: <T>(submitter: Submitter, build: Plan["build"]) => Bag<T>;
 
 /**
  * Rows in partitions, which workers process in parallel. Make one with `from`, `readText`, `readNdjson`,
@@ -95,7 +93,7 @@ export class Bag<out T> implements AsyncIterable<T> {
   }
 
   static {
-    newBag = <R>(submitter: Submitter, plan: Plan) => new Bag<R>(submitter, plan);
+    newBag = <R>(submitter: Submitter, build: Plan["build"]) => new Bag<R>(submitter, { inputs: [], build });
   }
 
   /** Replaces each row by `fn(row)`. In a partition, an asynchronous `fn` runs for one row at a time. */
@@ -188,8 +186,7 @@ export class Bag<out T> implements AsyncIterable<T> {
     checkOptions("Bag.join", options, JOIN_OPTIONS);
     const { partitions, how } = options;
     const keepsUnmatched = how === "left";
-    return this.#then(async (job, stage) => {
-      const other = await right.#plan(job);
+    return this.#then((job, stage, other) => {
       if (other.partitions.length === 1 && partitions === undefined) {
         const table = passes<Piece>(job, other, "join", { kind: "table", ...ofRight });
         return {
@@ -204,7 +201,7 @@ export class Bag<out T> implements AsyncIterable<T> {
         right: rights[i] ?? [],
       }));
       return stageOf("join", both, { kind: "pairs", keepsUnmatched });
-    });
+    }, right.#plan);
   }
 
   /** Merges or divides partitions until there are `count`. The rows keep their order. */
@@ -227,7 +224,7 @@ export class Bag<out T> implements AsyncIterable<T> {
       isReleased = true;
       for (const future of futures) future.release();
     };
-    const bag = new Bag<T>(this.#submitter, (job) => {
+    const bag = newBag<T>(this.#submitter, (job) => {
       if (isReleased) throw wrongArgument("Cannot run a Bag whose persisted rows have been released");
       for (const [id, split] of splits) job.splits.set(id, split);
       return stageOf("persisted", futures.map((future) => ({ pieces: [future] })));
@@ -296,7 +293,8 @@ export class Bag<out T> implements AsyncIterable<T> {
   async *values(options: IterateOptions = {}): AsyncGenerator<T, undefined> {
     checkOptions("Bag.values", options, ITERATE_OPTIONS);
     using job = new Job(this.#submitter, options);
-    for await (const rows of partitionRows(job, await this.#plan(job), Infinity, options.prefetch ?? 8)) {
+    const stage = await lastStage(job, this.#plan);
+    for await (const rows of partitionRows(job, stage, Infinity, options.prefetch ?? 8)) {
       yield* rows as T[];
     }
     await job.reportSkipped();
@@ -333,9 +331,9 @@ export class Bag<out T> implements AsyncIterable<T> {
     return await this.#write("Bag.writeParquet", options, (own) => sinkOf("parquet", folder, own));
   }
 
-  /** Returns a Bag whose last stage is made from this one's. */
-  #then<U>(next: (job: Job, stage: Stage) => Stage | Promise<Stage>): Bag<U> {
-    return new Bag(this.#submitter, async (job) => await next(job, await this.#plan(job)));
+  /** Returns a Bag whose last stage is made from this one's, and from those of `others`. */
+  #then<U>(build: Plan["build"], ...others: Plan[]): Bag<U> {
+    return new Bag(this.#submitter, { inputs: [this.#plan, ...others], build });
   }
 
   #step<U>(kind: "map" | "filter" | "flatMap" | "mapPartitions", given: AnyFunction): Bag<U> {
@@ -370,7 +368,7 @@ export class Bag<out T> implements AsyncIterable<T> {
   async #run<R>(what: string, options: JobOptions, run: (job: Job, stage: Stage) => Promise<R>): Promise<R> {
     checkOptions(what, options, JOB_OPTIONS);
     using job = new Job(this.#submitter, options);
-    const result = await run(job, await this.#plan(job));
+    const result = await run(job, await lastStage(job, this.#plan));
     await job.reportSkipped();
     return result;
   }

@@ -79,6 +79,13 @@ export function passes<R>(
   return stage.partitions.map(passFunction<R>(job, stage, name, end, options));
 }
 
+/** Returns a stage with the same rows, on which none of the user's functions is pending. */
+export function computed(job: Job, stage: Stage): Stage {
+  if (stage.start.kind === "rows" && stage.steps.length === 0) return stage;
+  const pieces = passes<Piece>(job, stage, "shared", { kind: "piece" });
+  return stageOf("shared", pieces.map((piece) => ({ pieces: [piece] })));
+}
+
 /** Reduces a stage to one output, as a tree that keeps the order of the partitions. */
 export function aggregated(job: Job, stage: Stage, end: Aggregate): Delayed<Output> {
   const merge = taskFunction("merge", { name: `${end.kind}_merge`, shared: end });
