@@ -298,12 +298,12 @@ export class Client implements Submitter, AsyncDisposable {
    *
    * `fn` is sent as source code. It can use its arguments, globals, the outer variables that `closure` names,
    * and, if the program imports it from a module, everything in that module. `args` can contain Futures at
-   * any depth; the function receives their values. The same function with the same arguments is one task, as
-   * long as a client holds a Future of it. For functions that are random or have side effects, use
-   * `client.with({ pure: false })`.
+   * any depth; the function receives their values. The arguments are copied at the call. Every call runs:
+   * calls share a task only with the option `pure` or one `key`.
    *
    * @throws {TypeError} If `fn` uses any other outer variable, or can't be sent.
    * @throws {SerializationError} If an argument can't be serialized; the message has its path.
+   * @throws {DistributedError} With code `"KEY_IN_USE"`, if this client holds a different call under `key`.
    * @throws {SchedulerClosed} If the scheduler is gone or this client is closed.
    */
   submit<A extends unknown[], F extends (...args: ArgsOf<A>) => unknown>(
@@ -323,9 +323,9 @@ export class Client implements Submitter, AsyncDisposable {
   }
 
   /**
-   * Calls `fn` once per element of the iterables, taking one element from each, until the shortest ends.
-   * Otherwise like {@linkcode Client.submit}. If the arguments of any call can't be sent, no task is
-   * submitted.
+   * Calls `fn` once per element of the iterables, taking one element from each. Arrays, Sets and Maps must be
+   * used up; other iterables, such as generators, may be longer. Otherwise like {@linkcode Client.submit}. If
+   * the arguments of any call can't be sent, no task is submitted.
    *
    * With an async iterable, such as a `ReadableStream`, it returns an async iterator of Futures: each task is
    * submitted as soon as its arguments arrive, up to 1,000 tasks ahead of the loop. `gather` accepts this
@@ -341,9 +341,9 @@ export class Client implements Submitter, AsyncDisposable {
    * }
    * ```
    *
-   * @throws {TypeError} If an argument after `fn` is not iterable.
+   * @throws {TypeError} If an argument after `fn` is a string or not iterable, or if lengths differ.
    */
-  map<I extends Iterable<unknown>[], F extends (...args: RowOf<I>) => unknown>(
+  map<I extends (Iterable<unknown> & object)[], F extends (...args: RowOf<I>) => unknown>(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): Future<Awaited<ReturnType<F>>>[];
@@ -356,7 +356,10 @@ export class Client implements Submitter, AsyncDisposable {
     ...iterables: MapArgs<NoInfer<P>>
   ): Future<Awaited<R>>[];
   /** Overload of `map` for async iterables: calls `fn` once per element, as the elements arrive. */
-  map<I extends (Iterable<unknown> | AsyncIterable<unknown>)[], F extends (...args: RowOf<I>) => unknown>(
+  map<
+    I extends (Iterable<unknown> & object | AsyncIterable<unknown>)[],
+    F extends (...args: RowOf<I>) => unknown,
+  >(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): AsyncIterableIterator<Future<Awaited<ReturnType<F>>>>;
@@ -391,7 +394,7 @@ export class Client implements Submitter, AsyncDisposable {
    * }
    * ```
    *
-   * @throws {TypeError} If `source` is not iterable, or `fn` can't be sent.
+   * @throws {TypeError} If `source` is a string or not iterable, or `fn` can't be sent.
    */
   mapStream<T, R>(
     fn: (element: NoInfer<Resolved<T>>) => R,

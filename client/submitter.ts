@@ -61,7 +61,7 @@ export interface Submitter {
     ...args: TaskArgs<NoInfer<P>>
   ): Future<Awaited<R>>;
   /** Calls `fn` once per element of the iterables; see {@linkcode Client.map}. */
-  map<I extends Iterable<unknown>[], F extends (...args: RowOf<I>) => unknown>(
+  map<I extends (Iterable<unknown> & object)[], F extends (...args: RowOf<I>) => unknown>(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): Future<Awaited<ReturnType<F>>>[];
@@ -74,7 +74,10 @@ export interface Submitter {
     ...iterables: MapArgs<NoInfer<P>>
   ): Future<Awaited<R>>[];
   /** Overload for async iterables: calls `fn` as the elements arrive; see {@linkcode Client.map}. */
-  map<I extends (Iterable<unknown> | AsyncIterable<unknown>)[], F extends (...args: RowOf<I>) => unknown>(
+  map<
+    I extends (Iterable<unknown> & object | AsyncIterable<unknown>)[],
+    F extends (...args: RowOf<I>) => unknown,
+  >(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): AsyncIterableIterator<Future<Awaited<ReturnType<F>>>>;
@@ -192,7 +195,7 @@ export class SessionSubmitter implements Submitter {
     return this.#tasks.submit(fn, args);
   }
 
-  map<I extends Iterable<unknown>[], F extends (...args: RowOf<I>) => unknown>(
+  map<I extends (Iterable<unknown> & object)[], F extends (...args: RowOf<I>) => unknown>(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): Future<Awaited<ReturnType<F>>>[];
@@ -200,7 +203,10 @@ export class SessionSubmitter implements Submitter {
     fn: (...args: P) => R,
     ...iterables: MapArgs<NoInfer<P>>
   ): Future<Awaited<R>>[];
-  map<I extends (Iterable<unknown> | AsyncIterable<unknown>)[], F extends (...args: RowOf<I>) => unknown>(
+  map<
+    I extends (Iterable<unknown> & object | AsyncIterable<unknown>)[],
+    F extends (...args: RowOf<I>) => unknown,
+  >(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): AsyncIterableIterator<Future<Awaited<ReturnType<F>>>>;

@@ -114,10 +114,10 @@ export type RowOf<I extends readonly unknown[]> = {
   -readonly [N in keyof I]: I[N] extends Iterable<infer V> | AsyncIterable<infer V> ? Resolved<V> : never;
 };
 
-/** Arguments of `map`: for each parameter an iterable of its values, or of Futures of them. */
-export type MapArgs<P extends readonly unknown[]> = { [I in keyof P]: Iterable<Unresolved<P[I]>> };
+/** Arguments of `map`: for each parameter an iterable of its values, or of Futures of them; not a string. */
+export type MapArgs<P extends readonly unknown[]> = { [I in keyof P]: Iterable<Unresolved<P[I]>> & object };
 
 /** Like {@linkcode MapArgs}, but iterables may be async, such as a `ReadableStream`. */
 export type MapStreamArgs<P extends readonly unknown[]> = {
-  [I in keyof P]: Iterable<Unresolved<P[I]>> | AsyncIterable<Unresolved<P[I]>>;
+  [I in keyof P]: Iterable<Unresolved<P[I]>> & object | AsyncIterable<Unresolved<P[I]>>;
 };

@@ -144,6 +144,8 @@ async function _maps(client: Client): Promise<void> {
   const _texts: Future<string>[] = client.map(greet, [{ name: "x" }, { name: "y", n: a }]);
   // @ts-expect-error an iterable of something else
   client.map(add, [1], ["x"]);
+  // @ts-expect-error A string is not a list
+  client.map((x: number, unit: string) => x + unit, [1, 2], "kg");
   for await (const future of asCompleted(m)) {
     const _v: number = await future.result();
   }
