@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { SerializationError, workerClient } from "../../mod.ts";
+import { closure, SerializationError, workerClient } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("Handles that only Python's Dask can pass to tasks are rejected, and the error suggests an alternative", async () => {
@@ -26,12 +26,21 @@ Deno.test("Handles that only Python's Dask can pass to tasks are rejected, and t
 Deno.test("A task can look up an actor by its key", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
-  using counter = await client.with({ key: "counter" }).actor((count: number) => ({ add: () => ++count }), 0);
+  class Counter {
+    count = 0;
+    add() {
+      return ++this.count;
+    }
+  }
+  using counter = await client.with({ key: "counter" }).actor(Counter);
   await counter.add();
-  const added = client.submit(async (key: string) => {
-    await using inner = await workerClient();
-    using same = await inner.with({ key }).actor((count: number) => ({ add: () => ++count }), 0);
-    return await same.add();
-  }, "counter");
+  const added = client.submit(
+    closure({ Counter }, async (key: string) => {
+      await using inner = await workerClient();
+      using same = await inner.with({ key }).actor(Counter);
+      return await same.add();
+    }),
+    "counter",
+  );
   assertEquals([await added.result(), await counter.add()], [2, 3]);
 });

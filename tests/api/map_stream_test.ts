@@ -37,7 +37,7 @@ Deno.test("Client.mapStream yields results in order, of arrays, async iterables 
     const slowest = (ms: number) => new Promise<number>((resolve) => setTimeout(() => resolve(ms), ms));
     const inTime = client.mapStream(slowest, [800, 1], { ordered: false });
     assertEquals(await Array.fromAsync(inTime), [1, 800]);
-    assertEquals(await Array.fromAsync(client.mapStream((x: string) => x + x, "ab")), ["aa", "bb"]);
+    assertEquals(await Array.fromAsync(client.mapStream((x: string) => x + x, new Set("ab"))), ["aa", "bb"]);
   });
 });
 

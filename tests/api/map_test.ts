@@ -49,6 +49,20 @@ Deno.test("Client.map rejects arguments that are not iterable, and says what it 
   });
 });
 
+Deno.test("Client.map refuses a string, and lists that it would not use up", async () => {
+  await withClient(1, async (client) => {
+    assertThrows(() => client.map(add, [1, 2, 3], "USD" as never), TypeError, "pass [...text]");
+    assertThrows(() => client.mapStream((x: string) => x, "ab"), TypeError, "pass [...text]");
+    for (const short of [[1], new Set([1]), Float64Array.of(1), [1].values()]) {
+      assertThrows(() => client.map(add, [1, 2], short), TypeError, "iterables of equal length");
+      assertThrows(() => client.map(add, short, [1, 2]), TypeError, "iterables of equal length");
+    }
+    await assertRejects(() => client.gather(client.map(add, count(1), [1, 2])), TypeError, "equal length");
+    assertEquals(await client.gather(client.map(add, [5, 5], Array(9).keys())), [5, 6]);
+    assertEquals(await client.gather(client.map(add, count(Infinity), [5, 5])), [5, 6]);
+  });
+});
+
 Deno.test("Client.map submits no tasks if any task's arguments can't be serialized, and closes its iterators", async () => {
   await withClient(0, async (client) => {
     let isLeft = false;
@@ -85,7 +99,7 @@ Deno.test("Client.map of an asynchronous iterable submits tasks as their argumen
       yield 1;
       yield await source.promise;
     }
-    const futures: AsyncIterableIterator<Future<number>> = client.map(add, slow(), [10, 20, 30]);
+    const futures: AsyncIterableIterator<Future<number>> = client.map(add, slow(), [10, 20]);
     const first = await futures.next();
     assert(first.done !== true);
     assertEquals(await first.value.result(), 11); // the second argument is not there yet

@@ -1,6 +1,6 @@
 /** The option `cache`, on a real cluster: what is computed, what is skipped, and what must never be a hit. */
 
-import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import {
   type Client,
@@ -14,7 +14,7 @@ import {
   type Submitter,
   TaskTimeoutError,
 } from "../../mod.ts";
-import { readText } from "../../bag.ts";
+import { from, readText } from "../../bag.ts";
 import { LogWatch } from "../support/logs.ts";
 
 /** Notes its run in the file `log`, and returns its label with its inputs. */
@@ -31,7 +31,7 @@ class Fixture implements Disposable {
   readonly cached: Submitter;
 
   constructor(readonly client: Client) {
-    this.cached = client.with({ cache: this.folder });
+    this.cached = client.with({ cache: this.folder, pure: true });
     Deno.writeTextFileSync(this.log, "");
   }
 
@@ -76,6 +76,7 @@ Deno.test("The option cache", async (t) => {
     silenceLogs: "warning",
   });
   await using client = await cluster.connectClient();
+  const pure = client.with({ pure: true });
   const test = (name: string, body: (f: Fixture) => Promise<void>) =>
     t.step(name, async () => {
       using fixture = new Fixture(client);
@@ -96,7 +97,7 @@ Deno.test("The option cache", async (t) => {
   });
 
   await test("stores a result that the cluster already has without a cache", async (f) => {
-    const plain = client.submit(step, f.log, "a");
+    const plain = pure.submit(step, f.log, "a");
     await f.run(plain, f.cached.submit(step, f.log, "a"));
     assertEquals((await client.listCache(f.folder)).map(({ key }) => key), [plain.key]);
   });
@@ -156,7 +157,7 @@ Deno.test("The option cache", async (t) => {
   await test("follows scattered values and pure tasks that have no cache", async (f) => {
     const chain = async (value: string) => {
       using scattered = await client.scatter(value);
-      using plain = client.submit(step, f.log, "a", scattered);
+      using plain = pure.submit(step, f.log, "a", scattered);
       return f.cached.submit(step, f.log, "b", plain);
     };
     assertEquals(await f.run(await chain("x")), [["b(a(x))"], "ab"]);
@@ -167,7 +168,7 @@ Deno.test("The option cache", async (t) => {
   await test("never trusts a key that the user chose, or what follows from it", async (f) => {
     for (const label of ["x", "y"]) {
       const named = f.cached.with({ key: "input" }).submit(step, f.log, label);
-      const between = client.submit(step, f.log, "a", named);
+      const between = pure.submit(step, f.log, "a", named);
       const [results] = await f.run(f.cached.submit(step, f.log, "b", between), between, named);
       assertEquals(results, [`b(a(${label}))`, `a(${label})`, label]);
       const inGraph = delayed(step, { key: "input" })(f.log, label);
@@ -179,11 +180,11 @@ Deno.test("The option cache", async (t) => {
   await test("stores nothing that follows from an impure task or an actor", async (f) => {
     const random = delayed(() => Math.random(), { pure: false })();
     await f.compute(f.task("a", random));
-    const fused = client.compute(f.task("b", random), { fuse: true });
+    const fused = pure.compute(f.task("b", random), { fuse: true });
     await f.run(f.cached.submit(step, f.log, "c", fused), fused);
     {
       await using actor = await f.cached.actor(() => ({ next: () => 1 }));
-      using future = f.cached.with({ pure: true }).submit((actor) => actor.next(), actor);
+      using future = f.cached.submit((actor) => actor.next(), actor);
       assertEquals(await future.result(), 1);
     }
     assertEquals(await client.listCache(f.folder), []);
@@ -274,6 +275,36 @@ Deno.test("The option cache", async (t) => {
     assertEquals(Array.from(Deno.readDirSync(f.folder), ({ name }) => name), ["notes.txt"]);
   });
 
+  await test("is refused unless pure is stated, also for the inputs", async (f) => {
+    const unstated = client.with({ cache: f.folder });
+    const text = /"pure" is not stated.* files, the environment, the network or the time/;
+    using input = client.submit(() => "x");
+    using between = pure.submit((x) => x, input);
+    const stated = delayed(step, { pure: true });
+    for (
+      const submit of [
+        () => unstated.submit(step, f.log, "a"),
+        () => unstated.map(step, [f.log], ["a"]),
+        () => unstated.mapStream((x: number) => x, [1]),
+        () => unstated.compute([stated(f.log, "a"), f.task("b")]),
+        () => unstated.compute(stated(f.log, "b", delayed(step, { cache: false })(f.log, "a"))),
+        () => f.cached.submit(step, f.log, "a", input),
+        () => f.cached.submit(step, f.log, "a", between),
+        () => f.cached.compute(f.task("a", between)),
+      ]
+    ) assertMatch(assertThrows(submit, TypeError).message, text);
+    assertMatch((await assertRejects(() => from(unstated, [1]).count(), TypeError)).message, text);
+    for (const future of [input, between]) future.release();
+    assertEquals(await f.run(), [[], ""]);
+  });
+
+  await test("runs a task with pure: false each time", async (f) => {
+    const impure = f.cached.with({ pure: false });
+    for (const _ of [1, 2]) assertEquals(await f.run(impure.submit(step, f.log, "a")), [["a"], "a"]);
+    assertEquals(await from(impure, [1, 2]).count(), 2);
+    assertEquals(await client.listCache(f.folder), []);
+  });
+
   await test("refuses what it can't do", async (f) => {
     for (const cache of ["", "https://example.com/cache", "s3://key:secret@bucket/a", true as never]) {
       const { message } = assertThrows(() => client.with({ cache }), TypeError, "cache");
@@ -281,7 +312,7 @@ Deno.test("The option cache", async (t) => {
     }
     assertThrows(() => delayed(step, { cache: f.folder }), TypeError, "can only be false");
     assertThrows(() => f.cached.python("math:sqrt")(4), TypeError, "not supported for a Python function");
-    using future = client.with({ cache: `${f.log}/below-a-file` }).submit(step, f.log, "a");
+    using future = client.with({ cache: `${f.log}/below-a-file`, pure: true }).submit(step, f.log, "a");
     const error = await assertRejects(() => future.result(), Error, "Cannot write the cache");
     assertEquals(Reflect.get(error, "code"), "CACHE");
   });

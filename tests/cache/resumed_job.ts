@@ -15,7 +15,7 @@ async function square(n: number): Promise<number> {
 
 await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, tasksPerThread: 8 });
 await using client = await cluster.connectClient();
-const cached = client.with({ cache: Deno.args[1] ?? "cache" });
+const cached = client.with({ cache: Deno.args[1] ?? "cache", pure: true });
 const numbers = [0, 1, 2, 3, 4, 5, 6, 7];
 const sum = (values: number[]) => values.reduce((a, b) => a + b);
 

@@ -1,7 +1,7 @@
 /** Graphs of delayed tasks on a cluster. */
 
-import { assert, assertEquals, assertNotEquals, assertThrows } from "@std/assert";
-import { Client, delayed, DistributedError, SerializationError, wait } from "../../mod.ts";
+import { assert, assertEquals, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
+import { CancelledError, Client, delayed, DistributedError, wait } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
 const inc = delayed((x: number) => x + 1);
@@ -70,11 +70,9 @@ Deno.test("Graphs of delayed tasks", async (t) => {
   await t.step("compute leaves nothing behind if it can't send the graph", async () => {
     await client.gather([]);
     const before = Object.values(await client.hasWhat()).flat().length;
-    assertThrows(() => client.compute([inc(41), inc((() => 1) as never)]), SerializationError, "args[0]");
-    const list: unknown[] = [];
-    const circle = delayed((xs: unknown[]) => xs.length)(list);
-    list.push(circle);
-    assertThrows(() => client.compute(circle), TypeError, "needs its own result");
+    const released = client.submit(() => 1);
+    released.release();
+    assertThrows(() => client.compute([inc(41), inc(released)]), TypeError, "args[0]");
     await client.gather(client.compute([inc(1)]));
     assert(Object.values(await client.hasWhat()).flat().length <= before + 1);
   });
@@ -106,28 +104,22 @@ Deno.test("compute rejects different calls with the same key", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const load = delayed((x: number) => x + 1, { key: "load" });
-  assertThrows(
-    () => client.compute([load(1), load(2)]),
-    TypeError,
-    'two different tasks have the key "load"',
-  );
-  assertThrows(() => client.compute(load(load(1))), TypeError, '"load"');
+  for (const graph of [[load(1), load(2)], load(load(1))]) {
+    assertThrows(() => client.compute(graph), DistributedError, 'the key "load" is in use');
+  }
   assertEquals(await client.gather(client.compute([load(5), load(5)])), [6, 6]);
 });
 
-Deno.test("compute resubmits inputs even while their Futures are held, because they may be out of date", async () => {
+Deno.test("compute runs a task again that was cancelled with its input", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
-  const numbers = [1, 2];
-  const first = sum(numbers);
+  const first = sum([1, 2]);
   const second = inc(first);
   const held = client.compute([first, second]);
   await wait(held);
-  numbers.push(10);
-  assertEquals(await client.compute(inc(second)).result(), 15);
-  numbers.pop();
   const cancelling = held[0].cancel();
   assertEquals(held[1].status, "finished", "the client has not heard that this one is cancelled, too");
-  assertEquals(await client.compute(inc(second)).result(), 5);
+  await assertRejects(() => client.compute(inc(second)).result(), CancelledError);
   await cancelling;
+  assertEquals(await client.compute(inc(second)).result(), 5);
 });
