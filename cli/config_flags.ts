@@ -38,8 +38,8 @@ export function configFromFlags({ text }: ParsedFlags): Config {
 }
 
 /**
- * Like {@linkcode configFromFlags}, for a command that starts a role. Without `--config`, an operator may rely
- * on `DASK_*` variables, so the log says if they may not be read.
+ * Like {@linkcode configFromFlags}, for a command that starts a role. Without `--config`, an operator may
+ * rely on `DASK_*` variables, so the log says if they may not be read.
  */
 export function roleConfigFromFlags(role: "scheduler" | "worker", flags: ParsedFlags): Config {
   const config = configFromFlags(flags);

@@ -20,6 +20,7 @@ import type { Session } from "./session/session.ts";
 import { noWorkersMessage, typescriptWorkers } from "./session/wait_for_workers.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./submit/inproc_payload_copies.ts";
+import { NO_RUN_IN_SANDBOX } from "../protocol/messages/types/sandbox.ts";
 import { annotationsOf, type TaskOptions } from "./submit/task_options.ts";
 
 /**
@@ -74,8 +75,10 @@ export async function runOnWorkers(
   options: TaskOptions,
 ): Promise<Record<Address, unknown>> {
   checkArgument("Client.run", "fn", fn, FUNCTION);
+  const annotations = annotationsOf(options);
+  if (annotations.permissions?.inherited) throw wrongArgument(`Cannot run a function: ${NO_RUN_IN_SANDBOX}`);
   for (const option of REFUSED) {
-    if (annotationsOf(options)[option] === undefined) continue;
+    if (annotations[option] === undefined) continue;
     throw wrongArgument(
       `Client.run does not support the option "${option}", which applies only to tasks: use Client.submit`,
     );

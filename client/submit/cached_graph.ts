@@ -6,13 +6,12 @@
  */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import { permissionsFrom } from "../../protocol/messages/types/permissions.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { isFuture, stateOf } from "../futures/future.ts";
 import { type Delayed, type Handle, heldState, isDelayed, planOf } from "./delayed.ts";
 import { type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
 import type { KeyState } from "../state/key_state.ts";
-import type { TaskOptions } from "./task_options.ts";
+import { permissionsOf, type TaskOptions } from "./task_options.ts";
 import { type CachedTask, wrapperOf } from "../cache/cached_tasks.ts";
 import { contentKeyOf, pureNotStated } from "./content_keys.ts";
 
@@ -128,7 +127,7 @@ class Rows {
       inputs: handles.map(({ handle }) =>
         this.#heldState(handle) ?? (this.#named.has(handle) ? undefined : this.#rowOf(handle))
       ),
-      permissions: JSON.stringify(permissionsFrom(node.options.permissions)) ?? "",
+      permissions: JSON.stringify(permissionsOf(node.options)) ?? "",
     });
   }
 }

@@ -12,6 +12,7 @@ import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { CachedCall } from "../../protocol/messages/types/cached_tasks.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
+import { NO_PYTHON_IN_SANDBOX } from "../../protocol/messages/types/sandbox.ts";
 import { SerializationError } from "../../protocol/msgpack/serialized.ts";
 import { type CachedTask, cachedTask } from "../cache/cached_tasks.ts";
 import { contentKeyOf, pureNotStated, warnNotCached } from "./content_keys.ts";
@@ -127,7 +128,7 @@ export class TaskSubmitter {
   #annotations: GraphAnnotations;
   /** The annotations of a task whose whole key the user chose. */
   #namedAnnotations: GraphAnnotations | undefined;
-  /** The permissions as JSON, which are part of a pure task's token; empty if none were given. */
+  /** The permissions as JSON, which are part of a pure task's token; empty for the worker's. */
   #permissionsText: string;
   #cancellation: Cancellation | undefined;
   #refusal: Refusal;
@@ -205,6 +206,7 @@ export class TaskSubmitter {
           "the function check the time itself",
       );
     }
+    if (this.#annotations.permissions?.inherited) throw wrongArgument(NO_PYTHON_IN_SANDBOX);
     if (this.#annotations.permissions !== undefined) {
       throw wrongArgument(
         'The option "permissions" is not supported for a Python function: it always has all permissions of its worker',

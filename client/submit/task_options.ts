@@ -15,6 +15,12 @@ import {
   permissionsFrom,
   type TaskPermissions,
 } from "../../protocol/messages/types/permissions.ts";
+import {
+  inheritedFrom,
+  type RequestedPermissions,
+  wideningOf,
+} from "../../protocol/messages/types/sandbox.ts";
+import { findTaskServices } from "../../internal/task_client_interface.ts";
 import { CACHE_FOLDER } from "../cache/location.ts";
 import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy } from "./retry_policy.ts";
 import { SPAN, type TaskSpan } from "./span.ts";
@@ -81,9 +87,11 @@ export interface TaskOptions extends LimitOptions {
   timeout?: number | string;
   /**
    * The Deno permissions of the tasks: `"none"`, a string such as `"read=/data,net=example.com"`, or an
-   * object such as `{ read: ["/data"] }`. A task fails if it requests more than its worker allows, or if its
-   * worker does not run tasks in processes. Pure tasks with different permissions have different keys. Not
-   * supported for Python functions. Default: all that the worker allows.
+   * object such as `{ read: ["/data"] }`. A task fails if it requests more than its worker allows, if its
+   * worker does not run tasks in processes, or if it could escape the permissions: a limit on `read` with npm
+   * imports, and `run` or `ffi` with any other limit. Pure tasks with different permissions have different
+   * keys. Not supported for Python functions. Default: all that the worker allows; in a sandboxed task, those
+   * of that task, which are also the most that it may name.
    */
   permissions?: TaskPermissions;
   /**
@@ -135,6 +143,17 @@ export function checkTaskOptions(options: TaskOptions, what = "Client.with"): vo
   if (options.allowOtherWorkers === true && options.workers === undefined) {
     throw wrongArgument(`"allowOtherWorkers" of ${what} also needs "workers"`);
   }
+  const named = permissionsFrom(options.permissions);
+  const parent = named && findTaskServices()?.sandbox;
+  const widening = parent && wideningOf(named, parent);
+  if (widening !== undefined) throw wrongArgument(`Cannot use "permissions" of ${what}: ${widening}`);
+}
+
+/** Returns the permissions that tasks name, or else inherit from the sandboxed task that submits them. */
+export function permissionsOf({ permissions }: TaskOptions): RequestedPermissions | undefined {
+  if (permissions !== undefined) return permissionsFrom(permissions);
+  const parent = findTaskServices()?.sandbox;
+  return parent && inheritedFrom(parent);
 }
 
 /**
@@ -177,7 +196,7 @@ export function annotationsOf(options: TaskOptions): GraphAnnotations {
   const { span } = options;
   const own = span === undefined ? annotations : { ...annotations, span: { name: span.name, ids: span.ids } };
   const timeout = timeoutMs(options.timeout) / 1000;
-  const permissions = permissionsFrom(options.permissions);
+  const permissions = permissionsOf(options);
   const limit = limitOf(options);
   return {
     ...options.pure === true && { pure: true },

@@ -9,6 +9,7 @@ import { type Access, mayUse, whyDenied } from "../../protocol/messages/types/op
 import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { Comm } from "../core/comm.ts";
 import { releaseMismatch } from "../core/handshake.ts";
+import { NO_RUN_IN_SANDBOX } from "../../protocol/messages/types/sandbox.ts";
 import { PeerLog } from "../core/rate_limited_log.ts";
 
 const peers = PeerLog.warnings(getLogger("distributed.comm"));
@@ -60,6 +61,7 @@ export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard 
 }
 
 function sandboxFault(op: string, { peerInfo }: Comm): string | undefined {
-  if (peerInfo.javascript?.sandbox === undefined || !OUTSIDE_SANDBOX.has(op)) return undefined;
-  return "a sandboxed task can't use Client.run or plugins, which would run outside its sandbox. Use Client.submit";
+  return peerInfo.javascript?.sandbox !== undefined && OUTSIDE_SANDBOX.has(op)
+    ? NO_RUN_IN_SANDBOX
+    : undefined;
 }

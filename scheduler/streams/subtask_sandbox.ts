@@ -1,6 +1,6 @@
 /**
- * Keeps the tasks that a sandboxed task submits inside its sandbox. The task's client does that too, but the
- * task can change its client.
+ * Keeps the tasks that a sandboxed task submits inside its sandbox. The task's client does that too, but
+ * the task can change its client.
  *
  * @module
  */
@@ -11,11 +11,8 @@ import type {
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { MessageError } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
-import { inheritedFrom, wideningOf } from "../../protocol/messages/types/sandbox.ts";
+import { inheritedFrom, NO_PYTHON_IN_SANDBOX, wideningOf } from "../../protocol/messages/types/sandbox.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
-
-const NO_PYTHON =
-  "A sandboxed task can't submit Python functions, which have all permissions of their worker";
 
 /**
  * Returns the message of a sandboxed task's client, with the `parent`'s permissions on tasks that name none.
@@ -23,11 +20,11 @@ const NO_PYTHON =
  * @throws {MessageError} If it submits a task that would have more permissions.
  */
 export function confined(message: ClientStreamMessage, parent: Permissions): ClientStreamMessage {
-  if (message.op === "pickled-graph") throw new MessageError(NO_PYTHON);
+  if (message.op === "pickled-graph") throw new MessageError(NO_PYTHON_IN_SANDBOX);
   if (message.op !== "update-graph") return message;
   const { groups, annotations, variants } = message;
   if (groups.some(({ tasks }) => tasks.some(([, args]) => args instanceof Pickled))) {
-    throw new MessageError(NO_PYTHON);
+    throw new MessageError(NO_PYTHON_IN_SANDBOX);
   }
   const confine = (options: GraphAnnotations): GraphAnnotations => {
     const { permissions = inheritedFrom(parent) } = options;

@@ -48,7 +48,7 @@ import {
   valueParts,
 } from "../types/message_splitting.ts";
 import { parsePickledGraph, type PickledGraph } from "../types/python_graph.ts";
-import { PERMISSIONS, type Permissions } from "../types/permissions.ts";
+import { requestedFrom, type RequestedPermissions } from "../types/sandbox.ts";
 import { isRetryPolicy, type RetryPolicy } from "../types/retry_policy.ts";
 import { isTaskLimit, type TaskLimit } from "../types/task_limit.ts";
 import { parseUpdateData } from "../types/update_data.ts";
@@ -106,7 +106,7 @@ export interface GraphAnnotations {
   /** Not in Dask: seconds that a run may take. Default: no limit. */
   readonly timeout?: number;
   /** Not in Dask: restricts the tasks to fewer permissions than their workers have. */
-  readonly permissions?: Permissions;
+  readonly permissions?: RequestedPermissions;
   /** User-defined annotations. Not in Dask, which mixes them with the others. */
   readonly own?: Readonly<Record<string, unknown>>;
 }
@@ -332,7 +332,7 @@ const ANNOTATIONS: Readonly<Record<string, (value: unknown) => boolean>> = {
   pure: (value) => value === true,
   named: (value) => value === true,
   timeout: (value) => typeof value === "number" && value > 0,
-  permissions: (value) => isRecord(value) && PERMISSIONS.accepts(value),
+  permissions: (value) => requestedFrom(value) !== undefined,
   own: OWN_ANNOTATIONS.accepts,
 };
 

@@ -57,13 +57,21 @@ export function inheritedFrom(parent: Permissions): RequestedPermissions {
   return { ...parent, inherited: true };
 }
 
+/** The error for a sandboxed task that calls `Client.run` or registers a plugin. */
+export const NO_RUN_IN_SANDBOX: string =
+  "a sandboxed task can't use Client.run or plugins, which would run outside its sandbox. Use Client.submit";
+
+/** The error for a sandboxed task that submits a Python function. */
+export const NO_PYTHON_IN_SANDBOX: string =
+  "A sandboxed task can't submit Python functions, which have all permissions of their worker: submit them " +
+  "from your program";
+
 /** Says why a subtask may not have these permissions; undefined if it may. */
 export function wideningOf(requested: Permissions, parent: Permissions): string | undefined {
   const excess = excessOf(requested, parent);
+  const had = permissionsText(parent);
   return excess &&
-    `a subtask can't have the permission "${excess}", because its parent has only "${
-      permissionsText(parent)
-    }"`;
+    `a subtask can't have the permission "${excess}", because its parent has only "${had}". Grant it to both`;
 }
 
 /** Returns the permissions that a task runs with, if its worker allows at most `allowed`. */
