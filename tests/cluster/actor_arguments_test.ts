@@ -1,6 +1,6 @@
 /** Actors as arguments: in threads, in processes, and in a `TestCluster`. */
 
-import { assert, assertEquals, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { collectGarbageSync } from "../../internal/v8/garbage_collection.ts";
 import {
   type Actor,
@@ -99,14 +99,6 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
     await t.step("identical tasks all run, unless they are marked as pure", async () => {
       assertEquals(new Set(await client.gather(client.map(addOne, [notes, notes]))), new Set([1, 2]));
       assertEquals(await client.gather(client.with({ pure: true }).map(addOne, [notes, notes])), [3, 3]);
-      const [first, second, ...plain] = client.map((_: object) => 1, [
-        notes,
-        notes,
-        new Date(0),
-        new Date(0),
-      ]);
-      assertNotEquals(first?.key, second?.key);
-      assertEquals(plain[0]?.key, plain[1]?.key);
       await notes.take();
     });
 

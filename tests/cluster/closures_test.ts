@@ -75,12 +75,13 @@ Deno.test("Closures and imported functions run on workers", async (t) => {
     const scaled = (options: { by: number }) => closure({ options }, (x: number) => x * options.by);
     const options = { by: 2 };
     const fn = scaled(options);
-    const [first, lazy] = [client.submit(fn, 1), delayed(fn)(10)];
-    assertEquals(client.submit(scaled({ by: 2 }), 1).key, first.key);
+    const pure = client.with({ pure: true });
+    const [first, lazy] = [pure.submit(fn, 1), delayed(fn)(10)];
+    assertEquals(pure.submit(scaled({ by: 2 }), 1).key, first.key);
     const marked = readOnly(fn);
     options.by = 3;
-    assertNotEquals(client.submit(fn, 1).key, first.key);
-    const futures = [first, client.submit(fn, 1), client.submit(marked, 1), client.compute(lazy)];
+    assertNotEquals(pure.submit(fn, 1).key, first.key);
+    const futures = [first, pure.submit(fn, 1), pure.submit(marked, 1), pure.compute(lazy)];
     assertEquals(await client.gather(futures), [2, 3, 3, 20]);
   });
 

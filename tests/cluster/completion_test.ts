@@ -129,13 +129,14 @@ Deno.test("Future.cancel cancels waits and dependents, and resubmitting runs the
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const inc = (x: number) => x + 1;
-  const first = client.submit(inc, 1);
-  const dependent = client.submit(inc, first);
+  const pure = client.with({ pure: true });
+  const first = pure.submit(inc, 1);
+  const dependent = pure.submit(inc, first);
   const waiting = first.result();
   await first.cancel({ reason: "no longer needed" });
   await assertRejects(() => waiting, CancelledError, "no longer needed");
   await assertRejects(() => dependent.result(), CancelledError, `its input "${first.key}" was cancelled`);
-  const again = client.submit(inc, 1);
+  const again = pure.submit(inc, 1);
   assertEquals([again.key, again.status], [first.key, "pending"]);
   await cluster.addWorker();
   assertEquals(await again.result(), 2);
@@ -149,12 +150,14 @@ Deno.test("Future.cancel keeps the task for other clients, unless force is set",
   const { client } = cluster;
   const other = await cluster.connect();
   const inc = (x: number) => x + 1;
-  const [mine, theirs] = [client.submit(inc, 1), other.submit(inc, 1)];
+  const pure = client.with({ pure: true });
+  const pureOther = other.with({ pure: true });
+  const [mine, theirs] = [pure.submit(inc, 1), pureOther.submit(inc, 1)];
   await Promise.all([client.schedulerInfo(), other.schedulerInfo()]);
   await mine.cancel();
   await cluster.addWorker();
   assertEquals([await theirs.result(), mine.status], [2, "cancelled"]);
-  const [mine2, theirs2] = [client.submit(inc, 1), other.submit(inc, 1)];
+  const [mine2, theirs2] = [pure.submit(inc, 1), pureOther.submit(inc, 1)];
   await Promise.all([mine2.result(), theirs2.result()]);
   await client.cancel([mine2], { force: true, reason: "by force" });
   while (theirs2.status !== "cancelled") await other.schedulerInfo(); // the news is on its way
@@ -263,7 +266,8 @@ Deno.test("Future.exception keeps waiting if the task is retried right after it 
 
 Deno.test("Releasing a Future ends waits for it, even if another Future with the same key is kept", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
-  const [released, twin] = cluster.client.map((x: number) => x, [1, 1]) as [Future<number>, Future<number>];
+  const pure = cluster.client.with({ pure: true });
+  const [released, twin] = pure.map((x: number) => x, [1, 1]) as [Future<number>, Future<number>];
   const options = { timeout: "1m" };
   const completed = asCompleted([twin, released], options);
   const waiting = assertRejects(() => wait([released], options), CancelledError);

@@ -91,11 +91,12 @@ Deno.test("A dependent that is submitted again right after a cancellation is com
   const { client } = cluster;
   const one = () => 1;
   const increment = (n: number) => n + 1;
-  const first = client.submit(one);
-  const dependent = client.submit(increment, first);
+  const pure = client.with({ pure: true });
+  const first = pure.submit(one);
+  const dependent = pure.submit(increment, first);
   await client.processing(); // the graph is there
   await first.cancel();
-  const again = client.submit(increment, client.submit(one));
+  const again = pure.submit(increment, pure.submit(one));
   await cluster.addWorker();
   assertEquals(await again.result(), 2);
   await assertRejects(() => dependent.result(), CancelledError);

@@ -20,8 +20,9 @@ Deno.test("Aborting an input's signal does not cancel an identical task whose in
   const { client } = cluster;
   const [job, part] = [new AbortController(), new AbortController()];
   const [one, inc] = [() => 1, (x: number) => x + 1];
-  const inputs = [client.with({ signal: part.signal }).submit(one), client.submit(one)];
-  const ofJob = client.with({ signal: job.signal });
+  const pure = client.with({ pure: true });
+  const inputs = [pure.with({ signal: part.signal }).submit(one), pure.submit(one)];
+  const ofJob = pure.with({ signal: job.signal });
   const [bound, free] = inputs.map((input) => ofJob.submit(inc, input));
   part.abort();
   await assertRejects(async () => await bound?.result(), CancelledError);

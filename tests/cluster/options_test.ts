@@ -2,13 +2,15 @@ import { assert, assertEquals, assertNotEquals, assertRejects, assertThrows } fr
 import { CancelledError, TaskError, type TaskOptions } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("Client.submit computes the same function with the same arguments once, under one key", async () => {
+Deno.test("Client.submit computes the same pure function with the same arguments once, under one key", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   const other = await cluster.connect();
   const random = (x: number) => x + Math.random();
-  const [a, b, c] = [client.submit(random, 1), client.submit(random, 1), client.submit(random, 2)];
-  const elsewhere = other.submit(random, 1);
+  const pure = client.with({ pure: true });
+  const [a, b, c] = [pure.submit(random, 1), pure.submit(random, 1), pure.submit(random, 2)];
+  const pureOther = other.with({ pure: true });
+  const elsewhere = pureOther.submit(random, 1);
   assertEquals(a.key, b.key);
   assertEquals(a.key, elsewhere.key);
   assertNotEquals(a.key, c.key);
@@ -16,10 +18,10 @@ Deno.test("Client.submit computes the same function with the same arguments once
   assertEquals([await b.result(), await elsewhere.result()], [value, value]);
   a.release();
   await other.close();
-  const shared = client.submit(random, 1);
+  const shared = pure.submit(random, 1);
   assertEquals(await shared.result(), value); // b still wants it
   for (const future of [shared, b]) future.release();
-  assertNotEquals(await client.submit(random, 1).result(), value);
+  assertNotEquals(await pure.submit(random, 1).result(), value);
 });
 
 Deno.test("Client.with supports impure keys, explicit keys, and key prefixes", async () => {

@@ -13,18 +13,22 @@ Deno.test("A task gets two values for two Futures with the same key, and one val
   const merge = (parts: { words: number }[]) =>
     parts.reduce((sum, part) => (sum.words += part.words, sum)).words;
 
+  const pure = client.with({ pure: true });
   await t.step("in a list of any length, and in a graph", async () => {
     for (const length of [3, 500]) {
       const lines = Array.from({ length }, () => "a b");
-      assertEquals(await client.submit(merge, client.map(count, lines)).result(), 2 * length);
-      assertEquals(await delayed(merge)(lines.map((line) => delayed(count)(line))).compute(), 2 * length);
+      assertEquals(await pure.submit(merge, pure.map(count, lines)).result(), 2 * length);
+      assertEquals(
+        await pure.compute(delayed(merge)(lines.map((line) => delayed(count)(line)))).result(),
+        2 * length,
+      );
     }
   });
 
   await t.step("so f(a, a) and f(a, b) are different tasks", async () => {
-    const [a, b] = [client.submit(count, "a"), client.submit(count, "a")];
+    const [a, b] = [pure.submit(count, "a"), pure.submit(count, "a")];
     const isSame = (x: unknown, { y }: { y: unknown }) => x === y;
-    const [same, different] = [client.submit(isSame, a, { y: a }), client.submit(isSame, a, { y: b })];
+    const [same, different] = [pure.submit(isSame, a, { y: a }), pure.submit(isSame, a, { y: b })];
     assertEquals(a.key, b.key);
     assertNotEquals(same.key, different.key);
     assertEquals(await client.gather([same, different]), [true, false]);

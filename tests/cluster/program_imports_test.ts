@@ -45,7 +45,7 @@ const refusal = (fn: () => unknown) => {
 Deno.writeTextFileSync(new URL("edited.ts", import.meta.url), "const one = 2; export const stale = () => one;");
 const refusals = [late, circular, stale, own].map(refusal);
 const futures = [
-  client.submit(tasks.price, 10),
+  client.with({ pure: true }).submit(tasks.price, 10),
   client.submit(async () => {
     const [{ version }, { RATE }] = [await import("parser"), await import("@/rate.ts")];
     for (let i = 0; i < 2; i++) if (i === RATE + 1) await import("unmapped");

@@ -21,13 +21,14 @@ Deno.test("remoteModule: workers import the module, and its functions can use it
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const tasks = remoteModule<typeof import("../support/fixtures/tasks.ts")>(URL_OF_TASKS);
-  const norm = client.submit(tasks.norm, -3);
+  const pure = client.with({ pure: true });
+  const norm = pure.submit(tasks.norm, -3);
   assertEquals(await norm.result(), 3);
   assertEquals(await client.submit(tasks.norm, norm).result(), 3);
   assertEquals(await client.submit(tasks.later, "x").result(), "x 1");
   assertEquals(await client.submit(tasks.default).result(), "default");
   assertEquals(await client.gather(client.map(tasks.count, [1, 2, 3])), [1, 2, 3]);
-  assertEquals(norm.key, client.submit(tasks.norm, -3).key);
+  assertEquals(norm.key, pure.submit(tasks.norm, -3).key);
   assertEquals(norm.key.split("-")[0], "norm");
 });
 
@@ -101,13 +102,14 @@ Deno.test("remoteModule: after a change of an imported module, all workers run t
   const { client } = cluster;
   const before = remoteModule<Tasks>(modules.url);
   const twenty = Array.from({ length: 20 }, (_, i) => i);
-  const old = client.map(before.answer, twenty);
+  const pure = client.with({ pure: true });
+  const old = pure.map(before.answer, twenty);
   assertEquals(new Set(await client.gather(old)), new Set(["v1 true"]));
   const counter = client.with({ pure: false, workers: ["w0"] }); // each worker has a count of its own
   const calls = await client.gather(counter.map(before.calls, twenty));
   modules.write('export const version: string = "v2 ";');
   const after = remoteModule<Tasks>(modules.url);
-  const renewed = client.map(after.answer, twenty);
+  const renewed = pure.map(after.answer, twenty);
   assertEquals(new Set(await client.gather(renewed)), new Set(["v2 true"]));
   assertNotEquals(old[0]?.key, renewed[0]?.key);
   // A module that did not change is not loaded again: it counts on.

@@ -65,19 +65,20 @@ Deno.test("A signal cancels all dependents of its Futures, but not those of othe
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const end = new AbortController();
-  const job = client.with({ signal: end.signal });
+  const pure = client.with({ pure: true });
+  const job = pure.with({ signal: end.signal });
   const double = (x: number) => 2 * x;
-  const kept = [client.compute(delayed(double)(delayed(inc)(1))), client.submit(inc, 2)];
+  const kept = [pure.compute(delayed(double)(delayed(inc)(1))), pure.submit(inc, 2)];
   const persisted = job.persist(delayed(inc)(3));
   await client.schedulerInfo();
   const aborted = [
     job.compute(delayed(inc)(1)),
-    client.compute(delayed(inc)(delayed(inc)(delayed(inc, { signal: end.signal })(1)))),
-    client.submit(double, job.submit(inc, 2)),
-    client.compute(persisted),
+    pure.compute(delayed(inc)(delayed(inc)(delayed(inc, { signal: end.signal })(1)))),
+    pure.submit(double, job.submit(inc, 2)),
+    pure.compute(persisted),
     job.compute(persisted),
   ];
-  kept.push(client.submit(double, client.submit(inc, 2)));
+  kept.push(pure.submit(double, pure.submit(inc, 2)));
   end.abort();
   for (const future of aborted) {
     await assertRejects(() => future.result({ timeout: "20s" }), CancelledError, "its signal was aborted");

@@ -138,11 +138,12 @@ Deno.test("With TLS and authorization, errors are reported, and failed tasks are
 Deno.test("With TLS and authorization, tasks are cancelled, and computed when they are resubmitted", async () => {
   await using cluster = await ruledCluster({ nWorkers: 0 });
   const { client } = cluster;
-  const first = client.submit(inc, 1);
-  const dependent = client.submit(inc, first);
+  const pure = client.with({ pure: true });
+  const first = pure.submit(inc, 1);
+  const dependent = pure.submit(inc, first);
   await first.cancel({ reason: "no longer wanted" });
   await assertRejects(() => dependent.result(), CancelledError);
-  const again = client.submit(inc, 1);
+  const again = pure.submit(inc, 1);
   await cluster.addWorker();
   assertEquals(await again.result(), 2);
 });

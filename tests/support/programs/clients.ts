@@ -43,7 +43,7 @@ class LiveRun {
   async do(step: Step): Promise<void> {
     switch (step.do) {
       case "submit": {
-        const client = this.#client(step.client);
+        const client = this.#client(step.client).with({ pure: true });
         const submitter = step.key === undefined ? client : client.with({ key: step.key });
         const args = step.args.map((arg) => typeof arg === "number" ? arg : this.#future(arg.future));
         this.#futures.push(submitter.submit(FUNCTIONS[step.fn], ...args));
