@@ -30,7 +30,6 @@ const polite = client.with({
   concurrency: 10,
   retries: { times: 3, delay: "200ms" },
   timeout: "30s",
-  pure: false,
 });
 
 const seen = new Set([start.href]);

@@ -14,7 +14,7 @@ const files = (await Array.fromAsync(Deno.readDir(input)))
 await Deno.mkdir(output, { recursive: true });
 
 await using client = await Client.connect();
-const futures = client.with({ pure: false }).map(thumbnail, files); // not pure: it reads and writes files
+const futures = client.map(thumbnail, files);
 
 let written = 0;
 for (const [i, future] of futures.entries()) {

@@ -117,13 +117,10 @@ export const TASKS: Faults = {
     what:
       "Random functions ran once for many calls, and options of a known key had no effect, both in silence.",
     tests: [
+      ["tests/api/every_call_test.ts", "Calls with side effects"],
       [
         "tests/api/warnings_test.ts",
-        "Client.submit warns once about a function that depends on time or randomness",
-      ],
-      [
-        "tests/api/warnings_test.ts",
-        "Client.with warns once if options, a function or arguments are ignored because the key already exists",
+        "Client.with warns once if options are ignored because the call shares a task",
       ],
     ],
   },
