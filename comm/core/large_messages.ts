@@ -7,6 +7,7 @@
 import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
 import { decodeMessage, decodeMessageInSlices } from "../../protocol/framing/message.ts";
+import { hasUserData, replaceUserData } from "../../protocol/messages/types/user_data.ts";
 import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
 
 /**
@@ -34,6 +35,26 @@ export function decodeFairly(
   let bytes = 0;
   for (let i = 0; i < frames.length && bytes <= SMALL_BYTES; i++) bytes += frames[i]?.byteLength ?? 0;
   return bytes <= SMALL_BYTES ? decodeMessage(frames, limits) : decodeInSlices(frames, limits, isCancelled);
+}
+
+/**
+ * Like {@linkcode decodeFairly}, for a message from Python. The user's data in it is decoded a second time,
+ * without loss, so that Python gets it back unchanged. Other fields need JavaScript's ordinary types.
+ */
+export function decodeFromPython(
+  frames: readonly Uint8Array[],
+  limits: DecodeLimits,
+  isCancelled: () => boolean,
+): unknown { // hot: per message
+  const message = decodeFairly(frames, limits, isCancelled);
+  if (!(message instanceof Promise) && !hasUserData(message)) return message;
+  return Promise.resolve(message).then(async (decoded) => {
+    if (hasUserData(decoded)) {
+      const lossless = await decodeInSlices(frames, { ...limits, isLossless: true }, isCancelled);
+      if (lossless !== undefined) replaceUserData(decoded, lossless);
+    }
+    return decoded;
+  });
 }
 
 async function decodeInSlices(

@@ -35,12 +35,13 @@ import {
   formsFor,
   HandshakeError,
   handshakeInfo,
+  isPython,
   negotiate,
   parseHandshake,
   releaseMismatch,
   SpeaksTlsError,
 } from "./handshake.ts";
-import { decodeFairly } from "./large_messages.ts";
+import { decodeFairly, decodeFromPython } from "./large_messages.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
 import { type CommMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
 
@@ -378,7 +379,8 @@ class StreamComm implements Comm {
       const pause = pauseIfBusy("begin");
       if (pause !== undefined) await pause;
       if (this.#ended !== undefined) throw this.#ended; // closed during the pause
-      const message = decodeFairly(frames, this.#decoding, this.#isClosed);
+      const decode = isPython(this.peerInfo) ? decodeFromPython : decodeFairly;
+      const message = decode(frames, this.#decoding, this.#isClosed);
       if (!(message instanceof Promise)) return message;
       const decoded: unknown = await message;
       if (this.#ended !== undefined) throw this.#ended;

@@ -179,13 +179,13 @@ export class ListInProgress implements Container {
 
 /** A partly decoded map. */
 export class MapInProgress implements Container {
-  /** The result: a plain object, replaced by a `Map` at the first key that is not a string. */
+  /** The result: a plain object, replaced by a `Map` at the first key that an object can't keep. */
   value: unknown;
   /** Number of entries. */
   readonly count: number;
   #record: Record<string, unknown> = {};
   #map: Map<unknown, unknown> | undefined;
-  readonly #numericKeys: number;
+  readonly #limits: DecodeLimits;
   readonly #longKeys: LongKeys;
   #numbers: NumericKeys | undefined;
   #missing: number;
@@ -194,13 +194,12 @@ export class MapInProgress implements Container {
 
   /**
    * @param count Number of entries.
-   * @param numericKeys Maximum number of numeric keys.
    * @param longKeys The counter of long keys for the whole message.
    */
-  constructor(count: number, numericKeys: number, longKeys: LongKeys) {
+  constructor(count: number, limits: DecodeLimits, longKeys: LongKeys) {
     this.value = this.#record;
     this.count = count;
-    this.#numericKeys = numericKeys;
+    this.#limits = limits;
     this.#longKeys = longKeys;
     this.#missing = 2 * count;
   }
@@ -220,9 +219,9 @@ export class MapInProgress implements Container {
   #addKey(key: unknown): void {
     this.#longKeys.add(key);
     this.#key = key;
-    if (typeof key !== "string" && this.#map === undefined) {
+    if (this.#map === undefined && (typeof key !== "string" || (this.#limits.isLossless && isIndex(key)))) {
       this.value = this.#map = mapOf(this.#record);
-      this.#numbers = new NumericKeys(this.#numericKeys);
+      this.#numbers = new NumericKeys(this.#limits.numericKeys);
     }
     this.#numbers?.add(key);
   }

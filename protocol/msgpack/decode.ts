@@ -14,6 +14,7 @@
  * @module
  */
 
+import { canonicalKey } from "./canonical_keys.ts";
 import { type DecodeLimits, NO_LIMITS } from "./decode_limits.ts";
 import { READ_BYTES, StringCache } from "./string_cache.ts";
 import {
@@ -44,6 +45,7 @@ import {
   REPEATED_FIELDS,
   type ValueReader,
 } from "./compact_forms.ts";
+import { Float } from "./serialized.ts";
 import { readShortUtf8 } from "./short_utf8.ts";
 import { decodeUtf8 } from "./utf8.ts";
 import { isWide, wideRecords } from "./wide_records.ts";
@@ -231,11 +233,19 @@ export class Decoder implements ValueReader {
    */
   #valueOrContainer(begun: Container[]): unknown { // hot: per value of a large message
     const tag = this.#bytes[this.#at] ?? 0;
-    if (!isContainer(tag)) return this.#value();
+    if (!isContainer(tag)) return this.#limits.isLossless ? this.#losslessScalar(tag) : this.#value();
     this.#at++;
     const count = tag < 0xa0 ? tag & 0x0f : tag & 1 ? this.#uint32() : this.#uint16();
     const isMap = tag < 0x90 || tag > 0xdd;
     return isMap ? this.#mapOrPart(count, begun) : this.#arrayOrPart(count, begun);
+  }
+
+  /** See {@linkcode DecodeLimits.isLossless}. */
+  #losslessScalar(tag: number): unknown {
+    const value = this.#value();
+    if (tag === 0xcb && Number.isInteger(value)) return new Float(value as number);
+    // The encoder converts canonical forms only in a message's body, not in the headers of its payloads.
+    return typeof value === "string" && this.#payloads !== undefined ? canonicalKey(value) : value;
   }
 
   #arrayOrPart(count: number, begun: Container[]): unknown {
@@ -256,7 +266,7 @@ export class Decoder implements ValueReader {
 
   #mapOrPart(count: number, begun: Container[]): unknown {
     this.#enterMap(count);
-    const map = new MapInProgress(count, this.#limits.numericKeys, this.#longKeys);
+    const map = new MapInProgress(count, this.#limits, this.#longKeys);
     for (let read = 0; read < 2 * count; read++) {
       const value = this.#entry(begun);
       if (value === OPENED) {

@@ -37,6 +37,12 @@ export interface DecodeLimits {
   readonly repeatedBytes: number;
   /** Compact forms that the sender may use. Default: none. */
   readonly forms?: CompactForms | undefined;
+  /**
+   * Whether `decodeInSlices` keeps what JavaScript's types would lose, so that the message encoder writes the
+   * same values again: a whole float becomes a `Float`, a map with a key such as `"7"` a `Map`, which keeps
+   * its order, and a string its canonical form (`canonical_keys.ts`). Default: false.
+   */
+  readonly isLossless?: boolean;
 }
 
 /** No limits except on nesting. */

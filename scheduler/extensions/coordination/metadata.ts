@@ -5,7 +5,8 @@
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { isRecord, type Key } from "../../../protocol/messages/types/field_validators.ts";
+import { isIndex } from "../../../protocol/msgpack/plain_data.ts";
 import { EnumMember } from "../../../protocol/msgpack/serialized.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
@@ -114,17 +115,18 @@ export class Metadata implements Extension {
   }
 }
 
-/** Converts plain objects to branches, recursively, so that key paths can address their entries. */
+/** Converts maps with string keys to branches, recursively, so that key paths can address their entries. */
 function branched(value: unknown): unknown {
-  const isMap = typeof value === "object" && value !== null &&
-    Object.getPrototypeOf(value) === Object.prototype;
-  if (!isMap) return value;
+  const entries = value instanceof Map ? [...value] : isRecord(value) ? Object.entries(value) : undefined;
+  if (entries === undefined || entries.some(([name]) => typeof name !== "string")) return value;
   const branch = new Branch();
-  for (const [name, item] of Object.entries(value)) branch.items.set(name as Key, branched(item));
+  for (const [name, item] of entries) branch.items.set(name as Key, branched(item));
   return branch;
 }
 
 function plain(value: unknown): unknown {
   if (!(value instanceof Branch)) return value;
-  return Object.fromEntries(Array.from(value.items, ([name, item]) => [name, plain(item)]));
+  const entries = Array.from(value.items, ([name, item]) => [name, plain(item)] as const);
+  // An object would move names such as "7" to the front.
+  return entries.some(([name]) => isIndex(name)) ? new Map(entries) : Object.fromEntries(entries);
 }

@@ -104,7 +104,12 @@ export function handleWorker(m: SchedulerMachine, ws: WorkerState, message: Work
 
 function logEvent(m: SchedulerMachine, ws: WorkerState, { topic, msg }: LogEvent): void {
   const isOwn = topic.length === 1 && topic[0] === ws.address;
-  m.extensions.logEvent(m, topic, isRecord(msg) && !isOwn ? { ...msg, worker: ws.address } : msg);
+  m.extensions.logEvent(m, topic, isOwn ? msg : withWorker(msg, ws));
+}
+
+function withWorker(msg: unknown, { address }: WorkerState): unknown {
+  if (msg instanceof Map) return new Map(msg).set("worker", address);
+  return isRecord(msg) ? { ...msg, worker: address } : msg;
 }
 
 function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinished): void {
