@@ -41,7 +41,7 @@ const CANCEL_POLL_MS = 1000;
 const ROUND_MS = 500;
 /** Initial and maximum milliseconds between two polls of an empty queue on Dask's scheduler. */
 const POLL_MS = { first: 5, most: 250 };
-/** Maximum milliseconds that an aborted `get` waits for its last request to Dask's scheduler. */
+/** Maximum milliseconds that `close`, or an aborted `get`, waits for its last request to Dask's scheduler. */
 const LAST_ROUND_MS = 2000;
 
 /** Returns the request fields that carry a value: a key for a Future, otherwise the data. */
@@ -194,8 +194,10 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   readonly name: string;
   readonly #host: SharedHost;
   readonly #closed = new AbortController();
-  /** Pending `get` calls on Dask's scheduler, which may have to put an item back. */
+  /** Pending `get` calls that `close` ends. Each may still have to claim its item, or put it back. */
   readonly #gets = new Set<Promise<T>>();
+  /** Number of pending `put` calls. */
+  #puts = 0;
   #closing: Promise<void> | undefined;
 
   /** Use `Client.queue`. */
@@ -225,7 +227,12 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
     const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
     const { queue_put: operation } = SCHEDULER_OPERATIONS;
-    await askWithTimeout(this.#host, operation, request, options, `queue "${this.name}"`);
+    this.#puts++;
+    try {
+      await askWithTimeout(this.#host, operation, request, options, `queue "${this.name}"`);
+    } finally {
+      this.#puts--;
+    }
   }
 
   /**
@@ -243,13 +250,13 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   async get(options?: WaitOptions): Promise<T> {
     checkOptions("Queue.get", options, WAIT_OPTIONS);
     const limits = this.#whileOpen(options);
-    if (this.#host.isPython && limits?.signal !== undefined) {
-      const signal = AbortSignal.any([limits.signal, this.#closed.signal]);
-      const getting = this.#getFromDask(timeoutMs(limits.timeout), signal);
-      this.#gets.add(getting);
-      return await getting.finally(() => this.#gets.delete(getting));
-    }
-    return this.#itemOf(await this.#take(this.name as Key, limits));
+    const take = async () => this.#itemOf(await this.#take(this.name as Key, limits));
+    if (limits?.signal === undefined) return await take();
+    const getting = this.#host.isPython
+      ? this.#getFromDask(timeoutMs(limits.timeout), AbortSignal.any([limits.signal, this.#closed.signal]))
+      : take();
+    this.#gets.add(getting);
+    return await getting.finally(() => this.#gets.delete(getting));
   }
 
   /**
@@ -378,9 +385,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   }
 
   /**
-   * Closes this handle. The queue and its items are deleted when all clients that opened it have called this.
-   * As in Dask, if a client closes or is lost before calling it, the queue and its items stay on the
-   * scheduler. Idempotent.
+   * Closes this handle. The items stay on the scheduler until a client takes them. The queue is deleted once
+   * it is empty and all its handles are closed; closing or losing a client closes none. Idempotent.
    *
    * Further calls on this object fail with code `QUEUE_CLOSED`, and so does a pending `get`. With Dask's
    * Python scheduler, only a pending `get` with a `signal` fails, and `close` waits up to 2 s for it to put
@@ -393,12 +399,25 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   async #close(): Promise<void> {
     const text = `Queue "${this.name}" is closed: open it again with client.queue`;
     this.#closed.abort(new DistributedError("QUEUE_CLOSED", text));
-    // Let pending `get` calls put their items back, because the caller may close the client next.
+    // Let pending `get` calls finish, because the queue may be deleted, or the client closed, next.
     if (this.#gets.size > 0) await Promise.allSettled(this.#gets);
+    // Dask's scheduler deletes the items with the last handle, so there an unreleased handle keeps them.
+    if (this.#host.isPython && await this.#mayHaveItems()) return;
     try {
       this.#host.sayAhead({ op: "queue_release", name: this.name as Key });
     } catch (error) {
       unlessClosed(error);
+    }
+  }
+
+  async #mayHaveItems(): Promise<boolean> {
+    if (this.#puts > 0) return true;
+    const { queue_qsize: operation } = SCHEDULER_OPERATIONS;
+    const limit = { timeout: LAST_ROUND_MS };
+    try {
+      return await this.#host.ask(operation, { name: this.name as Key }, limit, "queue_qsize") > 0;
+    } catch {
+      return true; // the client is closed, or the scheduler does not answer
     }
   }
 

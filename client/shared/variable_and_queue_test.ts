@@ -44,12 +44,12 @@ async function itemOnItsWay() {
   return { queue, clock, heard, failure, arrive: answer.resolve, returned: returned.promise };
 }
 
-Deno.test("Queue.close puts an item back at Dask's scheduler before it leaves the queue", async () => {
+Deno.test("Queue.close puts an item back at Dask's scheduler, and keeps the queue for it", async () => {
   const { queue, heard, failure, arrive } = await itemOnItsWay();
   void queue.close();
   arrive(7);
   await queue.close();
-  assertEquals(heard, ["queue_qsize", "queue_get", "queue_put", "queue_release"]);
+  assertEquals(heard, ["queue_qsize", "queue_get", "queue_put", "queue_qsize"]);
   await failure;
 });
 
@@ -86,4 +86,26 @@ Deno.test("Queue.get holds back later requests only after an aborted wait", asyn
     await assertRejects(() => queue.get({ signal: abort.signal }));
   }
   assertEquals(said, ["say", "sayAhead"]);
+});
+
+Deno.test("Queue.close waits until a get has claimed the Future that it received", async () => {
+  const said: string[] = [];
+  const [acknowledged, committed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const say = ({ op }: { op: string }) => said.push(op);
+  const host = {
+    ask: () => Promise.resolve({ type: "Future", value: "x" }),
+    say,
+    sayAhead: say,
+    sayDurably: () => (acknowledged.resolve(), committed.promise),
+    desire: () => {},
+    future: () => {},
+    platform: systemPlatform,
+  };
+  const queue = new Queue(host as unknown as SharedHost, "q");
+  const getting = queue.get();
+  await acknowledged.promise;
+  const closing = queue.close();
+  committed.resolve();
+  await Promise.all([getting, closing]);
+  assertEquals(said, ["queue-future-release", "queue_release"]);
 });

@@ -31,15 +31,15 @@ const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<
     assertEquals(await other.variable("v").get({ timeout: 1 }), 2);
   },
 
-  async "a closed queue is empty for the next client that opens it"(client, other) {
-    const queue = await client.queue<number>("q");
-    await queue.put(1);
+  async "a closed, empty queue is new for the next client that opens it"(client, other) {
+    const queue = await client.queue<number>("q", 1);
     fillStream(client);
     await queue.close();
     await client.event("closed").set();
     await other.event("closed").wait();
     await using again = await other.queue("q");
-    assertEquals(await again.size(), 0);
+    for (const item of [1, 2]) await again.put(item, { timeout: "20s" }); // the old limit is gone
+    assertEquals(await again.size(), 2);
   },
 
   async "retrying a task clears the error of its dependents"(client) {

@@ -38,7 +38,13 @@ import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";
 import { CertificateFolder, pythonProgram, startDaskScheduler, startDaskWorker } from "../support/python.ts";
 import { keepsLanguages, spreadsRoots } from "./placement_cases.ts";
-import { keepsItems, keepsNoLock, readsReplacedDataset, subscribes } from "./shared_cases.ts";
+import {
+  keepsClosedQueue,
+  keepsItems,
+  keepsNoLock,
+  readsReplacedDataset,
+  subscribes,
+} from "./shared_cases.ts";
 import { failsOnUnreadable } from "./value_cases.ts";
 import { OF_JAVASCRIPT } from "./mixed_cases.ts";
 
@@ -300,6 +306,7 @@ Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's o
   await assertRejects(() => misplaced.result(LONG), TaskError, "This is a Python task");
   await readsReplacedDataset(client, address);
   await keepsItems(client, address);
+  await keepsClosedQueue(client);
   await keepsNoLock(client);
   await keepsLanguages(client);
   await spreadsRoots(client, address);

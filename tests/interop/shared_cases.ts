@@ -66,6 +66,28 @@ export async function keepsItems(client: Client, address: string): Promise<void>
   await assertRejects(() => queue.get({ signal, timeout: 10 }), TimeoutError, "after 10 ms");
 }
 
+/** Closing the last handle keeps the items of a queue, and deletes an empty one. */
+export async function keepsClosedQueue(client: Client): Promise<void> {
+  const open = (name: string, maxSize?: number) => client.queue<number | Future<number>>(name, maxSize);
+  {
+    await using queue = await open("closed");
+    using item = client.submit(() => 2);
+    await queue.put(1);
+    await queue.put(item);
+  }
+  const hasty = await open("hasty");
+  await Promise.all([hasty.put(3), hasty.close()]);
+  await using closed = await open("closed");
+  await using reopened = await open("hasty");
+  assertEquals([await closed.size(), await reopened.size()], [2, 1]);
+  const items = [await closed.get(LONG), await closed.get(LONG), await reopened.get(LONG)];
+  assertEquals(await client.gather(items, LONG), [1, 2, 3]);
+
+  await (await open("empty", 1)).close();
+  await using unlimited = await open("empty"); // the old queue would have kept its limit
+  for (const item of [1, 2]) await unlimited.put(item, LONG);
+}
+
 /** An aborted `acquire` keeps no lock. The client's leases must outlast the test. */
 export async function keepsNoLock(client: Client): Promise<void> {
   const locks = [

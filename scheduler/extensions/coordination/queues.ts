@@ -1,7 +1,7 @@
 /**
- * Queues that clients and tasks share (`distributed/queues.py`). A queue is reference-counted by its create
- * and release operations. As in Dask, a client that leaves releases nothing: the items may be meant for a
- * later client.
+ * Queues that clients and tasks share (`distributed/queues.py`). A queue's handles are counted by its create
+ * and release operations; as in Dask, a client that leaves releases nothing. Dask deletes a queue with its
+ * last handle. Here it must also be empty, because the items may be meant for a later client.
  *
  * @module
  */
@@ -97,6 +97,11 @@ class Queue {
     return this.capacity > 0 && this.size >= this.capacity;
   }
 
+  /** Whether it has no items, not even unacknowledged ones. */
+  get isEmpty(): boolean {
+    return this.size === 0 && this.sent.size === 0;
+  }
+
   /** Adds an item. `number` must exceed those of all earlier items. Default: the next number. */
   add(stored: Stored, number = this.#count): Item {
     const item = this.skip(stored, number);
@@ -147,7 +152,11 @@ export class Queues implements Extension {
       const queue = this.#queue(name);
       if (this.#cancelled.take(token)) return null; // cancelled before it arrived
       if (token !== undefined) checkOwner(m, token);
-      if (batch === true) return this.#take(m, queue, queue.size);
+      if (batch === true) {
+        const records = this.#take(m, queue, queue.size);
+        this.#deleteIfUnused(m, queue);
+        return records;
+      }
       if (batch !== false && timeout !== null) {
         throw new RequestError(
           "ValueError",
@@ -174,17 +183,12 @@ export class Queues implements Extension {
     "queue_release": (m, _cs, { name }) => {
       const queue = this.#byName.get(name);
       if (queue === undefined) return;
-      queue.refCount--;
+      queue.refCount = Math.max(queue.refCount - 1, 0);
       recordQueue(m, queue);
       if (queue.refCount > 0) return;
-      this.#byName.delete(name);
-      releaseAllHeld(m, "queue", name);
-      const closed = new RequestError("RuntimeError", `Queue ${shown(name)} was closed`);
-      for (const ask of [...queue.getting.keys(), ...queue.putting.keys()]) m.refuse(ask, closed);
-      for (const getting of queue.getting.values()) this.#forget(getting);
-      for (const token of queue.sent.keys()) this.#takeInFlight(m, queue, token);
-      while (queue.size > 0) recordItem(m, queue, queue.shift() as Item, "gone");
-      for (const key of queue.held.keys()) m.journal?.record("queue-task", [name, key], null);
+      this.#refuseGets(m, queue);
+      // A client claims the tasks that it took before it closes its handle, so nobody will claim these.
+      if (queue.isEmpty) this.#delete(m, queue);
     },
     "queue-get-ended": (m, _cs, { name, token, got }) => {
       const queue = this.#byName.get(name);
@@ -275,6 +279,27 @@ export class Queues implements Extension {
     } else {
       held?.delete(key);
       releaseHeld(m, "queue", name, [key]);
+      if (queue !== undefined) this.#deleteIfUnused(m, queue);
+    }
+  }
+
+  /** Deletes a queue that was emptied through a closed handle, once its tasks are claimed. */
+  #deleteIfUnused(m: SchedulerMachine, queue: Queue): void {
+    if (queue.refCount === 0 && queue.isEmpty && queue.held.size === 0) this.#delete(m, queue);
+  }
+
+  #delete(m: SchedulerMachine, queue: Queue): void {
+    this.#byName.delete(queue.name);
+    m.journal?.record("queue", [queue.name], null);
+    for (const key of queue.held.keys()) m.journal?.record("queue-task", [queue.name, key], null);
+    releaseAllHeld(m, "queue", queue.name);
+    this.#refuseGets(m, queue);
+  }
+
+  #refuseGets(m: SchedulerMachine, queue: Queue): void {
+    for (const getting of queue.getting.values()) {
+      this.#forget(getting);
+      m.refuse(getting.ask, new RequestError("RuntimeError", `Queue ${shown(queue.name)} was closed`));
     }
   }
 
@@ -282,7 +307,7 @@ export class Queues implements Extension {
   #endGet(m: SchedulerMachine, queue: Queue, token: string, wasReceived: boolean): void {
     if (wasReceived) {
       this.#takeInFlight(m, queue, token);
-      return;
+      return this.#deleteIfUnused(m, queue);
     }
     if (this.#returnItem(m, queue, token)) return this.#serve(m, queue);
     const waiting = this.#getting.of(ownerOf(token)).find((own) =>
@@ -344,6 +369,7 @@ export class Queues implements Extension {
         this.#addInFlight(m, { queue, token, item });
       }
       m.reply(ask, taken === "one" ? records[0] : records);
+      this.#deleteIfUnused(m, queue);
     }
   }
 
@@ -376,7 +402,7 @@ function addItem(m: SchedulerMachine, queue: Queue, value: Stored): void {
 }
 
 function recordQueue(m: SchedulerMachine, { name, capacity, refCount: handles }: Queue): void {
-  m.journal?.record("queue", [name], handles > 0 ? { capacity, handles } : null);
+  m.journal?.record("queue", [name], { capacity, handles });
 }
 
 function recordItem(

@@ -107,7 +107,7 @@ Deno.test("Queues returns items in order, and blocks get when empty and put when
   assertEquals((fixture.answer("queue_get", { name, batch: true }) as unknown[]).length, 1);
 });
 
-Deno.test("Queues keeps its tasks alive until they are taken out, and closes with its last user", () => {
+Deno.test("Queues keeps its tasks alive until they are taken out, also without a handle", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x", "y");
   for (let i = 0; i < 2; i++) fixture.ask("queue_create", { name });
@@ -120,8 +120,53 @@ Deno.test("Queues keeps its tasks alive until they are taken out, and closes wit
   fixture.say(ALICE, { op: "queue_release", name });
   assertEquals(fixture.wanters("y"), ["queue-v"]);
   fixture.say(BOB, { op: "queue_release", name });
-  assertEquals([fixture.wanters("x"), fixture.wanters("y")], [[BOB], []]);
   assertEquals(fixture.answers.get(waiting), "RuntimeError: Queue v was closed");
+  assertEquals((fixture.answer("queue_get", { name, batch: true }) as unknown[]).length, 2);
+  fixture.say(BOB, { op: "queue-future-release", name, key: "x" });
+  assertEquals([fixture.wanters("x"), fixture.wanters("y")], [[BOB], ["queue-v"]]);
+  fixture.say(BOB, { op: "queue-future-release", name, key: "y" });
+  assertEquals([fixture.wanters("y"), fixture.answer("queue_qsize", { name })], [[BOB], "KeyError: v"]);
+});
+
+Deno.test("Queues keeps items and pending puts for the next handle, and deletes only an empty queue", () => {
+  const fixture = new ExtensionFixture();
+  const close = () => fixture.say(ALICE, { op: "queue_release", name });
+  fixture.ask("queue_create", { name, maxsize: 1 });
+  const puts = [1, 2].map((data) => fixture.ask("queue_put", { name, data }));
+  close();
+  close(); // Python's `Queue.close` is not idempotent
+  fixture.ask("queue_create", { name });
+  const items = fixture.answer("queue_get", { name, batch: 2 }) as { value: number }[];
+  assertEquals(items.map(({ value }) => value), [1, 2]);
+  assertEquals(puts.map((ask) => fixture.answers.get(ask)), [null, null]);
+  assertEquals(fixture.answer("queue_qsize", { name }), 0);
+  close();
+  assertEquals(fixture.answer("queue_qsize", { name }), "KeyError: v");
+});
+
+Deno.test("Queues releases a task that nobody claimed when its empty queue is closed", () => {
+  const fixture = new ExtensionFixture();
+  fixture.compute("x");
+  fixture.ask("queue_create", { name });
+  fixture.ask("queue_put", { name, key: "x" });
+  fixture.ask("queue_get", { name });
+  fixture.say(ALICE, { op: "queue_release", name });
+  assertEquals([fixture.wanters("x"), fixture.answer("queue_qsize", { name })], [[ALICE], "KeyError: v"]);
+});
+
+Deno.test("Queues keeps a queue without handles until its last item is acknowledged", () => {
+  const fixture = new ExtensionFixture();
+  const size = () => fixture.answer("queue_qsize", { name });
+  fixture.ask("queue_create", { name });
+  fixture.ask("queue_put", { name, data: 1 });
+  fixture.ask("queue_get", { name, token: `${BOB}/1` });
+  fixture.say(BOB, { op: "queue_release", name });
+  fixture.handle({ op: "remove-client", client: BOB });
+  assertEquals(size(), 1);
+  fixture.ask("queue_get", { name, token: `${ALICE}/1` });
+  assertEquals(size(), 0);
+  fixture.say(ALICE, { op: "queue-get-ended", name, token: `${ALICE}/1`, got: true });
+  assertEquals(size(), "KeyError: v");
 });
 
 Deno.test("Queues requeues undelivered items in their original order", () => {
@@ -348,6 +393,8 @@ Deno.test("Deleting a dataset, queue or variable is not reported as a client lea
   fixture.ask("queue_put", { name, key: "x" });
   assertEquals(fixture.wanters("x").length, 4);
   fixture.ask("publish_delete", { names: [name], ...flushed });
+  fixture.ask("queue_get", { name });
+  fixture.say(ALICE, { op: "queue-future-release", name, key: "x" });
   fixture.say(ALICE, { op: "variable_delete", name }, { op: "queue_release", name });
   assertEquals([fixture.wanters("x"), fixture.answer("events")], [[ALICE], before]);
   fixture.pass(7200); // the topic of a client that left is forgotten by then

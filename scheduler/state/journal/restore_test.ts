@@ -168,6 +168,17 @@ Deno.test("openJournal returns an unacknowledged item to its place when its clie
   assertEquals(items.map(({ value }) => value), Array.from({ length: 13 }, (_, i) => i));
 });
 
+Deno.test("openJournal restores a queue that has items and no handle", () => {
+  const f = new JournalFixture();
+  f.ask("queue_create", { name: "q" });
+  f.ask("queue_put", { name: "q", data: 1 });
+  f.say({ op: "queue_release", name: "q" });
+  commitAndRestart(f);
+  assertEquals(f.answer("queue_get", { name: "q" }), { type: "msgpack", value: 1 });
+  commitAndRestart(f);
+  assertEquals(f.answer("queue_qsize", { name: "q" }), "KeyError: q");
+});
+
 const KEYS = ["a", "b", "c", "d", "e"];
 const ACTIONS = [
   ...["submit", "submit", "submit", "finish", "finish", "finish", "fail", "release", "release", "cancel"],
@@ -296,6 +307,7 @@ testProperty(
       f.say({ op: "cancel-keys", keys: KEYS, force: true, reason: "r" });
       f.say({ op: "variable_delete", name: "v" });
       f.say({ op: "queue_release", name: "q" });
+      act(f, shared, ["take", 0, 0]);
       f.ask("publish_delete", { name: "d" });
       f.handle({ op: "remove-client", client: ALICE });
       f.commit();

@@ -356,7 +356,8 @@ export class Program {
 
   /** Ends all that programs share. */
   endSharing(): void {
-    this.#member?.endAll();
+    const member = this.#member;
+    if (member !== undefined) this.#run("share", () => member.endAll());
   }
 
   /** Another program shared a Future. */

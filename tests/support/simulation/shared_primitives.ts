@@ -327,9 +327,15 @@ export class Member {
   }
 
   /** Ends what is shared, also in place of programs that died. */
-  endAll(): void {
+  async endAll(): Promise<void> {
     const { host } = this.#parts;
     new Variable(host, VARIABLE).delete();
+    if (this.#commons.openings === 0) return;
+    const queue = await this.#open();
+    while (await queue.size() > 0) {
+      const item = await queue.get();
+      if (!isMark(item)) item.release();
+    }
     for (let i = 0; i < this.#commons.openings; i++) host.say({ op: "queue_release", name: QUEUE });
   }
 }

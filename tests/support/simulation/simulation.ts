@@ -260,6 +260,7 @@ export class Simulation {
     const roles = [...this.#workers.values()].flatMap((one) => one.runtime === "deno" ? [one.role] : []);
     if (world.random.chance(0.3) && this.#faults.canShare(roles)) await this.#workBesideEndless();
     this.#programs[0]?.endSharing();
+    await this.#waits.until(() => this.#isSettled());
     await this.#passMail();
     await this.#waits.untilCalm(() => {
       check(this.#isSettled(), () => `Not all stays ended: ${this.#describePending()}`);
