@@ -39,12 +39,14 @@ import {
   ownerOf,
   statesOf,
 } from "./futures/future.ts";
-import type { ClusterRoles } from "../launcher/cluster_lifecycle.ts";
 import type { GatherOptions } from "./fetch/gather.ts";
 import { Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
 import { type Actor, type ActorMaker, existingActor } from "./actors.ts";
 import { rebalance, type RebalanceOptions, replicate, type ReplicateOptions } from "./replication.ts";
 import { CLIENT_OPTIONS, type ClientOptions, SCHEDULER } from "./session/client_options.ts";
+import { type CloseOptions, Closer } from "./session/closing.ts";
+import { finishUnawaited } from "./session/finish_unawaited.ts";
+import { OwnCluster } from "./session/own_cluster.ts";
 import { ClusterAdmin, type MemoryManagerOrder, type RetireWorkersOptions } from "./cluster_admin.ts";
 import {
   ClusterQueries,
@@ -139,11 +141,11 @@ export class Client implements Submitter, AsyncDisposable {
   #scatterer: Scatterer;
   readonly #queries: ClusterQueries;
   readonly #admin: ClusterAdmin;
-  #closing: Promise<void> | undefined;
+  readonly #closer = new Closer("Client.close", (cancel) => this.#close(cancel));
   /**
    * The cluster that was started for this client because no scheduler address was given; otherwise undefined.
    */
-  #cluster: ClusterRoles | undefined;
+  #cluster: OwnCluster | undefined;
   /** Called after this client has closed. */
   #onClosed: (() => void) | undefined;
   /** The link of a dashboard that this program serves, for this client or for its cluster. */
@@ -213,11 +215,12 @@ export class Client implements Submitter, AsyncDisposable {
     const { signal } = deadline;
     const preloads = await preloadPlugins<Client>({ signal }, config, "distributed.client", logger);
     const client = new Client(await Session.open(address, { ...options, config }));
+    OwnCluster.at(client.schedulerAddress)?.add(client.#session);
     try {
       if (options.dashboard === true) await client.#serveDashboard(signal);
       await client.#preloads.start(preloads, signal);
     } catch (error) {
-      await client.close();
+      await client.close({ cancel: true });
       throw error;
     }
     return client;
@@ -238,11 +241,12 @@ export class Client implements Submitter, AsyncDisposable {
       ? (await import("../launcher/local.ts")).startLocal
       : (await import("../launcher/local_from_node.ts")).startLocalFromNode;
     const cluster = await startLocal({ ...options, dashboard: false, security: options.security ?? true });
+    const own = OwnCluster.register(cluster);
     try {
       const { schedulerAddress, security, config } = cluster;
       const certificates = security !== undefined && { security };
       const client = await Client.connect(schedulerAddress, { ...options, config, ...certificates });
-      client.#cluster = cluster;
+      client.#cluster = own;
       return client;
     } catch (error) {
       await cluster.close();
@@ -1042,13 +1046,14 @@ export class Client implements Submitter, AsyncDisposable {
   async shutdown(options?: WaitOptions): Promise<void> {
     checkOptions("Client.shutdown", options, WAIT_OPTIONS);
     this.#session.checkOpen();
+    this.#session.unawaited.clear();
     try {
       await this.#session.ask(SCHEDULER_OPERATIONS.terminate, {}, options, "terminate");
     } catch (error) {
       // Dask's scheduler closes its connections before it can reply.
       if (!(this.#session.isPython && error instanceof CommClosed)) throw error;
     }
-    await this.close();
+    await this.close({ cancel: true });
   }
 
   /**
@@ -1064,9 +1069,27 @@ export class Client implements Submitter, AsyncDisposable {
     return this.#session.credentials.reload(security);
   }
 
-  /** Cancels all Futures, unregisters from the scheduler and closes all connections. Idempotent. */
-  close(): Promise<void> {
-    return this.#closing ??= this.#close();
+  /**
+   * Waits for the tasks that the program submitted and never waited for. Then it cancels all other tasks,
+   * unregisters from the scheduler and closes all connections. Idempotent.
+   *
+   * It does not wait for tasks that the program cancelled, released, or waited for and then left, nor for their
+   * inputs, nor for tasks that a dataset, queue, variable or `fireAndForget` keeps alive. If this client started
+   * its cluster, it does wait for those of `fireAndForget`. After a second, it logs what it waits for.
+   *
+   * ```ts
+   * import { Client } from "jsr:@dask/distributed";
+   *
+   * const client = await Client.connect();
+   * client.submit(() => new Promise(() => {}));
+   * await client.close({ cancel: true }); // without the option, this would never return
+   * ```
+   *
+   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if such a task failed (the `cause` is its error), or
+   * if no worker may run it and this program's cluster can't grow. The client is closed nevertheless.
+   */
+  close(options?: CloseOptions): Promise<void> {
+    return this.#closer.close(options);
   }
 
   /** Same as {@linkcode Client.close}. */
@@ -1074,13 +1097,21 @@ export class Client implements Submitter, AsyncDisposable {
     return this.close();
   }
 
-  async #close(): Promise<void> {
+  async #close(cancel: AbortSignal): Promise<void> {
+    if (this.#cluster !== undefined) return await this.#cluster.close(cancel, () => this.#disconnect());
+    try {
+      await finishUnawaited(this.#session, cancel);
+    } finally {
+      await this.#disconnect();
+    }
+  }
+
+  async #disconnect(): Promise<void> {
     await this.#preloads.close();
     await this.#dashboard?.[Symbol.asyncDispose]();
     this.#noteClosed.dispose();
     await this.#session.close();
     this.#onClosed?.();
-    await this.#cluster?.close();
   }
 
   #ownStates(what: string, futures: Iterable<Future<unknown>>): KeyState[] {

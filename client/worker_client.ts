@@ -22,6 +22,7 @@ import type { Address, Key } from "../protocol/messages/types/field_validators.t
 import { SharedConnections } from "../comm/rpc/shared_connections.ts";
 import { type Client, clientOf } from "./client.ts";
 import { SchedulerClosed } from "./futures/errors.ts";
+import { finishUnawaited } from "./session/finish_unawaited.ts";
 import { Session } from "./session/session.ts";
 
 /** The error message of a task's client after the task was stopped. */
@@ -56,8 +57,9 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
  * https://distributed.dask.org/en/stable/task-launch.html
  *
  * Functions that are sent to workers can call it like a global. The client connects through the worker, with
- * the worker's certificate and configuration. It is closed when the task ends, at the latest. A client that
- * is opened while an actor is being constructed lasts as long as the actor.
+ * the worker's certificate and configuration. It is closed when the task ends, at the latest; the task first
+ * waits for the subtasks that it did not wait for, as in {@linkcode Client.close}. A client that is opened
+ * while an actor is being constructed lasts as long as the actor.
  *
  * ```ts
  * import { Client, workerClient } from "jsr:@dask/distributed";
@@ -84,7 +86,7 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
     );
   }
   if (place.client !== undefined) return await place.client(wait, secedes) as Client;
-  const { stopped, ended, spare, secede } = place.noteClient();
+  const { stopped, ended, spare, secede, beforeEnd } = place.noteClient();
   const { platform, config } = shared ??= {
     platform: { ...systemPlatform, network: new WorkerNetwork(place) },
     config: taskClientConfig(place.clientSettings),
@@ -114,17 +116,25 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
     session.halt(STOPPED);
     session.use.onRefused = spare;
   });
-  void ended.then(() => closeAfterTask(client, session));
+  beforeEnd?.(() => finishUnawaited(session));
+  void ended.then(() => closeAfterTask(client, session, beforeEnd === undefined));
   // Secede only after the client has connected. Seceding earlier would let all sibling tasks start before
   // this task has submitted any subtask, although subtasks should run first.
   if (secedes) secede();
   return client;
 }
 
-/** Closes the client of a task that has ended. Later calls fail with a message that explains this. */
-export function closeAfterTask(client: Client, session: Session): Promise<void> {
-  if (session.status !== "closed") session.use.refusal = ENDED;
-  return client.close();
+/**
+ * Closes the client of a task or actor that has ended. Later calls fail with a message that explains this. An
+ * actor's thread can't wait for its unawaited tasks, so the scheduler takes them over.
+ */
+export function closeAfterTask(client: Client, session: Session, isActor: boolean): Promise<void> {
+  if (session.status !== "closed") {
+    session.use.refusal = ENDED;
+    const pending = isActor ? session.unawaited.pending() : [];
+    if (pending.length > 0) session.runToEnd(pending);
+  }
+  return client.close({ cancel: true });
 }
 
 /** A network whose connections are opened by the worker on the task's behalf. */

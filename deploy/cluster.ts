@@ -6,6 +6,8 @@
 
 import { Client, offerDashboardLink, onceClosed } from "../client/client.ts";
 import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";
+import { type CloseOptions, Closer } from "../client/session/closing.ts";
+import { OwnCluster } from "../client/session/own_cluster.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { showAs } from "../internal/inspect.ts";
 import { type Validator, whole } from "../internal/options/validators.ts";
@@ -64,11 +66,12 @@ export abstract class Cluster implements AsyncDisposable {
   readonly finished: Promise<void>;
   readonly #roles: ClusterRoles;
   readonly #clients = new Set<Client>();
-  #closing: Promise<void> | undefined;
+  readonly #own: OwnCluster;
+  readonly #closer = new Closer("Cluster.close", (cancel) => this.#close(cancel));
 
   static {
     showAs(this.prototype, (cluster) => ({
-      status: cluster.#closing === undefined && cluster.#roles.isOpen ? "running" : "closed",
+      status: cluster.#roles.isOpen ? "running" : "closed",
       scheduler: cluster.schedulerAddress,
       workers: cluster.workers.size,
     }));
@@ -80,6 +83,7 @@ export abstract class Cluster implements AsyncDisposable {
     this.config = roles.config;
     this.finished = roles.finished;
     this.#roles = roles;
+    this.#own = OwnCluster.register(roles);
   }
 
   /** Address of the scheduler. */
@@ -111,7 +115,7 @@ export abstract class Cluster implements AsyncDisposable {
       config: configOf(options.config, this.config),
       ...this.security !== undefined && { security: this.security },
     });
-    if (this.#closing !== undefined) {
+    if (this.#closer.hasBegun) {
       await client.close();
       this.#roles.checkOpen("connect a client");
     }
@@ -160,9 +164,15 @@ export abstract class Cluster implements AsyncDisposable {
     return this.#roles.adapt(options);
   }
 
-  /** Stops clients, workers and the scheduler. Idempotent. */
-  close(): Promise<void> {
-    return this.#closing ??= this.#close();
+  /**
+   * Stops clients, workers and the scheduler. It first waits for the tasks of `fireAndForget`, and for those
+   * that this program's open clients would wait for; see {@linkcode Client.close}. Idempotent.
+   *
+   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if an unawaited task failed, or no worker may run
+   * the remaining tasks. The cluster is closed nevertheless.
+   */
+  close(options?: CloseOptions): Promise<void> {
+    return this.#closer.close(options);
   }
 
   /** Same as {@linkcode Cluster.close}. */
@@ -170,9 +180,9 @@ export abstract class Cluster implements AsyncDisposable {
     return this.close();
   }
 
-  async #close(): Promise<void> {
-    await this.#roles.stopScaling();
-    await Promise.all(Array.from(this.#clients, (client) => client.close()));
-    await this.#roles.close();
+  #close(cancel: AbortSignal): Promise<void> {
+    this.#roles.drain();
+    const closeClient = (client: Client) => client.close({ cancel: true });
+    return this.#own.close(cancel, () => Promise.all(Array.from(this.#clients, closeClient)));
   }
 }

@@ -45,6 +45,8 @@ export interface TaskServices {
   open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ProxiedStream>;
   /** Creates the task's client directly. For simulated clusters, which have no byte streams. */
   client?(options: object, secedes: boolean): Promise<object>;
+  /** Frees the calling task's slot for other tasks. Does nothing if no task is calling. */
+  secede(): void;
   /**
    * Notes that the calling task has a client.
    *
@@ -57,6 +59,12 @@ export interface TaskServices {
 export interface ClientTask {
   /** Frees the task's slot for other tasks while it waits for them. Does nothing if the task has ended. */
   readonly secede: () => void;
+  /**
+   * Delays the task's outcome until `finish` has resolved. It is called in the task's context, once the task's
+   * function has settled. If it rejects, a task that had succeeded fails with that error. Undefined if the
+   * client lasts as long as an actor.
+   */
+  readonly beforeEnd: ((finish: () => Promise<void>) => void) | undefined;
   /** Resolves when the task must stop at once, after a cancellation or time-out. It may still be running. */
   readonly stopped: Promise<void>;
   /** Resolves when the task has ended or, if the task creates an actor, when that actor has ended. */

@@ -137,6 +137,11 @@ export class AdaptiveLoop implements Adaptive {
     this.#state = new AdaptiveState(settings);
   }
 
+  /** The highest number of workers that the loop may still start up to; 0 once it has stopped. */
+  get maximum(): number {
+    return this.#stopped.signal.aborted ? 0 : this.#settings.maximum;
+  }
+
   /** Ends the loop. */
   stop(): void {
     this.#stopped.abort();

@@ -10,8 +10,10 @@ import { commOptions } from "../comm/core/options_from_config.ts";
 import type { DashboardProxy } from "../comm/http/dashboard_proxy.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { getLogger } from "../runtime/config/logging.ts";
+import type { Clock } from "../internal/async/clock.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
+import type { UnfinishedTasks } from "../protocol/messages/requests/closing.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { Credentials } from "../security/live/certificate_watcher.ts";
 import type { Security } from "../security/security.ts";
@@ -48,6 +50,8 @@ export class ClusterRoles {
   #credentials: Credentials | undefined;
   readonly #closed = new AbortController();
   #closing: Promise<void> | undefined;
+  /** Whether the cluster's owner is closing it, and only waits for the last tasks. */
+  #isDraining = false;
 
   private constructor(plan: ClusterPlan, scheduler: ClusterRole) {
     const { security, config, platform = systemPlatform } = plan;
@@ -165,11 +169,34 @@ export class ClusterRoles {
     return adaptive;
   }
 
-  /** Aborts the current scaling operation, and prevents further ones. Idempotent. */
-  async stopScaling(): Promise<void> {
-    this.#closed.abort(this.#closedError("continue"));
-    this.#adaptive?.stop();
-    await this.#scaling.catch(() => {}); // the caller of that operation gets its error
+  /** The cluster's clock. */
+  get clock(): Clock {
+    return this.#platform.clock;
+  }
+
+  /** Whether more workers than those with these names may come: by adaptive scaling, a start or a restart. */
+  canGrow(workers: readonly string[]): boolean {
+    const listed = new Set(workers);
+    const staying = [...this.#members.values()].filter(({ isLeaving }) => !isLeaving);
+    return staying.length < (this.#adaptive?.maximum ?? 0) || staying.some(({ name }) => !listed.has(name));
+  }
+
+  /** Returns the fire-and-forget tasks that have not ended; null if the scheduler is gone, or is Dask's. */
+  async fireAndForgetTasks(signal: AbortSignal): Promise<UnfinishedTasks | null> {
+    if (this.#closed.signal.aborted) return null;
+    try {
+      return await this.#control.fireAndForgetTasks(this.untilClosed(signal));
+    } catch (error) {
+      signal.throwIfAborted();
+      if (this.#closed.signal.aborted) return null;
+      logger.warning(`Cannot ask the scheduler for the tasks of fireAndForget: ${messageOf(error)}`);
+      return null;
+    }
+  }
+
+  /** Refuses new calls from now on. Scaling that has begun goes on, for the tasks that closing waits for. */
+  drain(): void {
+    this.#isDraining = true;
   }
 
   /** Stops workers and the scheduler. Idempotent. */
@@ -179,10 +206,10 @@ export class ClusterRoles {
 
   /** Whether the cluster is neither closed nor closing. It closes with its scheduler, too. */
   get isOpen(): boolean {
-    return !this.#closed.signal.aborted;
+    return !this.#isDraining && !this.#closed.signal.aborted;
   }
 
-  /** Returns a signal that is aborted with `signal`, or when the cluster begins to close. */
+  /** Returns a signal that is aborted with `signal`, or when the scheduler and workers begin to stop. */
   untilClosed(signal: AbortSignal | undefined): AbortSignal {
     return AbortSignal.any([this.#closed.signal, ...signal === undefined ? [] : [signal]]);
   }
@@ -360,7 +387,9 @@ export class ClusterRoles {
   }
 
   async #close(): Promise<void> {
-    await this.stopScaling();
+    this.#closed.abort(this.#closedError("continue"));
+    this.#adaptive?.stop();
+    await this.#scaling.catch(() => {}); // the caller of that operation gets its error
     // A worker that fails to close must not keep the other workers and the scheduler running.
     const ends = await Promise.allSettled(Array.from(this.#members.values(), (member) => member.close()));
     await this.#dashboard?.close();

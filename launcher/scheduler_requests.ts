@@ -9,6 +9,7 @@ import type { Platform } from "../comm/core/injected_dependencies.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { orAborted } from "../internal/async/deadline.ts";
 import type { Address, WorkerStatus } from "../protocol/messages/types/field_validators.ts";
+import type { UnfinishedTasks } from "../protocol/messages/requests/closing.ts";
 import { CLOSES_ANYWAY } from "../protocol/messages/requests/membership.ts";
 import type { FieldsOf, Operation } from "../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
@@ -90,6 +91,11 @@ export class SchedulerControl implements AsyncDisposable {
       signal,
     );
     return { workers, graphs: waiting.reduce((sum, { graphs }) => sum + graphs, 0) };
+  }
+
+  /** Returns the fire-and-forget tasks that have not ended; null from Python's scheduler. */
+  fireAndForgetTasks(signal: AbortSignal): Promise<UnfinishedTasks | null> {
+    return this.#ask(SCHEDULER_OPERATIONS.unfinished_tasks, { keys: null }, signal);
   }
 
   /** Returns the number of workers needed to finish all tasks within `targetDuration` seconds. */

@@ -109,12 +109,15 @@ async function runOnce(
   program: (cluster: TestCluster) => unknown,
   options: TestClusterOptions,
 ): Promise<Failure | undefined> {
-  await using cluster = await TestCluster.start(options);
+  const cluster = await TestCluster.start(options);
   try {
     await cluster.run(() => program(cluster));
+    await cluster.close(); // rejects if a task failed that the program did not wait for
     return undefined;
   } catch (error) {
     return { faults: [...cluster.faults], error };
+  } finally {
+    await cluster.close({ cancel: true });
   }
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { type Client, clientOf } from "../client/client.ts";
+import { finishUnawaited } from "../client/session/finish_unawaited.ts";
 import { Session } from "../client/session/session.ts";
 import { closeAfterTask, STOPPED } from "../client/worker_client.ts";
 import { taskClientConfig, type TaskClientSettings } from "../runtime/config/task_client_settings.ts";
@@ -16,7 +17,7 @@ import { announceTasks, type CurrentTask } from "../worker/executor/current_task
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";
 import type { ActorHost } from "../worker/executor/guest/actors/actor_host.ts";
 import type { ExternalIo, Waiting } from "./external_io.ts";
-import { type Surroundings, surroundings, Timers } from "./virtual_timers.ts";
+import { runIn, type Surroundings, surroundings, Timers } from "./virtual_timers.ts";
 import type { Role } from "./world/simulated_process.ts";
 
 /** Cluster-wide settings for task runs. */
@@ -131,7 +132,12 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     this.isAwaiting = true;
     const done = this.#setting.outside.add(this);
     try {
-      return await value;
+      const result = await value;
+      if (this.#clients.length > 0) await this.#finishClients();
+      return result;
+    } catch (error) {
+      if (this.#clients.length > 0) await this.#finishClients().catch(() => {}); // `error` came first
+      throw error;
     } finally {
       done();
       this.isAwaiting = false;
@@ -150,15 +156,15 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   end(): void {
     this.#isEnded = true;
     this.timers.stop();
-    if (this.#place.actors.endOfActorMadeBy(this) === undefined) this.#closeClients();
+    if (this.#place.actors.endOfActorMadeBy(this) === undefined) this.#closeClients(false);
   }
 
   readonly #waitsForClient = () =>
     this.#connecting > 0 || this.#clients.some(({ session }) => session.use.isAwaited);
 
-  #closeClients(): void {
+  #closeClients(isActor: boolean): void {
     this.#place.waits.delete(this.#waitsForClient);
-    for (const { client, session } of this.#clients) void closeAfterTask(client, session);
+    for (const { client, session } of this.#clients) void closeAfterTask(client, session, isActor);
   }
 
   /** Connects a client for the task, as `workerClient` does. */
@@ -173,14 +179,26 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
       const session = await Session.open(scheduler, own, this.#role.platform);
       const client = clientOf(session);
       this.#clients.push({ session, client });
-      if (secedes && !this.hasSeceded && !this.#isEnded) {
-        this.hasSeceded = true;
-        this.#place.onSecede(this.seconds);
-      }
+      if (secedes) this.secede();
       return client;
     } finally {
       this.#connecting--;
-      void endOfActor?.then(() => this.#closeClients());
+      void endOfActor?.then(() => this.#closeClients(true));
+    }
+  }
+
+  /** Frees the task's slot for other tasks. */
+  secede(): void {
+    if (this.hasSeceded || this.#isEnded) return;
+    this.hasSeceded = true;
+    this.#place.onSecede(this.seconds);
+  }
+
+  /** Waits for the unawaited subtasks of a task whose function has settled; see `ClientTask.beforeEnd`. */
+  async #finishClients(): Promise<void> {
+    if (this.#place.actors.endOfActorMadeBy(this) !== undefined) return;
+    for (const { session } of this.#clients) {
+      if (this.stopReason === undefined) await runIn(this, () => finishUnawaited(session));
     }
   }
 }
@@ -206,6 +224,7 @@ export function announceRuns(): void {
     scheduler: "",
     task: currentRun,
     open: () => Promise.reject(noTask()),
+    secede: () => currentRun()?.secede(),
     noteClient: () => {
       throw noTask();
     },

@@ -6,6 +6,7 @@
 
 import type { Client } from "../client/client.ts";
 import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";
+import { type CloseOptions, Closer } from "../client/session/closing.ts";
 import { CONFIG, Config, type ConfigOption } from "../runtime/config/config.ts";
 import { type LogLevel, silenceLogs } from "../runtime/config/logging.ts";
 import { SILENCE } from "../launcher/options.ts";
@@ -177,7 +178,7 @@ export class TestCluster implements AsyncDisposable {
   readonly #resources: DisposableStack;
   readonly #client: Client;
   #names: number;
-  #closing: Promise<void> | undefined;
+  readonly #closer = new Closer("TestCluster.close", (cancel) => this.#close(cancel));
 
   private constructor(made: Made) {
     this.seed = made.seed;
@@ -419,9 +420,9 @@ export class TestCluster implements AsyncDisposable {
     return await this.#engine.run(program);
   }
 
-  /** Closes all clients, and ends the cluster. Idempotent. */
-  close(): Promise<void> {
-    return this.#closing ??= this.#close();
+  /** Closes all clients, and ends the cluster. It first waits for tasks, as `Cluster.close` does. Idempotent. */
+  close(options?: CloseOptions): Promise<void> {
+    return this.#closer.close(options);
   }
 
   /** Same as {@linkcode TestCluster.close}. */
@@ -429,17 +430,17 @@ export class TestCluster implements AsyncDisposable {
     return this.close();
   }
 
-  async #close(): Promise<void> {
+  async #close(cancel: AbortSignal): Promise<void> {
     try {
       this.heal();
-      await this.#engine.close();
+      await this.#engine.close(cancel);
     } finally {
       this.#resources.dispose();
     }
   }
 
   #checkOpen(): void {
-    if (this.#closing !== undefined) throw new DistributedError("CLOSED", "This test cluster is closed");
+    if (this.#closer.hasBegun) throw new DistributedError("CLOSED", "This test cluster is closed");
   }
 
   /** Returns every pair of a member of `some` and a member of `others`. */

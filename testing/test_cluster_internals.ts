@@ -7,6 +7,8 @@
 
 import { type Client, clientOf, onceClosed } from "../client/client.ts";
 import type { SessionOptions } from "../client/session/connect.ts";
+import { OwnCluster } from "../client/session/own_cluster.ts";
+import { SchedulerControl } from "../launcher/scheduler_requests.ts";
 import { Session } from "../client/session/session.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { DistributedError } from "../internal/errors.ts";
@@ -287,12 +289,33 @@ export class Engine {
     await Promise.race([this.timeDriver.until(holds), this.#stalled.promise]);
   }
 
-  /** Closes the clients, and kills the workers and the scheduler. */
-  async close(): Promise<void> {
-    await this.timeDriver.during(Promise.all(Array.from(this.#clients.keys(), (client) => client.close())));
-    this.timeDriver.stop();
-    for (const { role } of this.#members.values()) role.kill(false);
-    this.#scheduler?.role.kill(false);
+  /** Closes like a real cluster, and kills the workers and the scheduler. `cancel` ends the wait for tasks. */
+  async close(cancel: AbortSignal): Promise<void> {
+    const { platform } = this.#makeRole("client", "cluster", "10.0.3.2");
+    const { config } = this.#options;
+    const control = new SchedulerControl({
+      address: SCHEDULER_ADDRESS,
+      security: undefined,
+      config,
+      platform,
+    });
+    const cluster = new OwnCluster({
+      clock: platform.clock,
+      fireAndForgetTasks: (signal) =>
+        Promise.race([control.fireAndForgetTasks(signal), this.#stalled.promise]),
+      canGrow: () => false,
+      close: () => control[Symbol.asyncDispose](),
+    });
+    for (const { session } of this.#clients.values()) cluster.add(session);
+    const closeClients = () =>
+      Promise.all(Array.from(this.#clients.keys(), (client) => client.close({ cancel: true })));
+    try {
+      await this.timeDriver.during(cluster.close(cancel, closeClients));
+    } finally {
+      this.timeDriver.stop();
+      for (const { role } of this.#members.values()) role.kill(false);
+      this.#scheduler?.role.kill(false);
+    }
   }
 
   #makeRole(kind: RoleKind, name: string, host: string): Role {

@@ -10,7 +10,14 @@ import { BOOLEAN, oneOf } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { CancelledError, TaskError } from "../futures/errors.ts";
-import { type Future, type FutureOwner, markAwaited, ownerOf, stateOf } from "../futures/future.ts";
+import {
+  type Future,
+  type FutureOwner,
+  markAwaited,
+  markWaitFailed,
+  ownerOf,
+  stateOf,
+} from "../futures/future.ts";
 import { Source } from "../submit/iterable_reader.ts";
 import { replaceFutures, WITHOUT_PATHS } from "../submit/nested_futures.ts";
 import { logFirstFailure, onFirstFailure } from "./first_failure.ts";
@@ -56,6 +63,7 @@ export async function gather(
     : valuesAfterAll(futures, deadline);
   const values = await fetching.catch((error) => {
     if (error instanceof TaskError) markAwaited(futures);
+    markWaitFailed(futures);
     throw error;
   });
   if (errors === "skip" && Array.isArray(given)) given = given.filter((item) => !skipped.has(item));

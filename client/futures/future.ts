@@ -25,6 +25,7 @@ import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { FetchWindow } from "./prefetch_window.ts";
 import { describeTasks, type FutureStatus, type KeyState } from "../state/key_state.ts";
 import type { ProgressReport } from "./progress_report.ts";
+import type { UnawaitedTasks } from "./unawaited_tasks.ts";
 import { UnobservedFailureLog } from "./unobserved_failures.ts";
 
 const logger = getLogger("distributed.client");
@@ -46,6 +47,10 @@ export interface FutureOwner {
   readonly platform: Pick<Platform, "clock" | "isSimulated">;
   /** Address of the scheduler that has the tasks. */
   readonly schedulerAddress: Address;
+  /** `"closed"` once the session has ended. */
+  readonly status: string;
+  /** The tasks that the program has not waited for. */
+  readonly unawaited: UnawaitedTasks;
   /**
    * Returns the deadline of a wait, which the caller must dispose of. `what` names the awaited thing in the
    * timeout error.
@@ -205,10 +210,21 @@ export function markAwaited(futures: readonly Future<unknown>[]): void {
   for (const future of futures) waitedFor.add(stateOf(future));
 }
 
+/**
+ * Records that a wait for these Futures has thrown. The program has left the rest of their `map` or graph, or
+ * all tasks if the error was the end of the session.
+ */
+export function markWaitFailed(futures: readonly Future<unknown>[]): void {
+  for (const [owner, own] of Map.groupBy(futures, ownerOf)) {
+    if (owner.status === "closed") owner.unawaited.clear();
+    else owner.unawaited.markWaitFailed(own.map(stateOf));
+  }
+}
+
 const unobservedLogs = new WeakMap<FutureOwner, UnobservedFailureLog>();
 
 /** Logs the error of a failed task, if user code never observed it. */
-function logUnobserved(owner: FutureOwner, state: KeyState): void {
+export function logUnobserved(owner: FutureOwner, state: KeyState): void {
   if (state.status !== "error" || waitedFor.has(state) || isObserved(state)) return;
   markObserved(state);
   unobservedLogOf(owner).add(state);
@@ -239,7 +255,7 @@ export function logLastUnobserved(owner: FutureOwner, failures: readonly KeyStat
 const forgotten = new FinalizationRegistry<Held>(({ owner, state }) => {
   if (state === undefined) return;
   logUnobserved(owner, state);
-  owner.drop(state);
+  owner.unawaited.onCollected(state);
 });
 
 /**
@@ -247,8 +263,9 @@ const forgotten = new FinalizationRegistry<Held>(({ owner, state }) => {
  * https://distributed.dask.org/en/stable/api.html#distributed.Future
  *
  * A Future is not a thenable, so an async function can return one without fetching its result. When a Future
- * is disposed of or garbage collected, the scheduler learns that this program no longer needs the key. The
- * result is freed when no client needs it.
+ * is disposed of, the scheduler learns that this program no longer needs the key: the result is freed, or the
+ * task cancelled, when no client needs it. Garbage collection does the same, except that a task which the
+ * program has not waited for first runs to its end; see {@linkcode Client.close}.
  *
  * ```ts
  * import { Client } from "jsr:@dask/distributed";
@@ -300,6 +317,9 @@ export class Future<out T> implements Disposable {
   get status(): FutureStatus {
     const status = this.#isReleased ? "cancelled" : this.#state.status;
     if (status === "error") markObserved(this.#state);
+    if (status !== "finished" && this.#state.ended && !this.#isReleased) {
+      this.#owner.unawaited.markAwaited([this.#state]);
+    }
     return status;
   }
 
@@ -319,8 +339,13 @@ export class Future<out T> implements Disposable {
   async result(options?: WaitOptions): Promise<T> {
     checkOptions("Future.result", options, WAIT_OPTIONS);
     this.#checkHeld();
-    const [value] = await this.#owner.fetch([this.#state], options);
-    return value as T;
+    try {
+      const [value] = await this.#owner.fetch([this.#state], options);
+      return value as T;
+    } catch (error) {
+      markWaitFailed([this]);
+      throw error;
+    }
   }
 
   /**
@@ -333,7 +358,12 @@ export class Future<out T> implements Disposable {
     this.#checkHeld();
     const states = [this.#state];
     using deadline = this.#owner.deadline(options, describeTasks(states));
-    return await firstError(this.#owner, states, deadline);
+    try {
+      return await firstError(this.#owner, states, deadline);
+    } catch (error) {
+      markWaitFailed([this]);
+      throw error;
+    }
   }
 
   /**
@@ -414,8 +444,8 @@ export class Future<out T> implements Disposable {
 showAs(Future.prototype, ({ status, key }) => ({ status, key }));
 
 /**
- * Runs tasks to completion, even if their Futures are released and the client exits. Use it for tasks that
- * run for their side effects. Source:
+ * Runs tasks to completion, even if their Futures are released and the client exits. Closing the client does
+ * not wait for them; closing a cluster that this program started does. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.fire_and_forget
  *
  * The results are freed when the tasks end. Errors appear in the worker's log.

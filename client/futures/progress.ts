@@ -11,7 +11,7 @@ import { BOOLEAN, TIMEOUT } from "../../internal/options/validators.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import { type Future, futuresOf, ownerOf, statesOf } from "./future.ts";
+import { type Future, futuresOf, markWaitFailed, ownerOf, statesOf } from "./future.ts";
 import { ProgressBars } from "./progress_bars.ts";
 import type { ProgressReport } from "./progress_report.ts";
 
@@ -107,11 +107,16 @@ async function* changes(
   if (first === undefined) return undefined;
   const intervalMs = timeoutMs(options.interval ?? "100ms");
   let last = "";
-  for await (const report of ownerOf(first).follow(statesOf(futures), intervalMs, options)) {
-    const text = JSON.stringify(report);
-    if (text === last) continue;
-    last = text;
-    yield report;
+  try {
+    for await (const report of ownerOf(first).follow(statesOf(futures), intervalMs, options)) {
+      const text = JSON.stringify(report);
+      if (text === last) continue;
+      last = text;
+      yield report;
+    }
+  } catch (error) {
+    markWaitFailed(futures);
+    throw error;
   }
   return undefined;
 }

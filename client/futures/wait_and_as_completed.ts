@@ -11,7 +11,16 @@ import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts
 import { oneOf } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import { type Future, futuresOf, isFuture, isReleased, ownerOf, stateOf, whenDone } from "./future.ts";
+import {
+  type Future,
+  futuresOf,
+  isFuture,
+  isReleased,
+  markWaitFailed,
+  ownerOf,
+  stateOf,
+  whenDone,
+} from "./future.ts";
 
 /** Options of {@linkcode wait}. */
 export interface WaitForManyOptions extends WaitOptions {
@@ -56,9 +65,18 @@ export async function wait<F extends Future<unknown>>(
 ): Promise<DoneAndNotDone<ResultOf<F>>> {
   checkOptions("wait", options, OPTIONS);
   const all = futuresOf("wait", futures as Iterable<Future<ResultOf<F>>>);
+  try {
+    return await waitForEnough(all, options);
+  } catch (error) {
+    markWaitFailed(all);
+    throw error;
+  }
+}
+
+async function waitForEnough<T>(all: Future<T>[], options: WaitForManyOptions): Promise<DoneAndNotDone<T>> {
   using deadline = new Deadline(options, (ms) => gaveUp(all.length, ms), clockOf(all));
   const enough = options.returnWhen === "first-completed" ? Math.min(1, all.length) : all.length;
-  let done: Future<ResultOf<F>>[];
+  let done: Future<T>[];
   do { // Repeat if a task that had ended is running again, after a retry or a lost result.
     using ends = new Ends(all);
     while (ends.count < enough) await ends.next(deadline.signal);
@@ -174,16 +192,21 @@ async function* yieldEnded<T, Step>(
   clock: Clock,
 ): AsyncGenerator<Step, undefined> {
   using watched = ends;
-  while (watched.left > 0) {
-    signal?.throwIfAborted();
-    const step = take();
-    if (step !== undefined) {
-      yield step;
-      continue;
+  try {
+    while (watched.left > 0) {
+      signal?.throwIfAborted();
+      const step = take();
+      if (step !== undefined) {
+        yield step;
+        continue;
+      }
+      const timeout = Math.max(until - clock.now(), 0);
+      using deadline = new Deadline({ signal, timeout }, () => gaveUp(watched.left, undefined), clock);
+      await watched.next(deadline.signal);
     }
-    const timeout = Math.max(until - clock.now(), 0);
-    using deadline = new Deadline({ signal, timeout }, () => gaveUp(watched.left, undefined), clock);
-    await watched.next(deadline.signal);
+  } catch (error) {
+    markWaitFailed(watched.pending);
+    throw error;
   }
   watched.isExhausted ||= !watched.isDisposed;
   return undefined;
@@ -219,11 +242,17 @@ class Ends<T> implements Disposable {
     return this.#total - this.#taken;
   }
 
+  /** The Futures that have not ended. */
+  get pending(): Future<T>[] {
+    return [...this.#watches.keys()];
+  }
+
   /** Adds Futures to watch. A Future can be added more than once. */
   add(futures: readonly Future<T>[]): void {
     if (this.isDisposed) return;
     this.#total += futures.length;
     for (const future of futures) {
+      ownerOf(future).unawaited.markAwaited([stateOf(future)]);
       if (future.done()) this.#end(future);
       else this.#watch(future).times++;
     }

@@ -34,6 +34,8 @@ export interface DriverParts {
   readonly connection: MessageSink;
   /** Whether to trigger garbage collection, which frees the results of dropped Futures. Default: true. */
   readonly collectsGarbage?: boolean;
+  /** Called with the tasks that have ended, before their watchers. */
+  readonly onEnded?: (states: readonly KeyState[]) => void;
 }
 
 /** The sending side of the connection to the scheduler. */
@@ -59,6 +61,7 @@ export class Driver {
   connection: MessageSink;
   readonly #state: ClientState;
   readonly #clock: Clock;
+  readonly #onEnded: DriverParts["onEnded"];
   readonly #forgotten: GcTrigger | undefined;
   /** Callers that wait until the scheduler has acknowledged the message with a given number, in order. */
   readonly #awaitingAck = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
@@ -70,7 +73,8 @@ export class Driver {
   #deadline = Infinity;
   #cancelTimer: (() => void) | undefined;
 
-  constructor({ state, clock, connection, collectsGarbage = true }: DriverParts) {
+  constructor({ state, clock, connection, collectsGarbage = true, onEnded }: DriverParts) {
+    this.#onEnded = onEnded;
     this.#forgotten = collectsGarbage
       ? new GcTrigger((key) => state.get(key)?.status === "finished")
       : undefined;
@@ -83,6 +87,11 @@ export class Driver {
   /** Returns the state of a key that this client holds a Future of. */
   get(key: Key): KeyState | undefined {
     return this.#state.get(key);
+  }
+
+  /** Yields all key references that have Futures. */
+  states(): Iterable<KeyState> {
+    return this.#state.keyRefs();
   }
 
   /** Number of keys that this client holds Futures of. */
@@ -112,6 +121,7 @@ export class Driver {
     if (effects.messages.length > 0) this.connection.send(effects.messages);
     if (effects.isFlushDue) this.#flushes.request(this.#turn, !this.connection.isPython);
     if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
+    if (effects.ended.length > 0) this.#onEnded?.(effects.ended);
     if (this.failureListeners.size > 0) this.#notifyFailures(effects.ended);
     this.watchers.notify(effects.ended);
     if (effects.changed.length > 0) this.changes.notify(effects.changed);

@@ -40,11 +40,13 @@ import {
   type Future,
   type FutureOwner,
   logLastUnobserved,
+  logUnobserved,
   makeFuture,
   markObserved,
   noteRun,
 } from "../futures/future.ts";
 import type { ProgressReport } from "../futures/progress_report.ts";
+import { UnawaitedTasks } from "../futures/unawaited_tasks.ts";
 import type { Watchers } from "../futures/task_callbacks.ts";
 import type { FetchWindow } from "../futures/prefetch_window.ts";
 import { follow } from "../fetch/progress_feed.ts";
@@ -63,7 +65,7 @@ import { SharedTasks } from "../submit/shared_tasks.ts";
 import { LargeArguments } from "../submit/large_arguments.ts";
 import { SubmitSpans } from "../submit/tracing.ts";
 import { ClientState, type ClientStateOptions } from "../state/client_state.ts";
-import { describeTasks, type KeyState } from "../state/key_state.ts";
+import { describeTasks, type KeyState, type Siblings } from "../state/key_state.ts";
 import type { Announce, FunctionBody, SendMessage } from "../state/stimulus.ts";
 import { RepeatedRequests } from "./repeated_requests.ts";
 
@@ -101,6 +103,13 @@ export class Session implements FutureOwner {
   readonly sharedTasks: SharedTasks = new SharedTasks();
   /** Creates tracing spans for submitted tasks; undefined if tracing is off. */
   readonly spans: SubmitSpans | undefined = SubmitSpans.open();
+  /** The tasks that the program submitted, and has not waited for. */
+  readonly unawaited: UnawaitedTasks = new UnawaitedTasks({
+    states: () => this.#driver.states(),
+    release: (states) => this.release(states),
+  });
+  /** Whether more workers than those with these names may come. A cluster of this program replaces it. */
+  canGrow: (workers: readonly string[]) => boolean = () => true;
   readonly #parts: SessionParts;
   readonly #reconnector: Reconnector;
   readonly #driver: Driver;
@@ -154,6 +163,7 @@ export class Session implements FutureOwner {
       clock,
       connection: this.#connection,
       collectsGarbage: parts.collectsGarbage,
+      onEnded: (states) => this.unawaited.onEnded(states).forEach((orphan) => logUnobserved(this, orphan)),
     });
     const fetcher = new ResultFetcher(pool, scheduler, platform, this.routes);
     this.#values = new TaskValues(this, this.#driver, fetcher);
@@ -270,7 +280,9 @@ export class Session implements FutureOwner {
     if (this.isPython && !(row[1] instanceof Pickled)) {
       this.#noWorkerWarning.scheduleCheck(annotations.actor === true ? "Actors" : "Tasks");
     }
-    return this.#driver.want({ op: "submit", fn, row, annotations, inputs, canceller });
+    const state = this.#driver.want({ op: "submit", fn, row, annotations, inputs, canceller });
+    this.unawaited.link(state, inputs);
+    return state;
   }
 
   /** See `SubmitHost.useCache`. */
@@ -307,9 +319,10 @@ export class Session implements FutureOwner {
     return this.#driver.want({ op: "announce", ...value });
   }
 
-  /** Returns a Future of `state`. */
-  future<T>(state: KeyState): Future<T> {
+  /** Returns a Future of `state`. With `siblings`, the task runs to its end unless the program waits for it. */
+  future<T>(state: KeyState, siblings?: Siblings): Future<T> {
     this.use.calls++;
+    if (siblings !== undefined) this.unawaited.add(state, siblings);
     return makeFuture<T>(this, state);
   }
 
@@ -384,6 +397,20 @@ export class Session implements FutureOwner {
   runToEnd(states: readonly KeyState[]): void {
     this.say({ op: "client-desires-keys", keys: states.map(({ key }) => key), client: FIRE_AND_FORGET });
     this.#lastFireAndForget = this.#driver.handle([]).last;
+    this.unawaited.markAwaited(states);
+  }
+
+  /** Waits until the scheduler has the fire-and-forget tasks, and warns if they may be lost. */
+  async confirmFireAndForget(): Promise<void> {
+    if (this.#hasUnconfirmedFireAndForget()) {
+      await awaitFireAndForget(
+        this,
+        this.#parts.registration,
+        () => this.#lost ?? this.#driver.commitFailure,
+      );
+    } else if (this.#lastFireAndForget > 0 && this.#driver.commitFailure !== undefined) {
+      warnOfFireAndForget(this.#driver.commitFailure);
+    }
   }
 
   /** Waits until a reconnect in progress has finished. */
@@ -469,6 +496,7 @@ export class Session implements FutureOwner {
     intervalMs: number,
     options: DeadlineOptions,
   ): AsyncGenerator<ProgressReport, undefined> {
+    this.unawaited.markAwaited(states);
     this.checkOpen();
     using deadline = this.deadline(options, describeTasks(states));
     const links = this.#connection.isPython ? undefined : this.#parts.links;
@@ -477,6 +505,7 @@ export class Session implements FutureOwner {
 
   /** Releases one Future's reference to its key. */
   drop(state: KeyState): void { // hot: per task
+    this.unawaited.onReleased(state);
     this.release([state]);
   }
 
@@ -510,6 +539,7 @@ export class Session implements FutureOwner {
     states.forEach(noteRun);
     const { retrying } = this.#driver.handle([{ op: "retry", keyRefs: states }]);
     if (retrying.length === 0) return;
+    this.unawaited.addAgain(retrying);
     const answers: (readonly Key[])[] = [];
     using deadline = this.deadline(options, "retry");
     try {
@@ -525,12 +555,18 @@ export class Session implements FutureOwner {
     }
   }
 
+  /** Like {@linkcode Session.untilEnded}, on behalf of the program: the tasks count as awaited. */
+  waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
+    this.unawaited.markAwaited(states);
+    return this.untilEnded(states, options);
+  }
+
   /**
    * Resolves when each task has ended at least once. The result of a task that ended early may be lost again
    * by then. If a cancellation is pending, waits for its confirmation first, because it may also cancel these
    * tasks.
    */
-  async waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
+  async untilEnded(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
     const { confirmation, watchers } = this.#driver;
     if (confirmation !== undefined) {
       using deadline = this.deadline(options, "the scheduler to cancel tasks");
@@ -608,6 +644,7 @@ export class Session implements FutureOwner {
   /** Fails all waits and later calls. The client stays registered, with its leases, until it is closed. */
   halt(reason: string): void {
     if (!this.#needsConnection) return;
+    this.unawaited.clear();
     this.#driver.handle([{ op: "flush" }]);
     this.#giveUp(reason);
     this.#closed.abort(this.#lost); // stops a reconnect
@@ -634,15 +671,7 @@ export class Session implements FutureOwner {
 
   async #close(reason: string): Promise<void> {
     using _wait = this.use.wait();
-    if (this.#hasUnconfirmedFireAndForget()) {
-      await awaitFireAndForget(
-        this,
-        this.#parts.registration,
-        () => this.#lost ?? this.#driver.commitFailure,
-      );
-    } else if (this.#lastFireAndForget > 0 && this.#driver.commitFailure !== undefined) {
-      warnOfFireAndForget(this.#driver.commitFailure);
-    }
+    if (this.#lastFireAndForget > 0) await this.confirmFireAndForget();
     if (this.#committing.size > 0) await Promise.allSettled(this.#committing);
     this.#connection.stopHeartbeats();
     this.#closed.abort(new SchedulerClosed(this.schedulerAddress, this.use.refusal));

@@ -14,7 +14,7 @@ import type { CoordinationMessage, TopicEvent } from "../../protocol/messages/re
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { SchedulerClosed } from "../futures/errors.ts";
-import { type Future, keyOfFuture, whyUnusable } from "../futures/future.ts";
+import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 /** Receives the events of a topic, or one event with the reason why the subscription was refused. */
@@ -185,13 +185,14 @@ export function unlessClosed(error: unknown): void {
 }
 
 /**
- * Returns the key of a Future that is about to be shared.
+ * Returns the key of a Future that is about to be shared, and notes that its client need not wait for it.
  *
  * @throws {TypeError} If the Future was released, or belongs to another cluster.
  */
 export function sharedKey({ schedulerAddress }: SharedHost, future: Future<unknown>): Key {
   const reason = whyUnusable(future, schedulerAddress);
   if (reason !== undefined) throw wrongArgument(`Cannot share the Future "${future.key}": ${reason}`);
+  ownerOf(future).unawaited.markShared(stateOf(future));
   return keyOfFuture(future);
 }
 

@@ -170,6 +170,11 @@ export class ClientState {
     ) as KeyState[];
   }
 
+  /** Yields all live key references. */
+  *keyRefs(): Generator<KeyState, undefined> {
+    for (const record of this.#keys.values()) yield* record.keyRefs;
+  }
+
   /** Number of keys that the client holds. */
   get keyCount(): number {
     return this.#keys.size;
@@ -245,7 +250,7 @@ export class ClientState {
       case "task-retried":
         return this.#changing(this.#reported(stimulus.key))?.restart();
       case "cancelled-keys":
-        return this.#cancelledKeys(stimulus);
+        return this.#cancelledKeys(this.#heard === Infinity ? this.#withGuessedCause(stimulus) : stimulus);
       case "desire":
         return this.#desire(stimulus);
       case "announce":
@@ -330,7 +335,10 @@ export class ClientState {
     const [key] = row;
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
     for (const input of inputs) {
-      if (!this.has(input)) return this.#refuse(key, reasonByInput(input.key, input.reason));
+      if (!this.has(input)) {
+        const isByProgram = input.isCancelledByProgram;
+        return this.#refuse(key, reasonByInput(input.key, input.reason), isByProgram);
+      }
     }
     // Reuse an existing reference to the key, unless the task has both inputs and an abort signal. Futures of
     // such a task can inherit different signals from their inputs, so each needs its own reference.
@@ -420,9 +428,9 @@ export class ClientState {
   }
 
   /** Creates a Future that is cancelled from the start. */
-  #refuse(key: Key, reason: string): void {
+  #refuse(key: Key, reason: string, isByProgram = false): void {
     const record = new KeyRecord(key, this.#outbox.last);
-    record.cancel(reason);
+    record.cancel(reason, isByProgram);
     this.#wanted = new KeyRef(record, this.#keyRefs++, record.since, undefined);
   }
 
@@ -432,7 +440,7 @@ export class ClientState {
     if (keyRef === undefined || --keyRef.futures > 0) return;
     assert(keyRef.futures === 0, "A key reference was released more often than it had Futures");
     this.#removeRef(keyRef);
-    if (!keyRef.ended) this.#cancelAlone(keyRef, undefined);
+    if (!keyRef.ended) this.#cancelAlone(keyRef, undefined, true);
   }
 
   /** Removes a key reference. Removing the last one releases the key. */
@@ -448,14 +456,14 @@ export class ClientState {
   }
 
   /** Cancels one key reference, but not the other references to its key. */
-  #cancelAlone(keyRef: KeyRef, reason: string | undefined): void {
+  #cancelAlone(keyRef: KeyRef, reason: string | undefined, isByProgram: boolean): void {
     assert(
       this.#keys.get(keyRef.key) !== keyRef.record,
       "A key reference must be removed before it is cancelled on its own",
     );
     const hadEnded = keyRef.ended;
     if (keyRef.status === "finished") (this.#changed ??= []).push(keyRef);
-    keyRef.record.cancel(reason);
+    keyRef.record.cancel(reason, isByProgram);
     if (!hadEnded) this.#notify([keyRef]);
   }
 
@@ -467,7 +475,7 @@ export class ClientState {
     if (this.#disconnected !== undefined) return;
     const keys = [...new Set(keyRefs.map(({ key }) => key))];
     const records = keys.flatMap((key) => this.#keys.get(key) ?? NONE);
-    const ended = records.flatMap((record) => this.#drop(record, reason));
+    const ended = records.flatMap((record) => this.#drop(record, reason, true));
     this.#outbox.cancel({ op: "cancel-keys", keys, force, reason, msg: null }, records.map(({ key }) => key));
     this.#fence = this.#outbox.last;
     this.#cancellations.add(this.#outbox.last, ended);
@@ -479,7 +487,7 @@ export class ClientState {
       const keyRef = this.#current(ref);
       if (keyRef === undefined) continue;
       this.#removeRef(keyRef);
-      this.#cancelAlone(keyRef, reason);
+      this.#cancelAlone(keyRef, reason, true);
     }
   }
 
@@ -522,7 +530,7 @@ export class ClientState {
     for (const key of awaitedKeys(message)) {
       for (const keyRef of this.#keys.get(key)?.keyRefs.filter(({ since }) => since === number) ?? NONE) {
         this.#removeRef(keyRef);
-        this.#cancelAlone(keyRef, reason);
+        this.#cancelAlone(keyRef, reason, false);
       }
     }
     // The scheduler will never acknowledge the unsent message, but a caller may be waiting for that. Send an
@@ -591,7 +599,9 @@ export class ClientState {
       if (this.#keys.get(record.key) === record) keys.push(record.key);
     }
     this.#unlisted = undefined;
-    if (keys.length > 0) this.#cancelledKeys({ op: "cancelled-keys", keys, reason: MISSED });
+    if (keys.length > 0) {
+      this.#cancelledKeys(this.#withGuessedCause({ op: "cancelled-keys", keys, reason: MISSED }));
+    }
     this.#notify(this.#cancellations.confirm(this.#heard));
   }
 
@@ -606,7 +616,7 @@ export class ClientState {
 
   /** Cancels all keys, and drops all unsent messages. */
   #dropAll(reason: string): void {
-    for (const record of this.#keys.values()) this.#notify(this.#drop(record, reason));
+    for (const record of this.#keys.values()) this.#notify(this.#drop(record, reason, false));
     assert(this.#keys.size === 0, "Some keys remain after all keys were dropped on a disconnect");
     this.#functions.clear();
     this.#outbox.clear();
@@ -627,6 +637,11 @@ export class ClientState {
     this.#end(record, "finished");
   }
 
+  /** Completes a report that does not say who cancelled: this client, if it has ever cancelled anything. */
+  #withGuessedCause(report: CancelledKeys): CancelledKeys {
+    return { ...report, own: this.#cancellations.last > 0 };
+  }
+
   /**
    * Handles the scheduler's report that keys were cancelled.
    *
@@ -637,7 +652,7 @@ export class ClientState {
    * this, so it is always sent the release. So is a scheduler with a journal, because a restart can undo the
    * cancellation. After a refusal of a key in use, the release says that no more dependents will follow.
    */
-  #cancelledKeys({ keys, reason, msg }: CancelledKeys): void {
+  #cancelledKeys({ keys, reason, msg, own = false }: CancelledKeys): void {
     const why = [reason, msg].filter(Boolean).join(": ") || undefined;
     const reached = this.#cancellations.reached(keys, this.#heard);
     const needsRelease = this.#heard === Infinity || this.#isJournaled || isKeyInUse(why);
@@ -650,14 +665,14 @@ export class ClientState {
       const bound = record.newest?.functionHash === undefined ? Infinity : this.#outbox.handledAtMost;
       const newer = record.keyRefs.filter(({ since }) => since > Math.min(this.#heard, bound));
       if (newer.length > 0) record.keyRefs = record.keyRefs.slice(0, -newer.length);
-      this.#notify(this.#drop(record, why));
+      this.#notify(this.#drop(record, why, own));
       if (newer.length > 0) this.#startOver(newer, record.last);
       else if (needsRelease || record.last > this.#heard) this.#outbox.releaseKey(key);
     }
     for (const keyRef of reached) {
       if (!this.has(keyRef)) continue;
       this.#removeRef(keyRef);
-      this.#cancelAlone(keyRef, why);
+      this.#cancelAlone(keyRef, why, own);
     }
   }
 
@@ -669,6 +684,8 @@ export class ClientState {
     assert(!this.#keys.has(first.key), "A key gets a new record while its old one still exists");
     const record = new KeyRecord(first.key, first.since);
     record.last = last;
+    record.lastAwaited = first.record.lastAwaited;
+    record.inputs = first.record.inputs;
     record.keyRefs = keyRefs;
     for (const keyRef of keyRefs) keyRef.record = record;
     this.#keys.set(record.key, record);
@@ -690,7 +707,7 @@ export class ClientState {
   }
 
   /** Cancels all references of a record, and deletes it. Returns the references that had not ended. */
-  #drop(record: KeyRecord, reason: string | undefined): readonly KeyRef[] {
+  #drop(record: KeyRecord, reason: string | undefined, isByProgram: boolean): readonly KeyRef[] {
     assertTask(
       this.#keys.get(record.key) === record,
       record,
@@ -701,7 +718,7 @@ export class ClientState {
       if (functionHash !== undefined) this.#functions.remove(functionHash);
     }
     const hadEnded = record.ended;
-    this.#changing(record)?.cancel(reason);
+    this.#changing(record)?.cancel(reason, isByProgram);
     return hadEnded ? NONE : record.keyRefs;
   }
 

@@ -20,6 +20,12 @@ export interface KeyRefId {
   readonly want: number;
 }
 
+/** The tasks that one `map` or graph gave the program Futures of. */
+export interface Siblings {
+  /** Whether a wait for one of them has thrown, so that the program is no longer interested in the rest. */
+  isLeft: boolean;
+}
+
 /**
  * A read-only view of a key reference, shared by all Futures of the key from one event-loop turn. It changes
  * as reports arrive.
@@ -43,6 +49,17 @@ export interface KeyState extends KeyRefId {
   readonly blame: Blame | undefined;
   /** Why the task was cancelled. */
   readonly reason: string | undefined;
+  /** Whether this client's program caused the cancellation: by `cancel`, a signal or a release. */
+  readonly isCancelledByProgram: boolean;
+  /**
+   * Undefined unless the program got a Future of this reference by submitting the task. Like the next two
+   * fields, it belongs to `client/futures/unawaited_tasks.ts`; the state machine does not use it.
+   */
+  siblings: Siblings | undefined;
+  /** Whether the program has waited for the task. Setting it applies to all present references to the key. */
+  isAwaited: boolean;
+  /** The inputs that count as awaited once this task does. All references to the key share them. */
+  inputs: readonly KeyState[] | undefined;
   /**
    * A hash of everything that determines the result, if there is one (`client/submit/content_keys.ts`). The
    * code that requested the key sets it; the state machine does not use it.
@@ -69,6 +86,7 @@ export class KeyRef implements KeyState {
   /** Number of live Futures. */
   futures = 1;
   ends = 0;
+  siblings: Siblings | undefined = undefined;
   contentKey: Key | undefined = undefined;
   isPureUnstated = false;
   definition: string | undefined;
@@ -117,6 +135,26 @@ export class KeyRef implements KeyState {
   get reason(): string | undefined {
     return this.record.reason;
   }
+
+  get isCancelledByProgram(): boolean {
+    return this.record.isCancelledByProgram;
+  }
+
+  get isAwaited(): boolean {
+    return this.want <= this.record.lastAwaited;
+  }
+
+  set isAwaited(isAwaited: boolean) {
+    this.record.lastAwaited = isAwaited ? (this.record.newest ?? this).want : -1;
+  }
+
+  get inputs(): readonly KeyState[] | undefined {
+    return this.record.inputs;
+  }
+
+  set inputs(inputs: readonly KeyState[] | undefined) {
+    this.record.inputs = inputs;
+  }
 }
 
 const NO_KEY_REFS: readonly KeyRef[] = [];
@@ -151,6 +189,10 @@ export class KeyRecord {
   exception: unknown = undefined;
   blame: Blame | undefined = undefined;
   reason: string | undefined = undefined;
+  isCancelledByProgram = false;
+  /** Number of the newest reference that existed when the program last waited for the task. */
+  lastAwaited = -1;
+  inputs: readonly KeyState[] | undefined = undefined;
 
   constructor(key: Key, since: number) {
     this.key = key;
@@ -242,9 +284,10 @@ export class KeyRecord {
   }
 
   /** Marks the task as cancelled, which is final for this record. */
-  cancel(reason: string | undefined): void {
+  cancel(reason: string | undefined, isByProgram: boolean): void {
     this.#forget("cancelled");
     this.reason = reason;
+    this.isCancelledByProgram = isByProgram;
   }
 
   #forget(status: FutureStatus): void {

@@ -14,7 +14,7 @@ import type {
 import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
-import type { KeyRefId } from "./key_state.ts";
+import type { KeyRefId, KeyState } from "./key_state.ts";
 
 /** A serialized function. */
 export interface FunctionBody {
@@ -38,7 +38,7 @@ export interface Submit {
   /** Options of the task. */
   readonly annotations: GraphAnnotations;
   /** References to the task's inputs. If one is cancelled, so is the new Future, for the same reason. */
-  readonly inputs?: readonly (KeyRefId & { readonly reason?: string | undefined })[];
+  readonly inputs?: readonly (KeyRefId & Partial<Pick<KeyState, "reason" | "isCancelledByProgram">>)[];
   /**
    * The signal that may {@linkcode Abort} the Future. Futures share no key reference if their signals differ,
    * or if they have both a signal and inputs.

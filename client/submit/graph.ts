@@ -101,7 +101,8 @@ export class GraphSubmission {
     const found = new Map<Delayed<unknown>, Future<unknown>>();
     try {
       for (const task of tasks) this.#submitWithInputs(task);
-      for (const task of tasks) found.set(task, this.#host.future(this.#stateOf(task)));
+      const siblings = { isLeft: false };
+      for (const task of tasks) found.set(task, this.#host.future(this.#stateOf(task), siblings));
     } finally {
       const unwanted: KeyState[] = [];
       this.#states.forEach((state, task) => !found.has(task) && unwanted.push(state));

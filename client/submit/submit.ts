@@ -22,6 +22,7 @@ import type { Later } from "../functions/call_sites.ts";
 import { argumentsFor, functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
+import { ALONE } from "../futures/unawaited_tasks.ts";
 import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
 import { argumentsToSend } from "./inproc_payload_copies.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
@@ -34,7 +35,7 @@ import { MAP_STREAM_OPTIONS, type MapStreamOptions, Results, type ResultStream }
 import { checkTaskSize } from "./task_size.ts";
 import type { StreamHost } from "./iterable_reader.ts";
 import type { SubmitSpans } from "./tracing.ts";
-import type { KeyState } from "../state/key_state.ts";
+import type { KeyState, Siblings } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
 import { KEY_PREFIX, keyOf, scopedToken, taskToken } from "./tokenize.ts";
@@ -111,8 +112,8 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
   release(states: readonly KeyState[]): void;
   /** Registers a Future of a key that is on the cluster. */
   desire(key: Key, signal?: AbortSignal): KeyState;
-  /** Returns a Future of `state`. */
-  future<T>(state: KeyState): Future<T>;
+  /** Returns a Future of `state`. With `siblings`, the task runs to its end unless the program waits for it. */
+  future<T>(state: KeyState, siblings?: Siblings): Future<T>;
 }
 
 /** Submits tasks with one set of options. */
@@ -157,7 +158,7 @@ export class TaskSubmitter {
   submit(fn: TaskFunction, args: readonly unknown[]): Future<unknown> {
     checkArgument("Client.submit", "fn", fn, FUNCTION);
     const body = this.#bodyOf(fn);
-    return this.#send(body, this.#prepare(body, this.#linked(argumentsFor(body, args)), false));
+    return this.#send(body, this.#prepare(body, this.#linked(argumentsFor(body, args)), false), ALONE);
   }
 
   /**
@@ -231,7 +232,7 @@ export class TaskSubmitter {
     const inputs = ownStates(this.#host, futures);
     const row: TaskRow = [key, spec, references];
     const definition = named === undefined ? undefined : token;
-    return this.#send(fn, { row, nbytes: call.byteLength, inputs, contentKey: undefined, definition });
+    return this.#send(fn, { row, nbytes: call.byteLength, inputs, contentKey: undefined, definition }, ALONE);
   }
 
   /** Submits a task for each row of arguments; see `Client.map`. */
@@ -239,16 +240,17 @@ export class TaskSubmitter {
     checkArgument("Client.map", "fn", fn, FUNCTION);
     if (this.#key !== undefined) checkArgument("Client.map", "key", this.#key, KEY_PREFIX);
     const body = this.#bodyOf(fn);
+    const siblings: Siblings = { isLeft: false };
     if (checkIterables("Client.map", iterables)) {
       const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
       const pace = new UploadBackpressure(this.#host);
       const prepare = this.#elementsOf(body, pace);
-      const submit = (args: readonly unknown[]) => this.#send(body, prepare(args));
+      const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), siblings);
       return new MapStream(this.#host, sources, submit, pace, this.#cancellation?.signal);
     }
     // Serialize all rows before sending the first, so that no task runs if one of them fails.
     return zip(iterables as readonly Iterable<unknown>[], this.#elementsOf(body))
-      .map((row) => this.#send(body, row));
+      .map((row) => this.#send(body, row, siblings));
   }
 
   /** Submits a task for each element of a source, as results are read; see `Client.mapStream`. */
@@ -260,7 +262,8 @@ export class TaskSubmitter {
     const body = this.#bodyOf(fn);
     const pace = new UploadBackpressure(this.#host);
     const prepare = this.#elementsOf(body, pace);
-    const submit = (element: unknown) => this.#send(body, prepare([element]));
+    // The stream owns its tasks, and cancels them when the loop is left.
+    const submit = (element: unknown) => this.#send(body, prepare([element]), undefined);
     const all = withSignal({ ...options }, this.#cancellation?.signal);
     return new Results(this.#host, source as Iterable<unknown> | AsyncIterable<unknown>, submit, pace, all);
   }
@@ -375,8 +378,9 @@ export class TaskSubmitter {
     };
   }
 
-  #send(fn: NamedFunctionBody, task: PreparedTask): Future<unknown> { // hot: per task
-    return this.#host.future(this.#register(fn, task));
+  // hot: per task
+  #send(fn: NamedFunctionBody, task: PreparedTask, siblings: Siblings | undefined): Future<unknown> {
+    return this.#host.future(this.#register(fn, task), siblings);
   }
 
   #register(fn: NamedFunctionBody, task: PreparedTask): KeyState { // hot: per task

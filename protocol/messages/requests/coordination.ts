@@ -35,6 +35,7 @@ import {
   type RawMessage,
   refuse,
 } from "../types/field_validators.ts";
+import { CLOSING } from "./closing.ts";
 import { DIAGNOSTICS } from "./diagnostics.ts";
 import type { TaskExplanation, TaskReason } from "../types/cluster_info.ts";
 import { keyFromWire, keyList, keysFromWire, recordsByTask } from "../types/keys.ts";
@@ -454,6 +455,7 @@ export const COORDINATION = {
     access: WORKERS,
   },
 
+  ...CLOSING,
   ...DIAGNOSTICS,
 } as const;
 

@@ -122,6 +122,8 @@ export interface CancelledKeys {
   readonly reason?: string | null;
   /** Longer explanation. */
   readonly msg?: string | null;
+  /** Not in Dask: whether the receiver's own `cancel-keys` caused this. Only for TypeScript clients. */
+  readonly own?: boolean;
 }
 
 /** Scheduler → client: the interval between {@linkcode HeartbeatClient}s. */
@@ -180,6 +182,7 @@ function parseCancelledKeys(message: RawMessage): CancelledKeys {
     keys: checkKeys(message, "keys"),
     reason: message["reason"] as string | null,
     msg: message["msg"] as string | null,
+    ...message["own"] === true && { own: true },
   };
 }
 

@@ -55,6 +55,13 @@ function explainOne(m: SchedulerMachine, key: Key): TaskExplanation {
   };
 }
 
+/** Says why a task has not ended; if it waits for inputs, why the first task that blocks it has not. */
+export function rootCauseOf(m: SchedulerMachine, ts: TaskState): TaskReason {
+  const [blocker] = blockersOf(ts);
+  if (blocker === undefined) return facts(m, ts);
+  return { ...facts(m, ts), reason: `it waits for "${keyText(blocker.key)}": ${reasonFor(m, blocker)}` };
+}
+
 function facts(m: SchedulerMachine, ts: TaskState): TaskReason {
   return { key: ts.key, state: ts.stateName, reason: reasonFor(m, ts) };
 }

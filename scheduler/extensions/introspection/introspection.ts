@@ -20,6 +20,7 @@ import { RequestError } from "../../state/model/extension_requests.ts";
 import { workersToClose } from "../../state/handlers/retire.ts";
 import { State } from "../../state/model/task_state.ts";
 import { explain } from "./explain.ts";
+import { unfinishedTasks } from "./unfinished_tasks.ts";
 
 /** Default `target_duration` of `adaptive_target`: seconds within which all work should be done. */
 const TARGET_SECONDS = 5;
@@ -69,6 +70,9 @@ export class Introspection implements Extension {
         },
       ),
     explain: (m, { keys }) => explain(m, keys),
+    unfinished_tasks: (m, { keys }) => unfinishedTasks(m, keys),
+    wanted_by_others: (m, { keys, client }) =>
+      keys.filter((key) => m.tasks.get(key)?.whoWants.values().some(({ id }) => id !== client)),
     similar_keys: (m, { text }) => similarKeys(m.tasks.keys(), text),
     get_error_cause: (m, { keys }) =>
       keys.map((key) => m.tasks.get(key)?.failure?.culprit).find(Boolean) ?? null,

@@ -191,12 +191,13 @@ export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: Cancel
   return () => {
     const { reason, msg, number = cs.lastHandled } = message;
     for (const [wanter, byInput] of cancelled) {
+      const own = wanter === cs && message.number !== undefined && { own: true }; // Python sends no number
       for (const [input, keys] of byInput) {
         const why = input === undefined ? { reason, msg } : {
           reason: `its input "${keyText(input.key)}" was cancelled`,
           msg: [reason, msg].filter(Boolean).join(": ") || null,
         };
-        m.outbox.sendToClient(wanter, { op: "cancelled-keys", keys, ...why });
+        m.outbox.sendToClient(wanter, { op: "cancelled-keys", keys, ...why, ...own });
       }
     }
     // Acknowledge last, so that the client has received all cancellations by then.

@@ -6,7 +6,7 @@
 
 import { Client, Scheduler, Security, type TlsRole, Worker, type WorkerOptions } from "../../../mod.ts";
 
-/** A running cluster. Disposing it closes everything. */
+/** A running cluster. Disposing it closes everything, and cancels unfinished tasks. */
 export interface TestCluster extends AsyncDisposable {
   /** Certificates of all roles; absent on `tcp`, and where each has its own. */
   readonly security: Security | undefined;
@@ -69,7 +69,11 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
     return worker;
   };
   for (let i = 0; i < nWorkers; i++) await addWorker();
-  const connect = async () => stack.use(await Client.connect(scheduler.address, await secured("client")));
+  const connect = async () =>
+    stack.adopt(
+      await Client.connect(scheduler.address, await secured("client")),
+      (client) => client.close({ cancel: true }),
+    );
   const client = await connect();
   await client.waitForWorkers(nWorkers);
   cleanup.move();

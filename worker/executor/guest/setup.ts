@@ -69,8 +69,8 @@ function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
   if (ended === undefined) return loop.noteClient();
   // An actor's constructor can't await, so its task may have ended by the time the client's code is loaded.
   // The client is then tied only to the actor.
-  if (loop.caller() === undefined) return { stopped: new Promise(() => {}), ended, spare() {}, secede() {} };
-  return { ...loop.noteClient(), ended };
+  const ofTask = loop.caller() && loop.noteClient();
+  return { stopped: new Promise(() => {}), spare() {}, secede() {}, ...ofTask, ended, beforeEnd: undefined };
 }
 
 /** Starts the task loop in this thread. */
@@ -121,6 +121,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     sandbox: settings.permissions?.chosen,
     task: () => loop.caller(),
     open: (address, expect, first) => links.open(address, expect, first),
+    secede: () => loop.secede(loop.caller()),
     noteClient: () => noteClient(loop),
   });
   captureConsole((level, text) => post({ op: "log", level, text, slot: loop.slot }));

@@ -222,14 +222,25 @@ export class TaskLoop<Large> {
     if (job === undefined) {
       throw new DistributedError("NO_TASK", "Cannot create a client for a task that has already ended");
     }
-    job.clientEnd ??= { isSpared: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
+    const { stopped, ended, finishers } = job.clientEnd ??= {
+      isSpared: false,
+      stopped: Promise.withResolvers(),
+      ended: Promise.withResolvers(),
+      finishers: [],
+    };
     this.#notifyIfDue(job);
-    const { stopped: { promise: stopped }, ended: { promise: ended } } = job.clientEnd;
-    return { stopped, ended, spare: () => this.#spare(job), secede: () => this.#secede(job) };
+    return {
+      stopped: stopped.promise,
+      ended: ended.promise,
+      spare: () => this.#spare(job),
+      secede: () => this.secede(job),
+      beforeEnd: (finish) => void finishers.push(finish),
+    };
   }
 
-  #secede(job: Job): void {
-    if (job.hasSeceded || job.isEnded) return;
+  /** Frees the slot of a task that is in progress. */
+  secede(job: Job | undefined): void {
+    if (job === undefined || job.hasSeceded || job.isEnded) return;
     job.hasSeceded = true;
     if (this.#awaited.delete(job)) this.#seceded.add(job);
     if (job.isAlone) this.#isAlone = false;
@@ -480,16 +491,26 @@ export class TaskLoop<Large> {
     try {
       try {
         const value = await promise;
+        if (job.clientEnd !== undefined) await this.#finishClients(job);
         if (job.isEnded) return; // `failAwaited` has already failed the task
         job.waited = now() - since;
         this.#succeed(job, value);
       } catch (error) {
+        if (job.clientEnd !== undefined) await this.#finishClients(job).catch(() => {}); // `error` came first
         if (job.isEnded) return;
         this.#fail(job, error);
       }
       this.#forgetAwaited(job);
     } catch (error) {
       this.#markUnusable(`internal error in the task loop: ${String(error)}`, undefined);
+    }
+  }
+
+  /** Waits for the unawaited subtasks of a task whose function has settled, unless the task must stop. */
+  async #finishClients(job: Job): Promise<void> {
+    const finishers = job.clientEnd?.finishers ?? [];
+    while (finishers.length > 0 && !job.isEnded && !this.#slots.mustStop(job.slot)) {
+      await this.#inContext(job, finishers.pop() as () => Promise<void>);
     }
   }
 

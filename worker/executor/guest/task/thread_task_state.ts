@@ -20,6 +20,8 @@ interface ClientEnd extends Readonly<Record<"stopped" | "ended", PromiseWithReso
    * that it can clean up.
    */
   isSpared: boolean;
+  /** See `ClientTask.beforeEnd`. */
+  readonly finishers: (() => Promise<void>)[];
 }
 
 /** Data shared by the tasks of one batch. */

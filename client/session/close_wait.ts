@@ -1,0 +1,89 @@
+/**
+ * The wait of `close` for unfinished tasks. It says what it waits for, and gives up if the tasks can never run.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../internal/async/clock.ts";
+import { Deadline } from "../../internal/async/deadline.ts";
+import { DistributedError, TimeoutError } from "../../internal/errors.ts";
+import type { UnfinishedTasks } from "../../protocol/messages/requests/closing.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Milliseconds between two checks of the tasks, and the limit for the scheduler's answer. */
+const CHECK_MS = 1000;
+/** Milliseconds between two warnings. */
+const WARNING_MS = 60_000;
+
+/** Tasks that `close` waits for. */
+export interface ClosingWork {
+  readonly clock: Clock;
+  /** Completes "3 tasks …". */
+  readonly kind: string;
+  /** Resolves when all tasks have ended. */
+  ended(signal: AbortSignal): Promise<void>;
+  /** Asks the scheduler about the tasks. Resolves to null if it can't tell. */
+  survey(signal: AbortSignal): Promise<UnfinishedTasks | null>;
+  /** Describes the tasks without the scheduler's help. */
+  known(): Pick<UnfinishedTasks, "count"> & { readonly keys: readonly string[] };
+  /** Whether more workers than those with these names may come. */
+  canGrow(workers: readonly string[]): boolean;
+}
+
+/**
+ * Waits until the tasks have ended, or `cancel` is aborted.
+ *
+ * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if only tasks are left that no worker may run, and
+ * the cluster can't grow.
+ */
+export async function waitWhileClosing(work: ClosingWork, cancel: AbortSignal): Promise<void> {
+  const over = new AbortController();
+  const signal = AbortSignal.any([cancel, over.signal]);
+  try {
+    await Promise.race([work.ended(signal), supervise(work, signal)]);
+  } catch (error) {
+    if (!cancel.aborted) throw error;
+  } finally {
+    over.abort();
+  }
+}
+
+async function supervise(work: ClosingWork, signal: AbortSignal): Promise<never> {
+  const { clock, kind } = work;
+  for (let warnAt = -Infinity;;) {
+    await clock.sleep(CHECK_MS, signal);
+    using deadline = new Deadline({ signal, timeout: CHECK_MS }, () => new TimeoutError("No answer"), clock);
+    // A scheduler that is busy or away only costs the warning its reasons.
+    const found = await work.survey(deadline.signal ?? signal).catch(() => null);
+    signal.throwIfAborted();
+    if (
+      found !== null && found.count > 0 && found.unrunnable === found.count && !work.canGrow(found.workers)
+    ) {
+      throw new DistributedError(
+        "UNAWAITED_TASK",
+        `Closing cancelled ${tasks(found.count)} ${kind}, which no worker of this cluster may run: ` +
+          `${reasonsOf(found)}. Start a suitable worker before closing, or use close({ cancel: true })`,
+      );
+    }
+    if (clock.now() < warnAt) continue;
+    warnAt = clock.now() + WARNING_MS;
+    const { count, keys } = work.known();
+    const named = found?.examples.length ? reasonsOf(found) : keys.map((key) => `"${key}"`).join(", ");
+    logger.warning(
+      `Closing waits for ${tasks(count)} ${kind}: ${named || "the scheduler does not answer"}. ` +
+        "To cancel such tasks instead, use close({ cancel: true })",
+    );
+  }
+}
+
+function reasonsOf({ examples }: UnfinishedTasks): string {
+  return examples.map(({ key, reason }) => `"${keyText(key)}" (${reason})`).join(", ");
+}
+
+/** Returns a number of tasks in words. */
+export function tasks(count: number): string {
+  return count === 1 ? "1 task" : `${count} tasks`;
+}

@@ -1,0 +1,101 @@
+/**
+ * Closes a cluster that this program started without losing the tasks that nobody waits for.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../internal/async/clock.ts";
+import type { UnfinishedTasks } from "../../protocol/messages/requests/closing.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import { waitWhileClosing } from "./close_wait.ts";
+import { finishUnawaited } from "./finish_unawaited.ts";
+import type { Session } from "./session.ts";
+
+/** Shortest and longest pause in milliseconds between two requests for the fire-and-forget tasks. */
+const POLL_MS = { first: 10, last: 200 } as const;
+
+/** What an {@linkcode OwnCluster} needs from the scheduler and its workers. */
+export interface OwnRoles {
+  readonly clock: Clock;
+  /** Returns the unfinished fire-and-forget tasks; null if the scheduler has stopped, or is Dask's. */
+  fireAndForgetTasks(signal: AbortSignal): Promise<UnfinishedTasks | null>;
+  /** Whether more workers than those with these names may come. */
+  canGrow(workers: readonly string[]): boolean;
+  /** Stops the workers and the scheduler. */
+  close(): Promise<void>;
+}
+
+/** The running clusters of this program, by the scheduler's address. */
+const running = new Map<Address, OwnCluster>();
+
+/** A cluster that this program started, with this program's clients of it. */
+export class OwnCluster {
+  readonly #roles: OwnRoles;
+  readonly #sessions = new Set<Session>();
+
+  constructor(roles: OwnRoles) {
+    this.#roles = roles;
+  }
+
+  /** Returns a new cluster that {@linkcode OwnCluster.at} finds until it has finished. */
+  static register(
+    roles: OwnRoles & { readonly schedulerAddress: Address; readonly finished: Promise<void> },
+  ): OwnCluster {
+    const { schedulerAddress: address, finished } = roles;
+    const cluster = new OwnCluster(roles);
+    running.set(address, cluster);
+    void finished.then(() => running.get(address) === cluster && running.delete(address));
+    return cluster;
+  }
+
+  /** Returns this program's cluster whose scheduler has this address, if there is one. */
+  static at(address: Address): OwnCluster | undefined {
+    return running.get(address);
+  }
+
+  /** Adds a client, whose unawaited tasks the cluster waits for if it is still open then. */
+  add(session: Session): void {
+    this.#sessions.add(session);
+    session.canGrow = (workers) => this.#roles.canGrow(workers);
+    session.own({ [Symbol.dispose]: () => void this.#sessions.delete(session) });
+  }
+
+  /**
+   * Waits for the clients' unawaited tasks, calls `closeClients`, waits for the fire-and-forget tasks, and
+   * stops the cluster. Every step runs, whichever fails; the first error is thrown at the end.
+   *
+   * @param cancel Ends the waits.
+   */
+  async close(cancel: AbortSignal, closeClients: () => Promise<unknown>): Promise<void> {
+    const finish = (session: Session) =>
+      finishUnawaited(session, cancel).finally(() => cancel.aborted || session.confirmFireAndForget());
+    const ends = [
+      ...await Promise.allSettled(Array.from(this.#sessions, finish)),
+      // Close the clients now, because the tasks that they have left may occupy all threads.
+      ...await Promise.allSettled([closeClients()]),
+      ...await Promise.allSettled([cancel.aborted || this.#finishFireAndForget(cancel)]),
+      ...await Promise.allSettled([this.#roles.close()]),
+    ];
+    for (const end of ends) if (end.status === "rejected") throw end.reason;
+  }
+
+  #finishFireAndForget(cancel: AbortSignal): Promise<void> {
+    const roles = this.#roles;
+    let count = 0;
+    const ended = async (signal: AbortSignal) => {
+      for (let pause: number = POLL_MS.first;; pause = Math.min(2 * pause, POLL_MS.last)) {
+        count = (await roles.fireAndForgetTasks(signal))?.count ?? 0;
+        if (count === 0) return;
+        await roles.clock.sleep(pause, signal);
+      }
+    };
+    return waitWhileClosing({
+      clock: roles.clock,
+      kind: "of fireAndForget",
+      ended,
+      survey: (signal) => roles.fireAndForgetTasks(signal),
+      known: () => ({ count, keys: [] }),
+      canGrow: (workers) => roles.canGrow(workers),
+    }, cancel);
+  }
+}
