@@ -42,7 +42,7 @@ function lettersOf(table: OperationTable | StreamTable): Record<string, string> 
 const COORDINATION_FOR = {
   SAw: Object.keys(COORDINATION).filter((op) => op.startsWith("semaphore_") || op === "log_event"),
   SA: Object.keys(COORDINATION).filter((op) =>
-    !/^(?:semaphore_|log_|events|amm_|ncores|nbytes|get_task|get_story|explain|similar_keys|performance|check_idle|workers_|adaptive|set_resources|shuffle_)/
+    !/^(?:semaphore_|log_|events|amm_|ncores|nbytes|get_task|get_story|explain|similar_keys|unfinished_|wanted_by|performance|check_idle|workers_|adaptive|set_resources|shuffle_)/
       .test(op)
   ),
   OSA: [
@@ -54,6 +54,8 @@ const COORDINATION_FOR = {
     "performance",
     "explain",
     "similar_keys",
+    "unfinished_tasks",
+    "wanted_by_others",
     "check_idle",
     "workers_to_close",
     "adaptive_target",

@@ -52,6 +52,7 @@ function callsOn(
     "Client.scatter": (options) => client.scatter(1, options),
     "Client.cancel": (options) => client.cancel(futures, options),
     "Client.retry": (options) => client.retry(futures, options),
+    "Client.close": (options) => client.close(options),
     "Client.shutdown": (options) => client.shutdown(options),
     "Client.replicate": (options) => client.replicate(futures, options),
     "Client.rebalance": (options) => client.rebalance(null, options),
@@ -96,6 +97,7 @@ function callsOn(
     "Future.cancel": (options) => future.cancel(options),
     "Future.retry": (options) => future.retry(options),
     "Cluster.adapt": (options) => cluster.adapt(options),
+    "Cluster.close": (options) => cluster.close(options),
     "Cluster.connectClient": (options) => cluster.connectClient(options),
     "Cluster.scale": (options) => cluster.scale(0, options),
     "LocalCluster.start": (options) => LocalCluster.start(options),
@@ -185,4 +187,5 @@ Deno.test("every public function rejects unknown options and invalid values, and
       assertMatch(await refusalOf(call, { [`${first}s`]: 1 }), new RegExp(`did you mean "${first}"\\?$`));
     });
   }
+  await client.close({ cancel: true });
 });

@@ -9,6 +9,7 @@ import {
   fireAndForget,
   LocalCluster,
   progress,
+  Security,
   TaskError,
   TimeoutError,
   wait,
@@ -141,7 +142,8 @@ Deno.test("Client.close and unawaited tasks", async (t) => {
   await step("a wait that throws leaves the rest of its map or graph, and no other task", async (client) => {
     using table = new Table();
     const work = (n: number) => n === 0 ? Promise.reject(new RangeError("zero")) : new Promise(() => {});
-    await assertRejects(() => client.with({ priority: 1 }).map(work, [0, 1])[0]!.result(), RangeError);
+    const [first] = client.with({ priority: 1 }).map(work, [0, 1]);
+    await assertRejects(async () => await first?.result(), RangeError);
     const { bad } = client.graph({ bad: delayed(fail)(), rest: delayed(fail)() });
     await assertRejects(() => client.gather([bad]), RangeError);
     client.submit(save, table.folder, 1);
@@ -224,9 +226,10 @@ Deno.test("Closing a cluster and unawaited tasks", async (t) => {
   await t.step("Cluster.close waits for its open clients, then for fireAndForget", async () => {
     using first = new Table();
     using second = new Table();
-    const cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 3, security: true });
+    const security = await Security.temporary();
+    const cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 3, security });
     const client = await cluster.connectClient();
-    await using byAddress = await Client.connect(cluster.schedulerAddress, { security: cluster.security! });
+    await using byAddress = await Client.connect(cluster.schedulerAddress, { security });
     client.submit(save, first.folder, 1);
     byAddress.submit(save, first.folder, 2);
     fireAndForget(client.submit(save, second.folder, 3));

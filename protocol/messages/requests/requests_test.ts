@@ -306,6 +306,13 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   get_story: [{ keys_or_stimuli: KEYS }, STORY],
   get_task_status: [{ keys: KEYS }, UNREAD],
   explain: [{ keys: KEYS }, EXPLANATIONS],
+  unfinished_tasks: [
+    { keys: or(null, KEYS) },
+    kind(same(null, { count: 1, unrunnable: 0, examples: [{ key: "x" }], workers: ["a"] }), [[], {
+      count: 1,
+    }]),
+  ],
+  wanted_by_others: [{ keys: KEYS, client: NAME }, KEY_LIST],
   similar_keys: [{ text: NAME }, KEY_LIST],
   performance: [{}, UNREAD],
   nbytes: [{ keys: or(null, KEYS), summary: flag(true) }, UNREAD],
