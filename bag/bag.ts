@@ -18,7 +18,7 @@ import { Job, JOB_OPTIONS, type JobOptions } from "./job.ts";
 import { lastStage, type Plan } from "./plans.ts";
 import { partitionRows, persistedPieces, writeParts, type Written } from "./results.ts";
 import { aggregated, passes, repartitioned, shuffled, type Stage, stageOf, withStep } from "./stages.ts";
-import type { Scored } from "./tasks/aggregates.ts";
+import type { Folded, Scored } from "./tasks/aggregates.ts";
 import type { Aggregate, Fold, Keying, Output, Piece, Start, UserFunction } from "./tasks/pass.ts";
 import { fromBytes, toBytes } from "./tasks/pieces.ts";
 
@@ -123,8 +123,9 @@ export class Bag<out T> implements AsyncIterable<T> {
    * Reduces the rows of each key to a total. It moves only totals, so it is much cheaper than `groupBy`.
    *
    * @param fold Adds a row to a total. It may modify and return the total.
-   * @param initial The total of no rows. Each key gets its own copy in each partition, so combining it with
-   * a total must change nothing.
+   * @param initial The total of no rows. Each key gets its own copy in each partition, so it must be
+   * neutral: combining it with a total changes nothing. The job fails with a `TypeError` if trial calls of
+   * `combine` and `fold` show that the result would count it more than once.
    * @param combine Merges the totals of earlier and later rows. It must be associative.
    */
   reduceBy<K, A>(
@@ -135,8 +136,8 @@ export class Bag<out T> implements AsyncIterable<T> {
     options: ShuffleOptions = {},
   ): Bag<[K, A]> {
     const what = "Bag.reduceBy";
-    const keying = { key: sendable(what, "key", key), reduce: foldOf(what, fold, initial) };
-    const start = { kind: "totals", combine: sendable(what, "combine", combine) } as const;
+    const keying = { key: sendable(what, "key", key), reduce: foldOf(what, fold, initial, combine) };
+    const start = { kind: "totals", initial: keying.reduce.initial, combine: keying.reduce.combine } as const;
     return this.#shuffle("reduceBy", keying, start, options);
   }
 
@@ -239,11 +240,9 @@ export class Bag<out T> implements AsyncIterable<T> {
     combine: (earlier: A, later: A) => A,
     options: JobOptions = {},
   ): Promise<A> {
-    const end = {
-      ...foldOf("Bag.reduce", fold, initial),
-      combine: sendable("Bag.reduce", "combine", combine),
-    };
-    return await this.#aggregate({ kind: "reduce", ...end }, options) as A;
+    const end = foldOf("Bag.reduce", fold, initial, combine);
+    const folded = await this.#aggregate({ kind: "reduce", ...end }, options) as Folded;
+    return (folded === null ? end.initial : folded.total) as A;
   }
 
   /** Returns the number of rows. */
@@ -391,6 +390,10 @@ function sendable(what: string, name: string, fn: AnyFunction): UserFunction {
   return fn as UserFunction;
 }
 
-function foldOf(what: string, fold: AnyFunction, initial: unknown): Fold {
-  return { fold: sendable(what, "fold", fold), initial: fromBytes(toBytes(initial, "initial")) };
+function foldOf(what: string, fold: AnyFunction, initial: unknown, combine: AnyFunction): Fold {
+  return {
+    fold: sendable(what, "fold", fold),
+    initial: fromBytes(toBytes(initial, "initial")),
+    combine: sendable(what, "combine", combine),
+  };
 }

@@ -10,6 +10,7 @@ export const ISOLATED: readonly string[] = [
   "bench/allocations_test.ts",
   "protocol/framing/message_test.ts",
   "protocol/values/hostile_values_test.ts",
+  "tests/bag/reduce_test.ts", // registers a class, which every later task would load
   "worker/executor/guest/functions/fused_function_test.ts",
   "worker/executor/threads/thread_executor_test.ts",
 ];

@@ -7,11 +7,19 @@
 import { isPromiseLike } from "../../internal/async/promise_like.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { described } from "../../internal/options/options.ts";
-import type { Aggregate, Batches } from "./pass.ts";
+import { checkNeutral, isSuspect } from "./neutrality.ts";
+import type { Aggregate, Batches, Fold } from "./pass.ts";
 import { BATCH_ROWS, fromBytes, toBytes } from "./pieces.ts";
 
 /** A row with the value that `topK` ranks it by. */
 export type Scored = readonly [score: number | bigint | string, row: unknown];
+
+/** The result of `reduce` for some partitions; null if they have no rows. */
+export type Folded = {
+  readonly total: unknown;
+  /** Whether combining it may count `initial` twice (`neutrality.ts`). */
+  readonly isSuspect: boolean;
+} | null;
 
 /** Reduces the rows of one partition. */
 export async function aggregate(end: Aggregate, batches: Batches): Promise<unknown> {
@@ -21,12 +29,8 @@ export async function aggregate(end: Aggregate, batches: Batches): Promise<unkno
       for await (const batch of batches) count += batch.length;
       return count;
     }
-    case "reduce": {
-      const { fold } = end;
-      let total = copierOf(end.initial)();
-      for await (const batch of batches) for (let i = 0; i < batch.length; i++) total = fold(total, batch[i]);
-      return checkTotal(total);
-    }
+    case "reduce":
+      return await totalOf(batches, end);
     case "topK":
       return await topOf(batches, end);
   }
@@ -38,7 +42,7 @@ export function mergeAggregates(end: Aggregate, results: readonly unknown[]): un
     case "count":
       return (results as number[]).reduce((a, b) => a + b);
     case "reduce":
-      return results.reduce((a, b) => end.combine(a, b));
+      return combined(results as Folded[], end);
     case "topK":
       return highest((results as Scored[][]).flat(), end.count);
   }
@@ -59,6 +63,26 @@ export function copierOf(value: unknown): () => unknown {
   if (typeof value !== "object" || value === null) return () => value;
   const bytes = toBytes(value, "initial");
   return () => fromBytes(bytes);
+}
+
+async function totalOf(batches: Batches, reduction: Fold): Promise<Folded> {
+  const { fold } = reduction;
+  let total = copierOf(reduction.initial)();
+  let suspect: boolean | undefined;
+  for await (const batch of batches) {
+    if (batch.length > 0) suspect ??= isSuspect(reduction, batch[0]);
+    for (let i = 0; i < batch.length; i++) total = fold(total, batch[i]);
+  }
+  return suspect === undefined ? null : { total: checkTotal(total), isSuspect: suspect };
+}
+
+function combined(results: readonly Folded[], reduction: Fold): Folded {
+  const parts = results.filter((part) => part !== null);
+  if (parts.length < 2) return parts[0] ?? null;
+  const total = checkTotal(parts.map((part) => part.total).reduce((a, b) => reduction.combine(a, b)));
+  const suspect = parts.some((part) => part.isSuspect);
+  if (suspect) checkNeutral(reduction, total);
+  return { total, isSuspect: suspect };
 }
 
 async function topOf(batches: Batches, { count, score }: Aggregate & { kind: "topK" }): Promise<Scored[]> {

@@ -6,6 +6,7 @@
 
 import { aggregate, copierOf } from "./aggregates.ts";
 import { KeyIndex, partitionOf } from "./keys.ts";
+import { isSuspect } from "./neutrality.ts";
 import type { Batches, End, Fold, Keying, Output, UserFunction } from "./pass.ts";
 import { checkCancelled, type PassContext } from "./pass_context.ts";
 import { BATCH_ROWS, type Chunk, chunkOf, chunksOfRows, packPieces, pieceOf } from "./pieces.ts";
@@ -59,15 +60,17 @@ export async function* checked(batches: Batches): AsyncGenerator<unknown[]> {
 /** Serializes rows with their keys, for the `count` partitions that the keys belong to. */
 async function chunksByKey(batches: Batches, keying: Keying, count: number): Promise<Chunk[]> {
   const { key = (row) => row, reduce } = keying;
-  const buckets = new Buckets(count);
   if (reduce === undefined) {
+    const buckets = new Buckets(count, false);
     for await (const batch of batches) for (const row of batch) buckets.add(key(row), row);
-  } else {
-    const index = new KeyIndex();
-    const values =
-      await (reduce === "first" ? firsts(batches, key, index) : folds(batches, key, index, reduce));
-    values.forEach((value, number) => buckets.add(index.keys[number], value));
+    return buckets.finish();
   }
+  const index = new KeyIndex();
+  const { values, suspect = false } = reduce === "first"
+    ? { values: await firsts(batches, key, index) }
+    : await folds(batches, key, index, reduce);
+  const buckets = new Buckets(count, suspect);
+  values.forEach((value, number) => buckets.add(index.keys[number], value));
   return buckets.finish();
 }
 
@@ -80,31 +83,36 @@ async function firsts(batches: Batches, key: UserFunction, index: KeyIndex): Pro
   return rows;
 }
 
-/** Returns the fold of each key's rows. */
+/** Returns the fold of each key's rows, and whether combining them may count `initial` twice. */
 async function folds(
   batches: Batches,
   key: UserFunction,
   index: KeyIndex,
-  { fold, initial }: Fold,
-): Promise<unknown[]> {
+  reduction: Fold,
+): Promise<{ values: unknown[]; suspect: boolean | undefined }> {
+  const { fold, initial } = reduction;
   const newTotal = copierOf(initial);
   const totals: unknown[] = [];
+  let suspect: boolean | undefined;
   for await (const batch of batches) {
+    if (batch.length > 0) suspect ??= isSuspect(reduction, batch[0]);
     for (let i = 0; i < batch.length; i++) {
       const number = index.add(key(batch[i]));
       totals[number] = fold(number < totals.length ? totals[number] : newTotal(), batch[i]);
     }
   }
-  return totals;
+  return { values: totals, suspect };
 }
 
 /** Collects rows by the partition of their key, and serializes each batch as soon as it is full. */
 class Buckets {
   readonly #count: number;
+  readonly #isSuspect: boolean;
   readonly #open: ({ keys: unknown[]; rows: unknown[] } | undefined)[];
   readonly #chunks: Chunk[] = [];
 
-  constructor(count: number) {
+  constructor(count: number, isSuspect: boolean) {
+    this.#isSuspect = isSuspect;
     this.#count = count;
     this.#open = Array.from({ length: count });
   }
@@ -123,7 +131,8 @@ class Buckets {
 
   #flush(target: number): void {
     const batch = this.#open[target];
-    if (batch !== undefined) this.#chunks.push(chunkOf(batch, target));
+    if (batch === undefined) return;
+    this.#chunks.push(chunkOf(this.#isSuspect ? { ...batch, isSuspect: true } : batch, target));
     this.#open[target] = undefined;
   }
 }

@@ -30,7 +30,7 @@ export type Skipped = Readonly<Record<string, number>>;
 export type Start =
   | { readonly kind: "rows" }
   | { readonly kind: "groups" }
-  | { readonly kind: "totals"; readonly combine: UserFunction }
+  | Omit<Fold, "fold"> & { readonly kind: "totals" }
   | { readonly kind: "firsts" }
   | { readonly kind: "pairs"; readonly keepsUnmatched: boolean };
 
@@ -43,12 +43,13 @@ export type Step =
 export interface Fold {
   readonly fold: UserFunction;
   readonly initial: unknown;
+  readonly combine: UserFunction;
 }
 
 /** An end whose results can be merged into one. */
 export type Aggregate =
   | { readonly kind: "count" }
-  | Fold & { readonly kind: "reduce"; readonly combine: UserFunction }
+  | Fold & { readonly kind: "reduce" }
   | { readonly kind: "topK"; readonly count: number; readonly score: UserFunction | undefined };
 
 /** The start of a shuffle: assigns each row to a partition by its key. */

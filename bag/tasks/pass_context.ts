@@ -22,9 +22,9 @@ export class PassContext {
   *read(pieces: readonly Piece[] = []): Generator<Required<Omit<Batch, "skipped">>> {
     for (const { bytes } of chunksIn(pieces)) {
       checkCancelled();
-      const { rows, keys = [], skipped } = fromBytes(bytes) as Batch;
+      const { rows, keys = [], isSuspect = false, skipped } = fromBytes(bytes) as Batch;
       Object.assign(this.skipped, skipped);
-      yield { rows, keys };
+      yield { rows, keys, isSuspect };
     }
   }
 }

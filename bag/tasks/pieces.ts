@@ -22,6 +22,8 @@ export interface Batch {
   readonly rows: unknown[];
   /** In a shuffle: the key of each row. */
   readonly keys?: unknown[];
+  /** In the shuffle of `reduceBy`: whether the totals may count `initial` twice (`neutrality.ts`). */
+  readonly isSuspect?: boolean;
   /** Counts that travel with the rows, so that they reach the client although tasks may run twice. */
   readonly skipped?: Skipped;
 }

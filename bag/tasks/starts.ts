@@ -7,6 +7,7 @@
 import type { Split } from "../formats/format.ts";
 import { checkTotal } from "./aggregates.ts";
 import { KeyIndex } from "./keys.ts";
+import { checkNeutral } from "./neutrality.ts";
 import type { Batches, Partition, Piece, Start, UserFunction } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
 import { BATCH_ROWS, fromBytes, inBatches } from "./pieces.ts";
@@ -22,7 +23,8 @@ export function startRows(start: Start, context: PassContext): Batches {
       return inBatches(values.map((rows, number) => [index.keys[number], rows]));
     }
     case "totals": {
-      const { index, values } = mergeByKey(pieces, context, start.combine);
+      const { index, values, suspects } = mergeByKey(pieces, context, start.combine);
+      for (const number of suspects) checkNeutral(start, values[number]);
       return inBatches(values.map((total, number) => [index.keys[number], checkTotal(total)]));
     }
     case "firsts":
@@ -63,21 +65,29 @@ export function groupsIn(pieces: readonly Piece[] | undefined, context: PassCont
   return { index, values };
 }
 
-/** Merges the rows of each key into one, from left to right. */
+/**
+ * Merges the rows of each key into one, from left to right. `suspects` has the numbers of the keys that were
+ * merged after a suspect batch was read.
+ */
 function mergeByKey(
   pieces: readonly Piece[] | undefined,
   context: PassContext,
   merge: UserFunction,
-): ByKey<unknown> {
+): ByKey<unknown> & { readonly suspects: ReadonlySet<number> } {
   const index = new KeyIndex();
   const values: unknown[] = [];
-  for (const { keys, rows } of context.read(pieces)) {
+  const suspects = new Set<number>();
+  let hasSuspect = false;
+  for (const { keys, rows, isSuspect } of context.read(pieces)) {
+    hasSuspect ||= isSuspect;
     for (let i = 0; i < rows.length; i++) {
       const number = index.add(keys[i]);
-      values[number] = number < values.length ? merge(values[number], rows[i]) : rows[i];
+      const isKnown = number < values.length;
+      values[number] = isKnown ? merge(values[number], rows[i]) : rows[i];
+      if (isKnown && hasSuspect) suspects.add(number);
     }
   }
-  return { index, values };
+  return { index, values, suspects };
 }
 
 /** Pairs each row with the rows of `table` that have its key. */
