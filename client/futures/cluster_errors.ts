@@ -157,7 +157,8 @@ export class FunctionLoadError extends TaskError {
 }
 
 /**
- * The task requested permissions that its worker does not grant (`--task-permissions`). `message` names them.
+ * The task requested permissions that its worker does not grant (`--task-permissions`), or that Deno can't
+ * enforce. `message` names them.
  *
  * ```ts
  * // needs --allow-run

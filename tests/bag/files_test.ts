@@ -3,7 +3,7 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { relative } from "node:path";
 import { from, readCsv, readNdjson, readParquet, readText, type SkippedRows } from "../../bag.ts";
-import { Client, closure, FunctionLoadError } from "../../mod.ts";
+import { Client, closure } from "../../mod.ts";
 import { ProcessCluster, startWorkerProcess } from "../support/clusters/process_cluster.ts";
 import { startRole, type TestProcess } from "../support/processes.ts";
 import { withTax } from "./testdata/prices.ts";
@@ -111,7 +111,7 @@ Deno.test("Bags of files on a cluster of processes", async (t) => {
     assertEquals(new Map(await groups), Map.groupBy(rows, ({ id }) => id % 100));
   });
 
-  await t.step("task processes run a Bag if they may read the package, and otherwise say so", async () => {
+  await t.step("task processes run a Bag, even without any permission", async () => {
     await Deno.writeTextFile(`${folder}/a.csv`, "id,name\n1,a\n");
     const flags = ["--name=sandbox", "--nthreads=1", "--no-nanny", "--executor=processes"];
     const args = [cluster.address, ...cluster.certificates.flags("worker"), ...flags];
@@ -120,6 +120,6 @@ Deno.test("Bags of files on a cluster of processes", async (t) => {
     const there = client.with({ workers: ["sandbox"] });
     assertEquals(await readCsv(there, `${folder}/a.csv`, { columns }).toArray(), [{ id: 1, name: "a" }]);
     const confined = from(there.with({ permissions: "none" }), [1]);
-    await assertRejects(() => confined.count(), FunctionLoadError, "Cannot run a Bag on this worker");
+    assertEquals(await confined.count(), 1);
   });
 });

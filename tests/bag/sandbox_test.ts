@@ -1,6 +1,6 @@
 /** Bags in a sandbox that limits reading, and therefore has no npm. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { PACKAGE } from "../../internal/modules/package_files.ts";
 import { Folder } from "../support/files.ts";
@@ -11,7 +11,7 @@ import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/s3_serv
 /** Copies a CSV file to Parquet and to S3 and back, in a sandbox that the worker or the client chooses. */
 const program = (main: string, bag: string) => `
 import { LocalCluster } from "${main}";
-import { readCsv, readParquet } from "${bag}";
+import { from, readCsv, readParquet } from "${bag}";
 const [chooser, data, endpoint] = Deno.args;
 const permissions = { read: [data], write: [data], net: [new URL(endpoint).host], env: ["AWS_*"] };
 if (Deno.env.has("JSR_URL")) permissions.import = [new URL(Deno.env.get("JSR_URL")).host];
@@ -28,7 +28,8 @@ const rows = await readCsv(client, "s3://bucket/" + chooser, { columns, s3 }).to
 const failureOf = (fn, arg) => client.submit(fn, arg).result().then(() => "none", (error) => error.message);
 const outside = await failureOf((path) => Deno.readTextFile(path), data + "/../main.js");
 const npm = await failureOf((name) => import(name), "npm:js-yaml@4.1.1");
-console.log(JSON.stringify([rows, /^Requires read access/.test(outside), /may not import from npm/.test(npm)]));
+const unimported = await from(whole.with({ permissions: "none" }), [1]).count().catch((error) => error.message);
+console.log(JSON.stringify({ rows, outside, npm, unimported }));
 `;
 
 for (const origin of ["a checkout", "a registry"]) {
@@ -70,7 +71,14 @@ for (const origin of ["a checkout", "a registry"]) {
         },
       });
       assertEquals(code, 0, stderr);
-      assertEquals(JSON.parse(stdout), [[{ id: 1, name: "a,b" }, { id: 2, name: "c" }], true, true], stderr);
+      const { rows, outside, npm, unimported } = JSON.parse(stdout);
+      assertEquals(rows, [{ id: 1, name: "a,b" }, { id: 2, name: "c" }]);
+      assertMatch(outside, /^Requires read access/);
+      assertMatch(npm, /may not import from npm/);
+      assertMatch(
+        `${unimported}`,
+        registry ? /^Cannot run a Bag on this worker.*Requires import access/ : /^1$/,
+      );
     });
   }
 }
