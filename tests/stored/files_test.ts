@@ -2,7 +2,8 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { Client, Scheduler, Worker } from "../../mod.ts";
+import { Client, type Future, Scheduler, Worker } from "../../mod.ts";
+import { Folder } from "../support/files.ts";
 import { runToEnd } from "../support/processes.ts";
 import { root } from "../../tools/package.ts";
 
@@ -62,4 +63,51 @@ Deno.test("a cluster runs with the certificate folder and the scheduler file of 
     await using client = await Client.connect(undefined, { schedulerFile, security: securityWith(name) });
     assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
   }
+});
+
+/** Copies a file of 0.2.0 into a folder, as private as that release made it. Returns its path. */
+function copied(folder: Folder, name: string): string {
+  const path = folder.file(name, Deno.readFileSync(testFile(`0.2.0/${name}`)));
+  Deno.chmodSync(path, 0o600);
+  return path;
+}
+
+Deno.test("a cluster runs with the role files of 0.2.0, and finishes the work in its journal", async () => {
+  using folder = new Folder();
+  const [journal, config] = [copied(folder, "scheduler.journal"), copied(folder, "scheduler.yaml")];
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, config, journal });
+  // The worker replaces the one in the journal, which has the same name.
+  const place = { name: "old", nthreads: 1, resources: { later: 1 } };
+  await using _worker = await Worker.start(scheduler.address, {
+    ...place,
+    config: copied(folder, "worker.yaml"),
+  });
+  await using client = await Client.connect(scheduler.address, { config: copied(folder, "client.yaml") });
+  assertMatch(scheduler.address, /^tls:/);
+
+  assertEquals(await client.variable("settings").get(), { rate: 0.5, bytes: new Uint8Array([1, 2]) });
+  assertEquals(await client.metadata("run").get(), { owner: "ada" });
+  assertEquals(await client.event("started").isSet(), true);
+  await using queue = await client.queue<string | Future<number>>("jobs");
+  const shared = {
+    squares: await client.dataset<Future<number>[]>("squares").get(),
+    total: await client.variable<Future<number>>("total").get(),
+    jobs: [await queue.get(), await queue.get()],
+  };
+  assertEquals(await client.gather(shared), { squares: [1, 4, 9], total: 140, jobs: ["first", 7] });
+});
+
+Deno.test("tasks load their results from a cache of 0.2.0", async () => {
+  using folder = new Folder();
+  for (const { name } of Deno.readDirSync(testFile("0.2.0/cache"))) copied(folder, `cache/${name}`);
+  const cache = `${folder.path}/cache`;
+  await using client = await Client.connect();
+  assertEquals((await client.listCache(cache)).length, 2);
+  // The source is part of the entries' keys, so no transpiler may reformat it. A miss draws other numbers.
+  const source = "return { id, at: new Date(id), drawn: Math.random() }";
+  const draw = new Function("id", source) as (id: number) => unknown;
+  assertEquals(await client.gather(client.with({ cache, pure: true }).map(draw, [1, 2])), [
+    { id: 1, at: new Date(1), drawn: 0.7618135884013545 },
+    { id: 2, at: new Date(2), drawn: 0.8864495717642341 },
+  ]);
 });
