@@ -35,7 +35,7 @@ export type ExpectedPeer = "scheduler" | "worker" | "machine";
 export interface TaskServices {
   /** Address of the worker's scheduler. */
   readonly scheduler: string;
-  /** The worker's settings for clients, by dotted name. Absent if the worker runs version 0.1. */
+  /** The worker's settings for clients, by dotted name. Absent in a `TestCluster`. */
   readonly clientSettings?: Readonly<Record<string, unknown>>;
   /** The permissions that subtasks inherit; absent unless the tasks here are sandboxed. */
   readonly sandbox?: Readonly<Record<string, true | readonly string[]>> | undefined;

@@ -33,6 +33,8 @@ export interface HandshakeInfo {
 export interface JavascriptHandshake {
   /** Always 1. Without it, releases before 0.3 would take the sender for Python instead of refusing it. */
   readonly protocol: 1;
+  /** Sent and never read. Without it, release 0.2 would hang up before it hears why it is refused. */
+  readonly wire?: 22;
   /** The sender's version of this package, such as `"0.3.0"`. A peer without one is refused. */
   readonly version?: string;
   /** Limits on the messages that the sender accepts. Absent: no limits. */

@@ -72,13 +72,13 @@ export function handshakeInfo(
   localAddress: string,
   peerAddress: string,
   compression: string | null,
-  more: Omit<JavascriptHandshake, "protocol" | "version"> = {},
+  more: Omit<JavascriptHandshake, "protocol" | "wire" | "version"> = {},
 ): HandshakeInfo {
   return {
     compression: compression === null || sameHost(localAddress, peerAddress) ? null : compression,
     python: [0, 0, 0],
     "pickle-protocol": PICKLE_PROTOCOL,
-    javascript: { protocol: 1, version: VERSION, loop: EVENT_LOOP, ...more },
+    javascript: { protocol: 1, wire: 22, version: VERSION, loop: EVENT_LOOP, ...more },
   };
 }
 

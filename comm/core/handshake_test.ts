@@ -44,7 +44,7 @@ Deno.test("handshakeInfo offers compression as Dask does: never on one host", ()
     const info = handshakeInfo(local, peer, setting(config_compression));
     assertEquals(info.compression, message?.compression ?? null, id);
     assertEquals(info["pickle-protocol"], 5, id);
-    assertEquals(info.javascript, { protocol: 1, version: VERSION, loop: EVENT_LOOP }, id);
+    assertEquals(info.javascript, { protocol: 1, wire: 22, version: VERSION, loop: EVENT_LOOP }, id);
   }
 });
 

@@ -182,7 +182,7 @@ Deno.test("listen sends its handshake without waiting for the peer's, as in Dask
     compression: null,
     python: [0, 0, 0],
     "pickle-protocol": 5,
-    javascript: { protocol: 1, version: VERSION, limits, loop: EVENT_LOOP },
+    javascript: { protocol: 1, wire: 22, version: VERSION, limits, loop: EVENT_LOOP },
   });
 });
 
