@@ -10,6 +10,7 @@ import { FUNCTION } from "../internal/options/validators.ts";
 import { checkArgument } from "../internal/options/options.ts";
 import { sendActor } from "../protocol/messages/requests/actor_handles.ts";
 import { type Address, isRecord, type Key } from "../protocol/messages/types/field_validators.ts";
+import { programOf } from "../protocol/messages/types/programs.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { decodeError } from "../protocol/values/errors/remote_error.ts";
 import { Serialized } from "../protocol/msgpack/serialized.ts";
@@ -92,7 +93,8 @@ export async function runOnWorkers(
     () => "Client.run takes values, not Futures; pass the result of await future.result() instead",
   );
   const serialized = serializeArguments(args, sendActor);
-  const msg = { op: "run", body, args: argumentsToSend(serialized, session.sharesMemory) };
+  const program = programOf(session.id);
+  const msg = { op: "run", body, args: argumentsToSend(serialized, session.sharesMemory), program };
   const what = `"${name}" on workers`;
   using deadline = session.deadline(options, what);
   const { workers } = options;

@@ -19,6 +19,7 @@ import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { findTaskServices, type TaskServices } from "../internal/task_client_interface.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
+import { taskClientName } from "../protocol/messages/types/programs.ts";
 import { SharedConnections } from "../comm/rpc/shared_connections.ts";
 import { type Client, clientOf } from "./client.ts";
 import { SchedulerClosed } from "./futures/errors.ts";
@@ -96,11 +97,13 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
     over.abort(new SchedulerClosed(place.scheduler as Address, STOPPED))
   );
   const task = place.task()?.key as Key | undefined;
+  const program = place.program?.();
   const session = await Session.open(place.scheduler, {
     ...wait,
     timeout: options.timeout ?? Infinity,
     signal: options.signal === undefined ? over.signal : AbortSignal.any([over.signal, options.signal]),
     config,
+    ...program !== undefined && { name: taskClientName(program) },
     task,
     hasHeartbeatThread: false,
     // This applies only with a journal. The worker limits the wait: it stops its tasks when it gives up.

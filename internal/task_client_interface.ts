@@ -41,6 +41,8 @@ export interface TaskServices {
   readonly sandbox?: Readonly<Record<string, true | readonly string[]>> | undefined;
   /** Returns an object that stands for the calling task; undefined if there is none. */
   task(): { readonly key: string } | undefined;
+  /** Returns the program of the calling code. Absent in simulated clusters. */
+  program?(): string;
   /** Opens a connection through the worker. `first` is sent without waiting for the worker's confirmation. */
   open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ProxiedStream>;
   /** Creates the task's client directly. For simulated clusters, which have no byte streams. */

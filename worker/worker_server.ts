@@ -237,6 +237,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#actors = new Actors({
       clock: platform.clock,
       start: resources.startThreads,
+      programs: executor.programs,
       ownThreads: resources.settings.actorThreads ?? defaultActorThreads(executor, resources.memory?.limit),
       onOutcome: (outcome) => this.driver.onOutcomes([outcome]),
       onLost: (key) => this.driver.lose(key),
@@ -443,6 +444,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#memory?.watch(this.#nanny !== null, {
       isBusy: () => Object.keys(this.driver.executing()).length > 0,
       askThreads: (isTight) => [this.#executor, this.#actors].forEach((some) => some.collectGarbage(isTight)),
+      replaceIdle: () => this.#executor.replaceIdle?.() ?? false,
       onPause: (isPaused) => this.#status.setLowMemory(isPaused),
     });
   }

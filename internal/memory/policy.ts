@@ -152,6 +152,34 @@ export class Stall {
   }
 }
 
+/**
+ * Decides when idle threads or processes are replaced, to free what tasks left in their modules and globals.
+ * That is futile if the next task loads it all again, as with one large model. So after a replacement, the
+ * next one waits until a task has ended without memory pressure, or memory has grown further.
+ */
+export class Renewal {
+  /** The size at the last replacement, while that may have been futile; else 0. */
+  #futile = 0;
+  #hasRun = false;
+
+  /** Whether to replace them, now that `size` is in use which nothing else can free. */
+  isDue(size: number, threshold: number): boolean {
+    if (this.#hasRun && size <= threshold) this.#futile = 0;
+    return size > Math.max(threshold, this.#futile + SIGNIFICANT_BYTES);
+  }
+
+  /** Records a replacement at `size`. */
+  noteDone(size: number): void {
+    this.#futile = size;
+    this.#hasRun = false;
+  }
+
+  /** Records that a task has ended. */
+  noteTask(): void { // hot: per batch
+    this.#hasRun = true;
+  }
+}
+
 /** The state of a process at one check. */
 export interface Reading {
   /** The time of the check. */

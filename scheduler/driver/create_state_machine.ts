@@ -23,6 +23,7 @@ import { Progress } from "../extensions/diagnostics/progress.ts";
 import { RunTotals } from "../extensions/diagnostics/task_prefix_totals.ts";
 import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
+import { ProgramNotices } from "../extensions/programs/program_notices.ts";
 import { NoWorkers } from "../extensions/no_workers/no_workers_timeout.ts";
 import { Shuffles } from "../extensions/shuffles/shuffles.ts";
 import { Introspection } from "../extensions/introspection/introspection.ts";
@@ -79,6 +80,7 @@ export function standardArguments(
 export function standardExtensions(options: StandardOptions, functions = new FunctionBodies()): Extension[] {
   return [
     functions,
+    new ProgramNotices(),
     new Semaphores(),
     new MultiLocks(),
     new Events(),

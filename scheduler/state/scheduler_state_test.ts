@@ -25,7 +25,7 @@ Deno.test("SchedulerState asks for the result only if a client wants it, and pas
     const { toWorker, toClient } = fixture.state.takeOutbox();
     return [...[...toWorker.values()].flat(), ...[...toClient.values()].flat()];
   };
-  const [, compute] = sent();
+  const compute = sent().find(({ op }) => op === "compute-task");
   assert(compute?.op === "compute-task" && compute.inline_result === true, "x was wanted when it was sent");
   const result = new Uint8Array([1, 2]);
   fixture.state.handleWorkerMessage(

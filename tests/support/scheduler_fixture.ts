@@ -129,6 +129,9 @@ export class SchedulerFixture {
     return this.state.tasks.get(key as Key)?.stateName ?? "unknown";
   }
 
+  /** Whether {@linkcode flush} includes `program-joined` and `program-left`. */
+  showsPrograms = false;
+
   /** Messages as short lines, such as `"tls://10.0.0.1:1001 compute-task x"`. */
   flush(): string[] {
     this.state.validateState();
@@ -139,7 +142,10 @@ export class SchedulerFixture {
     const { toWorker, toClient } = this.state.takeOutbox();
     const lines: string[] = [];
     for (const [to, messages] of [...toWorker, ...toClient]) {
-      for (const message of messages) lines.push(`${to} ${message.op} ${about(message)}`.trimEnd());
+      for (const message of messages) {
+        const isHidden = !this.showsPrograms && message.op.startsWith("program-");
+        if (!isHidden) lines.push(`${to} ${message.op} ${about(message)}`.trimEnd());
+      }
     }
     return lines;
   }
@@ -147,6 +153,7 @@ export class SchedulerFixture {
 
 function about(message: object): string {
   if ("key" in message) return String(message.key);
+  if ("program" in message) return String(message.program);
   if ("event" in message) return String((message.event as readonly unknown[])[1]);
   if ("keys" in message) return `${(message.keys as string[]).join(" ")}${reason(message)}`;
   if ("functions" in message) {

@@ -11,8 +11,10 @@ import { messageOf } from "../../internal/errors.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import { NO_PROGRAM, type ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
 import { SLOTS } from "../executor/channel/shared_task_status.ts";
+import { Programs, Tenancy } from "../executor/programs.ts";
 import { extraThreadLimit } from "../memory/thread_limit.ts";
 
 const logger = getLogger("distributed.worker");
@@ -48,6 +50,8 @@ export interface ActorThreadsParts {
       "nthreads" | "tasksPerThread" | "keepsState" | "isIrreplaceable" | "onOutcomes" | "onSecede"
     >,
   ) => Promise<Executor>;
+  /** The programs that the worker knows of. Default: none is connected. */
+  readonly programs?: Programs | undefined;
   /** Maximum number of actors with a dedicated thread. */
   readonly ownThreads: number;
   /** Called when a request that has run for `seconds` secedes: it frees its slot to wait for other tasks. */
@@ -65,6 +69,7 @@ export class ActorThread {
   readonly starting: Promise<Executor>;
   /** The executor, once it has started. */
   executor: Executor | undefined;
+  readonly #tenancy: Tenancy;
   #actors = 0;
   /** Number of dropped actors whose calls may still be blocking the thread. */
   #orphaning = 0;
@@ -74,7 +79,8 @@ export class ActorThread {
   readonly #toMake = new StringMap<Key, readonly [ExecutionRequest, OutcomeHandler]>();
   #count = 0;
 
-  constructor({ start, onSecede }: ActorThreadsParts, isShared: boolean) {
+  constructor({ start, onSecede }: ActorThreadsParts, isShared: boolean, tenancy: Tenancy) {
+    this.#tenancy = tenancy;
     this.isShared = isShared;
     this.starting = start({
       nthreads: 1,
@@ -101,11 +107,13 @@ export class ActorThread {
 
   /** Whether the thread can accept an actor with this key. */
   takes(key: Key): boolean {
-    return this.#actors < ACTORS_PER_THREAD && this.#orphaning === 0 && !this.#has(key);
+    return !this.#tenancy.isSpent && this.#actors < ACTORS_PER_THREAD && this.#orphaning === 0 &&
+      !this.#has(key);
   }
 
-  /** Increments the actor count. */
-  join(): void {
+  /** Counts an actor of `program`. */
+  join(program: ProgramId): void {
+    this.#tenancy.add(program);
     this.#actors++;
   }
 
@@ -184,6 +192,7 @@ export class ActorThread {
 /** Starts and stops the threads that host actors. */
 export class ActorThreads {
   readonly #parts: ActorThreadsParts;
+  readonly #programs: Programs;
   readonly #own = new Set<ActorThread>();
   readonly #shared = new Set<ActorThread>();
   /** Empty shared threads, each with the function that cancels its close timer. */
@@ -195,16 +204,18 @@ export class ActorThreads {
 
   constructor(parts: ActorThreadsParts) {
     this.#parts = parts;
+    this.#programs = parts.programs ?? new Programs();
   }
 
   /** Assigns a thread to the actor that `request` constructs. */
-  join({ key, permissions }: ExecutionRequest): ActorThread {
+  join({ key, permissions, program = NO_PROGRAM }: ExecutionRequest): ActorThread {
+    this.#programs.note(program);
     const { ownThreads } = this.#parts;
     // Permissions apply to a whole process, so an actor with its own permissions cannot share one.
     const isAlone = this.#own.size < ownThreads || permissions !== undefined;
     const thread = isAlone ? this.#start(this.#own) : this.#toShare(key);
     this.#cancelClose(thread);
-    thread.join();
+    thread.join(program);
     return thread;
   }
 
@@ -221,7 +232,7 @@ export class ActorThreads {
   }
 
   #start(among: Set<ActorThread>): ActorThread {
-    const thread = new ActorThread(this.#parts, among === this.#shared);
+    const thread = new ActorThread(this.#parts, among === this.#shared, new Tenancy(this.#programs));
     among.add(thread);
     thread.starting.catch(() => this.#end(thread)); // its actors report the error
     return thread;

@@ -284,6 +284,8 @@ class Actor {
   /** Why the construction was interrupted, if it was. */
   stopReason: StopReason | undefined;
   readonly #key: Key;
+  /** The program that created the actor. Calls run as part of it, whoever makes them. */
+  readonly #program: ExecutionRequest["program"];
   /** ID of the function that constructs the actor. */
   readonly #maker: FunctionHash;
   /**
@@ -302,6 +304,7 @@ class Actor {
     onMade: (outcome: ExecutionOutcome) => void,
   ) {
     this.#key = making.key;
+    this.#program = making.program;
     this.#maker = `make-actor-${id}` as FunctionHash;
     this.#caller = `call-actor-${id}` as FunctionHash;
     this.making = { ...making, functionHash: this.#maker };
@@ -346,7 +349,16 @@ class Actor {
 
   #request(functionHash: FunctionHash, args: TaskArguments, after?: Key): ExecutionRequest { // hot: per call
     const key = this.thread.keyOfCall(this.#key);
-    return { key, runId: 1, functionHash, args, references: [], dependencies: [], after };
+    return {
+      key,
+      runId: 1,
+      functionHash,
+      args,
+      references: [],
+      dependencies: [],
+      after,
+      program: this.#program,
+    };
   }
 
   readonly #take = (outcome: ExecutionOutcome): void => {

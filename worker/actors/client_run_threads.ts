@@ -279,11 +279,20 @@ class RunThread {
     return thread;
   }
 
-  async call({ body, args }: Run): Promise<RunReply> {
+  async call({ body, args, program }: Run): Promise<RunReply> {
     const { promise, resolve } = Promise.withResolvers<ExecutionOutcome | undefined>();
     this.#onOutcome = resolve;
     const [functionHash, runId] = [this.#loadFunction(body), ++this.#calls];
-    this.#executor.execute([{ key: KEY, runId, functionHash, args, references: [], dependencies: [] }]);
+    // This executor knows of no connected program, so the first call of each program gets a new thread.
+    this.#executor.execute([{
+      key: KEY,
+      runId,
+      functionHash,
+      args,
+      references: [],
+      dependencies: [],
+      program,
+    }]);
     const outcome = await promise;
     this.#onOutcome = () => {}; // or the idle thread would retain the result
     if (outcome?.kind !== "success" && outcome?.kind !== "failure") {

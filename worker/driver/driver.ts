@@ -615,7 +615,7 @@ export class WorkerDriver {
 }
 
 function requestOf(
-  { key, run_id, attempt, timeout, permissions }: Execute,
+  { key, run_id, attempt, timeout, permissions, program }: Execute,
   spec: NativeSpec,
   { values: dependencies, parked }: Values,
   traceparent: string | undefined,
@@ -623,7 +623,17 @@ function requestOf(
   const [functionHash, given, references, carried] = spec;
   // Threads can share a large frame only if it is in one piece.
   const args = given instanceof Uint8Array ? given : withWholeFrames(given);
-  const request = { key, runId: run_id, attempt, functionHash, args, references, dependencies, carried };
+  const request = {
+    key,
+    runId: run_id,
+    attempt,
+    functionHash,
+    args,
+    references,
+    dependencies,
+    carried,
+    program,
+  };
   if (timeout === Infinity && permissions === null && traceparent === undefined && parked === undefined) {
     return request;
   }

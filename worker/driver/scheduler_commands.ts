@@ -23,8 +23,8 @@ import type { TaskSpans } from "./task_spans.ts";
 
 /** The methods of the driver that commands are dispatched to. */
 export interface CommandTarget {
-  /** Stores function bodies. */
-  readonly executor: Pick<Executor, "addFunction" | "removeFunctions">;
+  /** Stores function bodies, and knows which programs are connected. */
+  readonly executor: Pick<Executor, "addFunction" | "removeFunctions" | "programs">;
   /** Creates tracing spans for tasks; undefined if tracing is off. */
   readonly spans?: Pick<TaskSpans, "stampArrival"> | undefined;
   /** Returns whether a task may fit in memory, and fails it otherwise. Default: all tasks do. */
@@ -115,6 +115,13 @@ export class Commands {
           flush(); // earlier tasks in this batch may still use these functions
           this.#removeFunctions(command.functions);
           break;
+        case "program-joined":
+          this.#driver.executor.programs?.join(command.program);
+          break;
+        case "program-left":
+          flush(); // earlier tasks in this batch belong in the program's threads
+          this.#driver.executor.programs?.leave(command.program);
+          break;
         case "still-held":
           this.#listed?.held.push(command.keys);
           break;
@@ -122,6 +129,7 @@ export class Commands {
           this.#listed?.runs.push(command.runs);
           break;
         case "rejoined":
+          this.#driver.executor.programs?.reset(command.programs);
           this.#rejoin(command.frees);
           break;
         case "tell-console":

@@ -10,8 +10,15 @@ import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { ExecutionOutcome, ExecutionRequest, ExecutorOptions } from "./executor.ts";
 import { failureOf } from "./failure_and_output_reports.ts";
+import { Programs } from "./programs.ts";
 
 const logger = getLogger("distributed.worker.executor");
+
+/**
+ * Milliseconds after which spent threads or processes are replaced, unless a request needs them sooner. A
+ * local cluster closes just after its program has left, and should not wait for threads to start.
+ */
+const REPLACE_MS = 100;
 
 /** An executor's record of a request. */
 export interface Requested {
@@ -23,6 +30,8 @@ export interface Requested {
 export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisposable {
   /** Number of tasks that run in parallel. */
   readonly nthreads: number;
+  /** See `Executor.programs`. */
+  readonly programs: Programs = new Programs(() => this.replaceSpentSoon());
   /** Requests that have no outcome yet. */
   protected readonly entries: KeyTable<Key, Entry> = new KeyTable();
   readonly #onOutcomes: ExecutorOptions["onOutcomes"];
@@ -33,6 +42,7 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   /** Outcomes that will be reported in the next microtask. */
   #pending: ExecutionOutcome[] = [];
   #closing: Promise<void> | undefined = undefined;
+  #replaceTimer: ReturnType<typeof setTimeout> | undefined = undefined;
 
   /** Creates an executor without requests. */
   protected constructor(options: ExecutorOptions) {
@@ -47,6 +57,18 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
 
   /** Removes functions from all threads or processes. */
   protected abstract forget(hashes: readonly FunctionHash[]): void;
+
+  /** Replaces each spent thread or process (see `Tenancy`) that could otherwise start a task now. */
+  protected abstract replaceSpent(): void;
+
+  /** Calls {@linkcode replaceSpent} after a short delay. */
+  protected replaceSpentSoon(): void {
+    if (this.isClosing) return;
+    this.#replaceTimer ??= setTimeout(() => {
+      this.#replaceTimer = undefined;
+      this.replaceSpent();
+    }, REPLACE_MS);
+  }
 
   /** Stops all threads or processes. */
   protected abstract end(): Promise<void>;
@@ -74,6 +96,7 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   close(): Promise<void> {
     // Deferred to a microtask, so that `isClosing` is already true when threads or processes stop.
     return this.#closing ??= Promise.resolve().then(() => {
+      clearTimeout(this.#replaceTimer);
       this.entries.clear();
       return this.end();
     });

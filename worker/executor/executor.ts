@@ -13,9 +13,11 @@ import type { Address, FunctionHash, Key } from "../../protocol/messages/types/f
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
+import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { InlinedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { StartProxy } from "./connection_proxy.ts";
+import type { Programs } from "./programs.ts";
 
 /** Calls of one actor by tasks. */
 export type TaskCalls = Pick<RelayedCalls, "worker" | "actor" | "calls">;
@@ -38,6 +40,8 @@ export interface ExecutionRequest {
   readonly key: Key;
   /** Id of this assignment of the task, which the outcome echoes. */
   readonly runId: number;
+  /** The program that submitted the task. Default: `NO_PROGRAM`. */
+  readonly program?: ProgramId | undefined;
   /** Number of this run, from 1. Default: 1. */
   readonly attempt?: number;
   /** Time-out in milliseconds, enforced through {@linkcode Executor.interrupt}. Default: no limit. */
@@ -176,6 +180,8 @@ export interface Executor extends AsyncDisposable {
   readonly takesSpares?: boolean;
   /** Resource usage of the task processes, including the CPU time of exited ones. Absent for threads. */
   readonly usage?: ProcessUsage;
+  /** The programs whose tasks are kept apart. Absent in simulations, which have no threads to replace. */
+  readonly programs?: Programs;
   /** Queues requests, which are given in priority order. Each gets exactly one outcome. */
   execute(batch: readonly ExecutionRequest[]): void;
   /**
@@ -210,6 +216,11 @@ export interface Executor extends AsyncDisposable {
    * @param isTight Whether memory is tight. The threads then drop their caches and collect in any case.
    */
   collectGarbage(isTight: boolean): void;
+  /**
+   * Replaces the idle threads that have run tasks, to free what those tasks left. Returns whether there were
+   * any. Absent for processes, whose memory is not the worker's.
+   */
+  replaceIdle?(): boolean;
   /** Stops the threads. Unfinished requests get no outcome. Idempotent. */
   close(): Promise<void>;
 }

@@ -16,6 +16,7 @@ import {
   IDLE_MS,
   Ladder,
   type MemoryThresholds,
+  Renewal,
   SIGNIFICANT_BYTES,
   Stall,
   STEP_BYTES,
@@ -58,6 +59,8 @@ export interface GovernedWorker {
   readonly isBusy: () => boolean;
   /** See `Executor.collectGarbage`. */
   readonly askThreads: (isTight: boolean) => void;
+  /** See `Executor.replaceIdle`. Default: the worker has no threads to replace. */
+  readonly replaceIdle?: () => boolean;
   /** Called to pause or resume the worker. */
   readonly onPause: (isPaused: boolean) => void;
 }
@@ -95,6 +98,7 @@ export class MemoryGovernor {
   #dropped = { bytes: 0, at: 0 };
   /** The time since an allocation last found room, or since results last left memory. */
   readonly #stall = new Stall();
+  readonly #renewal = new Renewal();
   /** Whether the last allocation found no room. */
   #isShort = false;
   /** Whether memory was tight at the last check. */
@@ -174,6 +178,7 @@ export class MemoryGovernor {
    * be too late, because each thread can produce 1 GB/s.
    */
   noteResults(nbytes: number): void { // hot: per batch
+    this.#renewal.noteTask();
     if ((this.#unseen += nbytes) < STEP_BYTES || this.#running === undefined) return;
     this.#unseen = 0;
     const isRunning = this.#members.values().some(({ isPaused }) => !isPaused);
@@ -218,7 +223,9 @@ export class MemoryGovernor {
       const isHeldUp = asks("pause") || ledger.wanted + this.admissions.wanted > 0;
       this.#process.collect(urgencyOf(this.#garbage, isHeldUp));
     }
-    for (const [member, { pause }] of decided) if (pause !== member.isPaused) this.#setPaused(member, used);
+    // After a replacement, the next check shows whether a pause is still needed.
+    const paused = this.#replaceIdle(used) ? [] : decided;
+    for (const [member, { pause }] of paused) if (pause !== member.isPaused) this.#setPaused(member, used);
 
     ledger.mayFree = this.#garbage >= SIGNIFICANT_BYTES ||
       decided.some(([{ worker }]) => worker.evict !== undefined && worker.results().mayLeave);
@@ -226,6 +233,21 @@ export class MemoryGovernor {
     ledger.capacity = this.capacity;
     if (used <= ledger.pauseBytes && this.admissions.wanted === 0) this.#isShort = false;
     this.admissions.recheck();
+  }
+
+  /** Replaces idle threads if spilling and collecting can't end the pressure. Returns whether it did. */
+  #replaceIdle(used: number): boolean {
+    const { limit, cached } = this.#process.ledger;
+    const workers = Array.from(this.#members, ({ worker }) => worker).filter((worker) => worker.limit > 0);
+    const shares = workers.map(({ thresholds: { spill, pause, terminate } }) =>
+      Math.min(spill, pause, terminate)
+    );
+    const unmanaged = used - this.#results - cached - this.#garbage;
+    if (!this.#renewal.isDue(unmanaged, limit * Math.min(...shares))) return false;
+    if (!workers.map((worker) => worker.replaceIdle?.()).includes(true)) return false;
+    this.#renewal.noteDone(unmanaged);
+    logger.info(`Replacing idle threads, because unmanaged memory has reached ${bytesText(unmanaged)}`);
+    return true;
   }
 
   /** Returns the steps for each worker that has a limit. */

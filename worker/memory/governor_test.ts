@@ -97,3 +97,22 @@ Deno.test("MemoryGovernor.capacity is the room between the idle process and the 
   for (const used of [100, 600]) process.check(used);
   assertEquals(process.governor.capacity, 850);
 });
+
+Deno.test("MemoryGovernor replaces idle threads before it pauses, but not again if that was futile", () => {
+  const process = new FakeProcess();
+  let results = 0;
+  using _worker = process.add("w", 1000 * MB, {
+    results: () => ({ nbytes: results, mayLeave: results > 0 }),
+    replaceIdle: () => process.seen.push("replace") > 0,
+  });
+  const steps = (used: number) => process.check(used * MB).filter((step) => /replace|pauses/.test(step));
+  const afterTask = (used: number) => (process.governor.noteResults(0), steps(used));
+  results = 300 * MB;
+  assertEquals(afterTask(750), [], "spilling is enough");
+  results = 0;
+  assertEquals([afterTask(810), steps(100)], [["replace"], []]);
+  assertEquals([afterTask(300), afterTask(750), steps(100)], [[], ["replace"], []], "tasks leave memory");
+  steps(100); // memory has stopped growing
+  assertEquals([afterTask(760), afterTask(760)], [[], []], "one task needs it all");
+  assertEquals([afterTask(850), steps(850)], [["replace"], ["w pauses"]]);
+});

@@ -157,7 +157,10 @@ export class WorkerMemory implements AsyncDisposable {
   }
 
   /** Puts the worker under the governor. */
-  watch(hasNanny: boolean, callbacks: Pick<GovernedWorker, "isBusy" | "askThreads" | "onPause">): void {
+  watch(
+    hasNanny: boolean,
+    callbacks: Pick<GovernedWorker, "isBusy" | "askThreads" | "replaceIdle" | "onPause">,
+  ): void {
     if (this.#closing !== undefined) return;
     const { store, limit } = this;
     const spilling = store instanceof SpillingStore ? store : undefined;

@@ -10,6 +10,8 @@ from distributed.diagnostics.plugin import SchedulerPlugin
 from distributed.worker_state_machine import RUN_ID_SENTINEL
 
 RESOURCE = "deno"
+PROGRAM = "deno_program"
+OF_TASK = "Client-of("  # see protocol/messages/types/programs.ts
 # Operations that Dask broadcasts to all workers, but that only Python workers have.
 OF_PYTHON = {
     "benchmark_disk", "benchmark_memory", "get_story", "plugin-add", "plugin-remove", "plugin_add",
@@ -19,6 +21,25 @@ OF_PYTHON = {
 
 def is_deno(ws):
     return ws.extra.get("runtime") == "deno"
+
+
+def program_of(client):
+    return client[len(OF_TASK):client.rfind(")")] if client.startswith(OF_TASK) else client
+
+
+def wanter_of(ts):
+    # Dask does not record who submitted a task, so one from before the plugin counts for a client that waits for it.
+    while not ts.who_wants and ts.dependents:
+        ts = next(iter(ts.dependents))
+    return next((cs.client_key for cs in ts.who_wants or ()), "")
+
+
+def tell(scheduler, op, clients, workers):
+    for address in workers:
+        if is_deno(scheduler.workers[address]):
+            for client in clients:
+                if client == program_of(client):
+                    scheduler.worker_send(address, {"op": op, "program": client})
 
 
 def can_run(ws, ts):
@@ -144,12 +165,12 @@ class DenoWorkers(SchedulerPlugin):
         scheduler.valid_workers = own_valid_workers
         scheduler.check_idle_saturated = own_check_idle_saturated
         scheduler.decide_worker_rootish_queuing_disabled = own_decide_root
-        self.place(scheduler.tasks.values())
+        self.place(scheduler.tasks.values(), None)
 
-    def update_graph(self, scheduler, *, tasks, **kwargs):
-        self.place(map(scheduler.tasks.__getitem__, tasks))
+    def update_graph(self, scheduler, *, client, tasks, **kwargs):
+        self.place(map(scheduler.tasks.__getitem__, tasks), client)
 
-    def place(self, tasks):
+    def place(self, tasks, client):
         for ts in tasks:
             if (ts.annotations or {}).get("runtime") == "deno":
                 if ts.run_spec is None or isinstance(ts.run_spec, DenoTask):
@@ -157,6 +178,7 @@ class DenoWorkers(SchedulerPlugin):
                 inputs = [Alias(dependency) for dependency in ts.run_spec.dependencies]
                 ts.run_spec = DenoTask(ts.key, eval, packed(ts), *inputs)
                 ts.resource_restrictions = {**(ts.resource_restrictions or {}), RESOURCE: 1}
+                ts.annotations = {**ts.annotations, PROGRAM: program_of(client or wanter_of(ts))}
                 if ts.annotations.get(LOOSE_ANNOTATION):
                     ts.loose_restrictions = True
             elif type(ts.run_spec).__name__ == "P2PBarrierTask" and not ts.worker_restrictions:
@@ -165,6 +187,13 @@ class DenoWorkers(SchedulerPlugin):
     def add_worker(self, scheduler, worker):
         if not is_deno(scheduler.workers[worker]):
             self.python.add(worker)
+        tell(scheduler, "program-joined", scheduler.client_comms, [worker])
+
+    def add_client(self, scheduler, client):
+        tell(scheduler, "program-joined", [client], scheduler.workers)
+
+    def remove_client(self, scheduler, client):
+        tell(scheduler, "program-left", [client], scheduler.workers)
 
     def remove_worker(self, scheduler, worker, **kwargs):
         self.python.discard(worker)

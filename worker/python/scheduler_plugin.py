@@ -12,6 +12,8 @@ For a task with allow_other_workers, Dask falls back on all workers, both to pla
 limits that to the workers that can run the task.
 
 A shuffle assigns partitions to all workers unless its barrier is restricted, so the plugin restricts it.
+
+Deno workers keep programs apart, so the plugin names each task's program, and reports which are connected.
 """
 
 import functools
@@ -23,6 +25,8 @@ from distributed.worker_state_machine import RUN_ID_SENTINEL
 from prelude import LOOSE_ANNOTATION, deno_task, keeping_deno_tasks
 
 RESOURCE = "deno"
+PROGRAM = "deno_program"
+OF_TASK = "Client-of("  # see protocol/messages/types/programs.ts
 # Operations that Dask broadcasts to all workers, but that only Python workers have.
 OF_PYTHON = {
     "benchmark_disk", "benchmark_memory", "get_story", "plugin-add", "plugin-remove", "plugin_add",
@@ -32,6 +36,25 @@ OF_PYTHON = {
 
 def is_deno(ws):
     return ws.extra.get("runtime") == "deno"
+
+
+def program_of(client):
+    return client[len(OF_TASK):client.rfind(")")] if client.startswith(OF_TASK) else client
+
+
+def wanter_of(ts):
+    # Dask does not record who submitted a task, so one from before the plugin counts for a client that waits for it.
+    while not ts.who_wants and ts.dependents:
+        ts = next(iter(ts.dependents))
+    return next((cs.client_key for cs in ts.who_wants or ()), "")
+
+
+def tell(scheduler, op, clients, workers):
+    for address in workers:
+        if is_deno(scheduler.workers[address]):
+            for client in clients:
+                if client == program_of(client):
+                    scheduler.worker_send(address, {"op": op, "program": client})
 
 
 def can_run(ws, ts):
@@ -157,12 +180,12 @@ class DenoWorkers(SchedulerPlugin):
         scheduler.valid_workers = own_valid_workers
         scheduler.check_idle_saturated = own_check_idle_saturated
         scheduler.decide_worker_rootish_queuing_disabled = own_decide_root
-        self.place(scheduler.tasks.values())
+        self.place(scheduler.tasks.values(), None)
 
-    def update_graph(self, scheduler, *, tasks, **kwargs):
-        self.place(map(scheduler.tasks.__getitem__, tasks))
+    def update_graph(self, scheduler, *, client, tasks, **kwargs):
+        self.place(map(scheduler.tasks.__getitem__, tasks), client)
 
-    def place(self, tasks):
+    def place(self, tasks, client):
         for ts in tasks:
             if (ts.annotations or {}).get("runtime") == "deno":
                 if ts.run_spec is None or isinstance(ts.run_spec, DenoTask):
@@ -170,6 +193,7 @@ class DenoWorkers(SchedulerPlugin):
                 inputs = [Alias(dependency) for dependency in ts.run_spec.dependencies]
                 ts.run_spec = DenoTask(ts.key, eval, packed(ts), *inputs)
                 ts.resource_restrictions = {**(ts.resource_restrictions or {}), RESOURCE: 1}
+                ts.annotations = {**ts.annotations, PROGRAM: program_of(client or wanter_of(ts))}
                 if ts.annotations.get(LOOSE_ANNOTATION):
                     ts.loose_restrictions = True
             elif type(ts.run_spec).__name__ == "P2PBarrierTask" and not ts.worker_restrictions:
@@ -178,6 +202,13 @@ class DenoWorkers(SchedulerPlugin):
     def add_worker(self, scheduler, worker):
         if not is_deno(scheduler.workers[worker]):
             self.python.add(worker)
+        tell(scheduler, "program-joined", scheduler.client_comms, [worker])
+
+    def add_client(self, scheduler, client):
+        tell(scheduler, "program-joined", [client], scheduler.workers)
+
+    def remove_client(self, scheduler, client):
+        tell(scheduler, "program-left", [client], scheduler.workers)
 
     def remove_worker(self, scheduler, worker, **kwargs):
         self.python.discard(worker)

@@ -8,6 +8,7 @@
 
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
+import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type {
   AddKeys,
@@ -36,6 +37,8 @@ export interface Execute {
   readonly timeout: number;
   /** The task's own, narrower permissions; `null` for the worker's default. */
   readonly permissions: RequestedPermissions | null;
+  /** The program that submitted the task, if known. */
+  readonly program?: ProgramId | undefined;
   /** Keys of the task's inputs, all of which are on this worker. */
   readonly dependencies: readonly Key[];
   /** Whether the task constructs an actor. */

@@ -85,6 +85,7 @@ function runOf(stimulus: ComputeTask): Run { // hot: per task
     isActor: stimulus.actor,
     timeout: timeoutOf(stimulus),
     permissions: permissions === undefined ? null : requestedFrom(permissions) ?? {},
+    program: stimulus.program,
     annotations,
   };
 }

@@ -11,6 +11,7 @@ import { IntrusiveOrderedSet } from "../../internal/collections/intrusive_ordere
 import { type Members, NONE } from "../../internal/collections/compact_sets.ts";
 import type { Address, Key, Priority } from "../../protocol/messages/types/field_validators.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
+import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { StartStop } from "../../protocol/messages/types/start_stop.ts";
 import type { ExecuteFailure, ExecuteSuccess, Secede } from "./stimulus.ts";
@@ -104,6 +105,8 @@ export interface Run {
   readonly timeout: number;
   /** The task's own, narrower permissions; `null` for the worker's default. */
   readonly permissions: RequestedPermissions | null;
+  /** The program that submitted the task, if known. */
+  readonly program: ProgramId | undefined;
   /** The task's annotations. */
   readonly annotations: Readonly<Record<string, unknown>>;
 }

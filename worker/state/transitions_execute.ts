@@ -71,6 +71,7 @@ export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: 
     attempt: run.attempt,
     timeout: run.timeout,
     permissions: run.permissions,
+    program: run.program,
     run_spec: run.spec,
     dependencies: keysOf(ts.dependencies),
     actor: run.isActor,

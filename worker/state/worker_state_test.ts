@@ -34,6 +34,7 @@ Deno.test("WorkerState runs a task, reports its result, and drops it when it is 
     attempt: 1,
     timeout: Infinity,
     permissions: null,
+    program: undefined,
     run_spec: specOf("x"),
     dependencies: [],
     actor: false,

@@ -8,9 +8,11 @@
 import { type ActorReplies, isActorReplies, parseActorExecute } from "./actors.ts";
 import {
   checkAddress,
+  isName,
   isRecord,
   isString,
   type Key,
+  optional,
   optionalKeys,
   optionalNumber,
   optionalSeconds,
@@ -38,6 +40,7 @@ import {
 import { keyList } from "../types/keys.ts";
 import { pluginAdd, pluginRemove } from "./plugins.ts";
 import { type Profile, profiled } from "../types/profile.ts";
+import type { ProgramId } from "../types/programs.ts";
 import { isTaskArguments, type TaskArguments } from "../types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";
 import type { Serialized } from "../../msgpack/serialized.ts";
@@ -60,6 +63,8 @@ export interface Run {
   readonly body: Uint8Array;
   /** Serialized arguments of the function. */
   readonly args: TaskArguments;
+  /** Not in Dask: the calling program, if known. */
+  readonly program?: ProgramId | undefined;
 }
 
 /** The outcome of a {@linkcode Run}: the serialized result or error. */
@@ -73,7 +78,9 @@ function parseRun(message: RawMessage): Run {
     const ofPython = "with Python's client.run, select Python workers";
     return refuse(message, "body", `the body of a TypeScript function (${ofPython})`);
   }
-  return isTaskArguments(args) ? { op: "run", body, args } : refuse(message, "args", "serialized arguments");
+  if (!isTaskArguments(args)) return refuse(message, "args", "serialized arguments");
+  const program = optional(message, "program", isName) as ProgramId | undefined;
+  return { op: "run", body, args, ...program !== undefined && { program } };
 }
 
 /** The call stack of each running task, as lines of text, by key. */

@@ -22,7 +22,7 @@ const NONE: readonly never[] = [];
 
 const computeTask: CompactForm<ComputeTask> = { // hot: per task
   op: "compute-task",
-  size: 13,
+  size: 14,
   fits: ({ run_spec: spec, inputs, actor, span_id: span }) =>
     inputs !== undefined && isNative(spec) && spec[1] instanceof Uint8Array &&
     spec[2].length <= REFERENCES_MAX && !actor && span === null,
@@ -41,6 +41,7 @@ const computeTask: CompactForm<ComputeTask> = { // hot: per task
     to.repeated(message.resource_restrictions);
     to.repeated(isEmpty(message.annotations) ? null : message.annotations);
     to.repeated(message.attempt ?? 1);
+    to.repeated(message.program);
   },
   read: (from) => ({
     op: "compute-task",
@@ -56,6 +57,7 @@ const computeTask: CompactForm<ComputeTask> = { // hot: per task
     resource_restrictions: from.repeated(),
     annotations: from.repeated() ?? EMPTY,
     attempt: from.repeated(),
+    program: from.repeated() ?? undefined,
     actor: false,
     span_id: null,
   }),

@@ -9,6 +9,7 @@ import {
   checkArray,
   checkKeys,
   checkNumber,
+  isNameList,
   isNumber,
   type Key,
   type RawMessage,
@@ -16,6 +17,7 @@ import {
 } from "../types/field_validators.ts";
 import { keyFromWire } from "../types/keys.ts";
 import { THE_SCHEDULER } from "../types/operation_table.ts";
+import type { ProgramId } from "../types/programs.ts";
 
 /** Scheduler → worker: keep these results, and report each missing one with `release-worker-data`. */
 export interface StillHeld {
@@ -39,6 +41,8 @@ export interface Rejoined {
   readonly op: "rejoined";
   /** The worker's new count of the keys that it was told to free. */
   readonly frees: number;
+  /** The programs that may reconnect. All others have left. */
+  readonly programs: readonly ProgramId[];
 }
 
 function parseStillHeld(message: RawMessage): StillHeld {
@@ -55,7 +59,9 @@ function parseStillAssigned(message: RawMessage): StillAssigned {
 }
 
 function parseRejoined(message: RawMessage): Rejoined {
-  return { op: "rejoined", frees: checkNumber(message, "frees") };
+  const programs = checkArray(message, "programs");
+  if (!isNameList(programs)) refuse(message, "programs", "a list of names");
+  return { op: "rejoined", frees: checkNumber(message, "frees"), programs: programs as ProgramId[] };
 }
 
 /** The rows of these messages in the table of a worker's commands. */

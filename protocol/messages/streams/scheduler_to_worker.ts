@@ -14,6 +14,7 @@ import {
   checkBoolean,
   checkKeyed,
   checkKeys,
+  checkName,
   checkNumber,
   checkRecord,
   checkString,
@@ -46,6 +47,7 @@ import {
   resultParts,
   valueParts,
 } from "../types/message_splitting.ts";
+import type { ProgramId } from "../types/programs.ts";
 import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "../types/run_spec.ts";
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_to_scheduler.ts";
 import { REJOIN_COMMANDS } from "./rejoin.ts";
@@ -92,6 +94,8 @@ export interface ComputeTask {
   readonly inline_result?: boolean;
   /** Not in Dask: attempt number of this run, if the task failed before. */
   readonly attempt?: number;
+  /** Not in Dask: the program that submitted the task. */
+  readonly program?: ProgramId | undefined;
 }
 
 /** Returns the dependencies of a task. An unknown or invalid size becomes -1. */
@@ -205,6 +209,14 @@ export interface FreeFunctions {
   readonly functions: readonly FunctionHash[];
 }
 
+/** Not in Dask, scheduler → worker: a program whose tasks follow is connected, or it has left for good. */
+export interface ProgramNotice<Op extends "program-joined" | "program-left"> {
+  /** Operation name. */
+  readonly op: Op;
+  /** The program. */
+  readonly program: ProgramId;
+}
+
 /**
  * Not in Dask, scheduler → worker: turns forwarding of the tasks' console output on or off. While it is on,
  * the worker sends each line as an event of {@linkcode CONSOLE_TOPIC}.
@@ -292,6 +304,7 @@ function parseComputeTask(message: RawMessage): ComputeTask { // hot: per task
   checkString(message, "stimulus_id");
   checkResources(message);
   checkRecord(message, "annotations");
+  if ((message["program"] ?? null) !== null) checkName(message, "program");
   const run_spec = parseRunSpec(message["run_spec"]);
   const task = checkAboutKey(run_spec === message["run_spec"] ? message : { ...message, run_spec });
   return (task["inputs"] === undefined ? withHolders(task) : withInputs(task)) as unknown as ComputeTask;
@@ -371,6 +384,12 @@ function parseFreeFunctions(message: RawMessage): FreeFunctions {
   return { op: "free-functions", functions: functions as readonly FunctionHash[] };
 }
 
+function aboutProgram<Op extends "program-joined" | "program-left">(
+  op: Op,
+): (message: RawMessage) => ProgramNotice<Op> {
+  return (message) => ({ op, program: checkName(message, "program") as ProgramId });
+}
+
 function parseTellConsole(message: RawMessage): TellConsole {
   return { op: "tell-console", wanted: checkBoolean(message, "wanted") };
 }
@@ -400,6 +419,8 @@ export const WORKER_COMMANDS = named({
     parts: functionParts,
     mayLinger: true,
   },
+  "program-joined": { access: THE_SCHEDULER, parse: aboutProgram("program-joined") },
+  "program-left": { access: THE_SCHEDULER, parse: aboutProgram("program-left") },
   "tell-console": { access: THE_SCHEDULER, parse: parseTellConsole },
   "close-stream": { access: THE_SCHEDULER, parse: unchecked<CloseStream> },
   ...REJOIN_COMMANDS,

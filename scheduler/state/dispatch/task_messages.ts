@@ -11,6 +11,7 @@ import type {
   KeyInMemory,
 } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { ComputeTask, Input } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+import { programOf } from "../../../protocol/messages/types/programs.ts";
 import { assert, assertTask } from "../../../internal/assert.ts";
 import { Random, seedOf } from "../../../internal/random.ts";
 import { inlineInputs, mayBeInlined } from "./inlined_inputs.ts";
@@ -61,6 +62,7 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
     span_id: spanOfTask(m, ts)?.id ?? null,
     inputs: needed.length === 0 ? NO_INPUTS : inputsFor(m, ts, needed, ws),
     inline_result: ts.whoWants.size > 0 || mayBeInlined(m, ts),
+    program: ts.submitter === null ? undefined : programOf(ts.submitter),
   };
   if (ws.pool.runtime === "python") m.outbox.sendToWorker(ws, forPython(command, m.now));
   else m.outbox.sendToWorker(ws, ts.failures > 0 ? { ...command, attempt: ts.failures + 1 } : command);
@@ -97,7 +99,8 @@ function spare(m: SchedulerMachine, { whoHas }: TaskState, ws: WorkerState): Add
 }
 
 /** Returns the message with only Dask's fields, because an unknown field crashes a Python worker. */
-function forPython({ inputs = NO_INPUTS, inline_result: _, ...task }: ComputeTask, now: number): ComputeTask {
+function forPython(command: ComputeTask, now: number): ComputeTask {
+  const { inputs = NO_INPUTS, inline_result: _, program: __, ...task } = command;
   // These objects have no prototype, because a task key can be any string, even `__proto__`.
   const whoHas: Record<string, readonly Address[]> = Object.create(null);
   const sizes: Record<string, number> = Object.create(null);

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { programOf } from "../../../protocol/messages/types/programs.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { inputsOf } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
@@ -30,6 +31,7 @@ Deno.test("compute-task has all that a worker needs to run a task, including the
     annotations: { workers: [B], retries: 1, priority: 4 },
     span_id: null,
     inline_result: true,
+    program: programOf(ALICE),
   } as const;
   assertEquals(Object.fromEntries(toWorker)[B]?.at(-1), task);
   const again = fixture.state.handle(

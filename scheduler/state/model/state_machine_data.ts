@@ -11,6 +11,7 @@ import { Story } from "../../../internal/machine/story.ts";
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { type ProgramId, programOf } from "../../../protocol/messages/types/programs.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../../protocol/messages/types/run_spec.ts";
 import { DisconnectedClients } from "./disconnected_clients.ts";
 import type { ClientState } from "./client_state.ts";
@@ -325,6 +326,14 @@ export class SchedulerMachine {
 
   #answers: (readonly [ask: number, answer: Answer])[] = [];
   #events: SchedulerEvent[] = [];
+
+  /** The programs that are connected, or may still reconnect. */
+  get programs(): ProgramId[] {
+    const first = this.clients.values().filter(({ id, isHolder }) =>
+      !isHolder && id === programOf(id) as string
+    );
+    return Array.from(first, ({ id }) => programOf(id));
+  }
 
   /** Number of ready tasks that wait for a worker. */
   get queuedCount(): number {

@@ -363,6 +363,8 @@ function comparable(to: string, message: Json, runtime: Runtime): string[] {
     case "stream-start": // the shell's
     case "register-functions": // ours
     case "free-functions":
+    case "program-joined":
+    case "program-left":
     case "tell-console":
       return [];
     case "compute-task":

@@ -289,7 +289,9 @@ function ownMessages(): unknown[] {
     [{ op: "still-held", keys: ["inc-0"] }, { op: "still-assigned", runs: [["inc-1", 1]] }, {
       op: "rejoined",
       frees: 7,
+      programs: ["Client-fuzz"],
     }],
+    [{ op: "program-joined", program: "Client-fuzz" }, { op: "program-left", program: "Client-fuzz" }],
     { ...registration("tcp://127.0.0.1:9", "fuzz"), rejoin: true },
     { op: "queue_get", name: "fuzz", timeout: 0.01, batch: false, request_id: ["Client-fuzz", 0, 1] },
     { op: "register-client", client: "Client-fuzz", versions: { host: {}, packages: {} }, reply: false },

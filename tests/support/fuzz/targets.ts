@@ -151,6 +151,8 @@ export class Targets {
       case "keep-results":
       case "register-functions":
       case "free-functions":
+      case "program-joined":
+      case "program-left":
       case "tell-console":
       case "still-held":
       case "still-assigned":

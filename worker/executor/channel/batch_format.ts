@@ -10,6 +10,7 @@
  */
 
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { InlinedInputs } from "../../../protocol/messages/types/run_spec.ts";
 import { fillsBuffer } from "../../../internal/v8/buffer_sizes.ts";
 import { sharedCopy } from "../../../internal/v8/shared_memory.ts";
@@ -53,6 +54,8 @@ export type PackedValue = [header: number, uses: number, ...places: Places];
 
 /** Optional fields of a packed task. */
 export interface PackedExtras {
+  /** The program of this task and the following ones. Default: that of the task before, or `NO_PROGRAM`. */
+  readonly program?: ProgramId;
   /** Number of this run; default: 1. */
   readonly attempt?: number;
   /** Time-out in milliseconds; default: no limit. */

@@ -6,6 +6,7 @@
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
 import type { RunTasks } from "./messages.ts";
@@ -54,6 +55,8 @@ export class TaskPacker<Large> {
   /** An id for each large payload that was packed, by which the receiver caches decoded inputs. */
   readonly #numbers = new WeakMap<Serialized, number>();
   #lastNumber = 0;
+  /** The program of the last task that was packed. */
+  #program: ProgramId = NO_PROGRAM;
 
   /** `large` and `overflow` convert frames for sending; see {@linkcode Packer}. */
   constructor(large: (frame: Uint8Array) => Large, overflow?: (frame: Uint8Array) => Large) {
@@ -127,6 +130,8 @@ export class TaskPacker<Large> {
       ) {
         task.push(extrasOf(request, isAlone, spares, packer));
       }
+      const { program = NO_PROGRAM } = request;
+      if (program !== this.#program) task[7] = { ...task[7], program: this.#program = program };
       tasks.push(task);
     }
     const forgotten = this.#forgotten;

@@ -19,6 +19,8 @@ import { hostFusedRuns } from "./functions/fused_function.ts";
 import { CallSender } from "../channel/actor_calls.ts";
 import type { ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { cleanStack } from "./functions/stack_positions.ts";
+import { separateEnvironments } from "./programs/program_environment.ts";
+import { ReplacedGlobals } from "./programs/replaced_globals.ts";
 import { IoPauses } from "./yield_for_io.ts";
 import { SharedInputs } from "./inputs/shared_inputs.ts";
 import type { Slots } from "../channel/shared_task_status.ts";
@@ -110,7 +112,8 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     // Reject a task's actor calls when the task must stop. Its client's waits use the same promise.
     stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
   });
-  const parts = { ...host, onAwait, pauses, inputs, actorAt, builtins };
+  const globals = new ReplacedGlobals(() => loop.program);
+  const parts = { ...host, onAwait, pauses, inputs, actorAt, builtins, globals };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
   hostFusedRuns(host.slots, () => loop.caller());
   announceTasks(() => loop.currentTask());
@@ -120,6 +123,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     clientSettings: settings.clientSettings,
     sandbox: settings.permissions?.chosen,
     task: () => loop.caller(),
+    program: () => loop.program,
     open: (address, expect, first) => links.open(address, expect, first),
     secede: () => loop.secede(loop.caller()),
     noteClient: () => noteClient(loop),
@@ -151,6 +155,9 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     loop.flush();
     post({ op: "exit", slot: loop.slot });
   });
+
+  separateEnvironments(() => loop.program);
+  globals.record(); // last, so that nothing above counts as a program's replacement
 
   const handle = (command: ThreadCommand): void => {
     if (command.op === "close") end();

@@ -11,12 +11,14 @@ import { DistributedError } from "../../../internal/errors.ts";
 import { isPromiseLike } from "../../../internal/async/promise_like.ts";
 import type { ClientTask } from "../../../internal/task_client_interface.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
+import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
 import { typenameOf } from "../../../protocol/values/serialize.ts";
 import { bytesText } from "../../../internal/units.ts";
 import { type Builtins, type Change, isArrayIterationIntact } from "./guards/restore_builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
+import type { ReplacedGlobals } from "./programs/replaced_globals.ts";
 import { isReschedule } from "../reschedule.ts";
 import { Inbox } from "./batch_queue.ts";
 import { type Batch, Job, TaskInfo } from "./task/thread_task_state.ts";
@@ -89,6 +91,8 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly pauses: IoPauses;
   /** Checks the built-ins. */
   readonly builtins: Builtins;
+  /** Keeps each program's replaced globals from the others. */
+  readonly globals: ReplacedGlobals;
 }
 
 /**
@@ -126,6 +130,11 @@ export class TaskLoop<Large> {
   readonly #seceded = new Set<Job>();
   /** Whether the awaited task is a crash suspect that must run alone. */
   #isAlone = false;
+  /** The program of the last task that was received, and of the last one that was about to start. */
+  #lastReceived: ProgramId = NO_PROGRAM;
+  #program: ProgramId = NO_PROGRAM;
+  /** Whether code that can replace globals has run since `#program` changed. */
+  #mayHaveReplaced = false;
   /** The task that ran last. */
   #previous: Pick<Job, "key" | "hash"> | undefined = undefined;
   /** Whether {@linkcode TaskLoop.#run} is running or scheduled. */
@@ -168,6 +177,11 @@ export class TaskLoop<Large> {
   /** Slot of the task that the calling code belongs to; -1 if there is none, or it has ended. */
   get slot(): number {
     return this.caller()?.slot ?? -1;
+  }
+
+  /** The program that the calling code belongs to, even if its task has ended. */
+  get program(): ProgramId {
+    return (this.#current ?? this.origin())?.program ?? this.#program;
   }
 
   /** Implements `currentTask()` for the calling code. */
@@ -312,7 +326,8 @@ export class TaskLoop<Large> {
     const loaded = functions.map((hash) => this.#functions.get(hash));
     for (let i = 0; i < tasks.length; i++) { // hot: per task
       const task = tasks[i] as PackedTask;
-      this.#queue.push(new Job(task, functions[task[2]] as FunctionHash, loaded[task[2]], batch));
+      const program = this.#lastReceived = task[7]?.program ?? this.#lastReceived;
+      this.#queue.push(new Job(task, functions[task[2]] as FunctionHash, loaded[task[2]], batch, program));
     }
   }
 
@@ -371,6 +386,7 @@ export class TaskLoop<Large> {
       const job = this.#queue[this.#next] as Job;
       if (this.#parked.length > 0 || (this.#awaited.size > 0 && !this.#canOverlap(job))) break;
       if (job.fn?.longest === Infinity && !this.#isInspected && this.#inspect(this.#previous)) break;
+      if (job.program !== this.#program && !this.#turnTo(job.program)) break;
       this.#next++;
       if (this.#series?.admit(job.after, now()) === false) {
         this.#outcomes.empty(job.slot, OutcomeKind.declined);
@@ -386,7 +402,10 @@ export class TaskLoop<Large> {
       }
       if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.mayOutlast(BATCH_MS))) this.flush();
       this.#begin(job);
-      if (job.fn?.onlyReads !== true) this.#parts.inputs.noteOtherCode();
+      if (job.fn?.onlyReads !== true) {
+        this.#parts.inputs.noteOtherCode();
+        this.#mayHaveReplaced = true;
+      }
       if (this.#seceded.size > 0) this.#noteHeld(job);
       time = now();
       if (this.#outcomes.age(time) > BATCH_MS) this.flush();
@@ -395,6 +414,19 @@ export class TaskLoop<Large> {
       this.#queue = [];
       this.#next = 0;
     }
+  }
+
+  /** Puts the last program's globals aside for a task of `program`. Returns false if that is impossible. */
+  #turnTo(program: ProgramId): boolean {
+    const isRunning = this.#awaited.size + this.#seceded.size > 0;
+    if (this.#mayHaveReplaced) {
+      if (!this.#isInspected && this.#inspect(this.#previous)) return false;
+      const fixed = this.#parts.globals.putAside(this.#program, isRunning);
+      if (fixed !== undefined) this.#markUnusable(`A task made the global "${fixed}" permanent`, undefined);
+    }
+    this.#mayHaveReplaced = false;
+    this.#program = program;
+    return !this.#isUnusable;
   }
 
   /** Lets the governor free what ended tasks have left. Before a task, its inputs would count as garbage. */

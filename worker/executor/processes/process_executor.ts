@@ -7,6 +7,7 @@
 import { getLogger } from "../../../runtime/config/logging.ts";
 import { warnOfUnknownRegistries } from "../../../runtime/config/npm_registries.ts";
 import { packageModule } from "../../../internal/modules/package_files.ts";
+import { Renewal } from "../../../internal/memory/policy.ts";
 import { bytesText } from "../../../internal/units.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import {
@@ -21,6 +22,7 @@ import {
   mayUseNpm,
   type RequestedPermissions,
 } from "../../../protocol/messages/types/sandbox.ts";
+import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
 import { BaseExecutor } from "../base_executor.ts";
 import { blame, secededLast, withActorCaveat } from "../crash_attribution.ts";
 import type {
@@ -49,6 +51,9 @@ const ENTRY = packageModule("worker/executor/processes/entry.ts");
 const START_FAILURES_MAX = 3;
 /** Milliseconds between polls for tasks that are queued behind a long one. */
 const POLL_MS = 100;
+
+/** Fraction of its memory limit above which an idle process is replaced; the default `memory.spill`. */
+const FULL_SHARE = 0.7;
 
 /** A process that dies without a reason within 1 s of getting a task may have been dead already. */
 const ALREADY_DEAD_SECONDS = 1;
@@ -97,6 +102,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   /** Processes outside the pool, because all their tasks have seceded and are waiting. */
   readonly #aside = new Set<TaskProcess>();
   readonly #spares: SpareProcesses<TaskProcess>;
+  /** Decides when to replace a process for its memory, by the process's number. */
+  readonly #renewals: Renewal[] = [];
   /** Replaced processes that have not exited yet. */
   readonly #leaving = new Set<TaskProcess>();
   /** FIFO queues of requests that are not assigned to a process, one per sandbox. */
@@ -206,6 +213,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       if (this.#keepsState) this.#usual = sandbox;
       const entry = new Entry(request, this.functionBody(request.functionHash), sandbox);
       this.entries.set(key, entry);
+      this.programs.note(request.program ?? NO_PROGRAM);
       if (refusal === undefined) this.#enqueue(entry);
       else this.reportSoon(this.#failure(entry, 0, refusal));
     }
@@ -302,7 +310,36 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
           "limit them with --task-permissions, on Linux or macOS",
       );
     }
-    return new TaskProcess(number, sandbox, this.#options, this.#listener);
+    return new TaskProcess(number, sandbox, this.#options, this.#listener, this.programs);
+  }
+
+  /** See {@linkcode BaseExecutor.replaceSpent}. */
+  protected override replaceSpent(): void {
+    const { tasksPerThread } = this.#options.settings;
+    for (const process of this.#processes.filter((one) => one.isSpent && one.isReady)) {
+      if (process.load < tasksPerThread) this.#exchange(process, process.sandbox);
+    }
+    // A process whose tasks had clients expires like any spare, so that those clients can finish closing.
+    for (const process of [...this.#spares]) {
+      if (process.isSpent && !process.hasHadClients) this.#drop(process);
+    }
+    this.#feed();
+  }
+
+  /** Replaces an idle process of the pool if what its tasks left brings it near its memory limit. */
+  #replaceIfFull(process: TaskProcess): void {
+    const { number, usage: { memory }, taskCount } = process;
+    const renewal = this.#renewals[number] ??= new Renewal();
+    if (!process.isIdle || taskCount === 0 || this.#keepsState) return;
+    if (!renewal.isDue(memory, this.#options.memoryBytes * FULL_SHARE || Infinity)) return;
+    renewal.noteDone(memory);
+    this.#exchange(process, process.sandbox);
+    this.#drop(process);
+  }
+
+  /** Stops a process if it is a spare. */
+  #drop(process: TaskProcess): void {
+    if (this.#spares.delete(process)) this.#dismiss(process);
   }
 
   /** Hands waiting requests to idle processes. */
@@ -337,6 +374,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     const free = this.#processes.filter((process) =>
       process.sandbox === sandbox && process.canTake(tasksPerThread)
     );
+    // Prefer processes that are ready, except for a crash suspect, which needs a new one.
+    if (waiting[0]?.isAlone === false) free.sort((a, b) => Number(a.isReady) - Number(b.isReady));
     for (let left = free.length; left > 0 && waiting.length > 0; left--) {
       const process = free[left - 1] as TaskProcess; // newest process first; see `crash_attribution.ts`
       if (process.load > 0 && waiting[0]?.isAlone) continue;
@@ -346,9 +385,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     }
   }
 
-  /** Whether a process has the right sandbox, and has not reached `tasksPerProcess`. */
+  /** Whether a process has the right sandbox, is not spent, and has not reached `tasksPerProcess`. */
   #suits(process: TaskProcess, sandbox: Sandbox): boolean {
-    return process.sandbox === sandbox && process.taskCount < this.#tasksPerProcess;
+    return process.sandbox === sandbox && !process.isSpent && process.taskCount < this.#tasksPerProcess;
   }
 
   /**
@@ -429,6 +468,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
 
   #onProcessOutcomes(process: TaskProcess, outcomes: readonly ExecutionOutcome[]): void {
     if (this.isClosing) return;
+    this.#renewals[process.number]?.noteTask();
     if (process.isIdle && this.#aside.delete(process)) {
       this.#keepOrDismiss(process);
     } else if (process.isIdle && process.taskCount >= this.#tasksPerProcess) {
@@ -453,7 +493,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       process.releaseWaiting();
       process.killIfUnresponsive();
       process.syncForgotten();
+      if (process.isSpent) this.replaceSpentSoon();
     }
+    for (const process of [...this.#processes]) this.#replaceIfFull(process);
   }
 
   #onEnd(process: TaskProcess, end: ProcessEnd): void {

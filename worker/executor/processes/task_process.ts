@@ -7,6 +7,7 @@
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
+import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
 import type { ExecutionOutcome, ExecutionRequest, LineLevel, ProcessUsage, StopReason } from "../executor.ts";
 import { NO_PROXY_ERROR, type ProxyMessage, type ProxyServer, type StartProxy } from "../connection_proxy.ts";
 import { isRegistered } from "../../../runtime/telemetry/opentelemetry_api.ts";
@@ -15,6 +16,7 @@ import { CallServer } from "../channel/actor_calls.ts";
 import type { ThreadCommand } from "../channel/messages.ts";
 import { OutcomeKind, type PackedBytes } from "../channel/batch_format.ts";
 import { SLOTS, StopRequest } from "../channel/shared_task_status.ts";
+import { type Programs, Tenancy } from "../programs.ts";
 import { keptBytesOf, PipedFrames } from "./frame_cache.ts";
 import { launch, type Launched, type ProcessOptions, type Sandbox } from "./launch.ts";
 import {
@@ -145,6 +147,7 @@ export class TaskProcess {
   readonly sandbox: Sandbox;
   /** Settles when the process has exited. */
   readonly ended: Promise<void>;
+  readonly #tenancy: Tenancy;
   readonly #listener: ProcessListener;
   readonly #child: Launched;
   readonly #pipes: Pipes;
@@ -209,7 +212,14 @@ export class TaskProcess {
   #endTimer: ReturnType<typeof setTimeout> | undefined = undefined;
 
   /** Starts the process. */
-  constructor(number: number, sandbox: Sandbox, options: ProcessOptions, listener: ProcessListener) {
+  constructor(
+    number: number,
+    sandbox: Sandbox,
+    options: ProcessOptions,
+    listener: ProcessListener,
+    programs: Programs,
+  ) {
+    this.#tenancy = new Tenancy(programs);
     this.number = number;
     this.sandbox = sandbox;
     this.#listener = listener;
@@ -269,8 +279,19 @@ export class TaskProcess {
     return this.#isReady && !this.#isEnded && this.#endTimer === undefined && this.load === 0;
   }
 
+  /** Whether the process must be replaced before another task runs. One that keeps state never is. */
+  get isSpent(): boolean {
+    return this.#tenancy.isSpent && !this.#keepsState;
+  }
+
+  /** Whether a task has opened a client. */
+  get hasHadClients(): boolean {
+    return this.#links !== undefined;
+  }
+
   /** Whether the process can take another request, given a concurrency limit of `tasksPerThread`. */
   canTake(tasksPerThread: number): boolean {
+    if (this.isSpent) return false;
     // Send nothing while a crash suspect runs. It is blamed for a crash only if it ran alone, and the worker
     // can't see which of a process's tasks have started.
     if (this.#isBlocked || this.#suspect !== undefined) return false;
@@ -295,6 +316,7 @@ export class TaskProcess {
     for (let i = 0; i < entries.length; i++) { // hot: per task
       const entry = entries[i] as Entry;
       entry.process = this;
+      this.#tenancy.add(entry.request.program ?? NO_PROGRAM);
       if (entry.isAlone) this.#suspect = entry;
       entry.since = now;
       entry.isPiped = entry.hasBegun = entry.hasSeceded = false;

@@ -4,6 +4,7 @@ import { serializeArguments } from "../../../protocol/values/serialize.ts";
 import { OutcomeBatch } from "../guest/outcome_batch.ts";
 import { OutcomeKind } from "../channel/batch_format.ts";
 import { SLOTS } from "../channel/shared_task_status.ts";
+import { Programs } from "../programs.ts";
 import { settingsOf } from "../task_settings.ts";
 import { encodeReport, encodeWithdraw } from "./ipc_messages.ts";
 import { encodeIpcMessage, IpcKind } from "./ipc_framing.ts";
@@ -47,7 +48,7 @@ async function startPlayed(keepsState = false, isReady = true) {
     onLog: ignore,
     onSecede: ignore,
     onEnd: ignore,
-  });
+  }, new Programs());
   Deno.Command.prototype.spawn = spawn;
   const report = (pieces: readonly Uint8Array[]) =>
     new Promise<void>((resolve) => {

@@ -10,6 +10,7 @@ import { messageOf } from "../../../internal/errors.ts";
 import { processLedger } from "../../../internal/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
+import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
 import type { CallActor, ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
 import { NO_PROXY_ERROR, type ProxyMessage, type ProxyServer, type StartProxy } from "../connection_proxy.ts";
 import { TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
@@ -24,6 +25,7 @@ import {
 } from "../channel/messages.ts";
 import { movable, OutcomeKind, type PackedOutcome, shared, transferList } from "../channel/batch_format.ts";
 import { ALL, SLOTS, type Slots, SlotState, StopRequest } from "../channel/shared_task_status.ts";
+import { type Programs, Tenancy } from "../programs.ts";
 import type { TaskSettings } from "../task_settings.ts";
 import { Entries, type Entry } from "./request_records.ts";
 import { launchThread } from "./launch.ts";
@@ -80,12 +82,16 @@ export interface ThreadOptions {
   readonly startProxy: StartProxy | undefined;
   /** Calls actors on behalf of tasks. */
   readonly callActor: CallActor | undefined;
+  /** The programs that the executor knows of. */
+  readonly programs: Programs;
 }
 
 /** One executor thread. */
 export class ExecutorThread {
   /** Number of the thread, starting at 1. A replacement keeps the number. */
   readonly number: number;
+  /** The programs that have used the thread. */
+  readonly tenancy: Tenancy;
   /** Requests that were added and not posted yet. */
   readonly #outbox: Entry[] = [];
   readonly #listener: ThreadListener;
@@ -140,6 +146,7 @@ export class ExecutorThread {
   /** Starts the thread. */
   constructor(number: number, options: ThreadOptions, listener: ThreadListener) {
     this.number = number;
+    this.tenancy = new Tenancy(options.programs);
     this.#listener = listener;
     this.#keepsState = options.settings.keepsState;
     this.#startProxy = options.startProxy;
@@ -175,7 +182,27 @@ export class ExecutorThread {
    * counts as 1, so that other threads get the work.
    */
   get load(): number {
-    return this.#entries.size - this.#seceded.size + (this.#isHeld ? 1 : 0);
+    return this.activeCount + (this.#isHeld ? 1 : 0);
+  }
+
+  /** Number of assigned requests, excluding withdrawn and seceded ones. */
+  get activeCount(): number {
+    return this.#entries.size - this.#seceded.size;
+  }
+
+  /** Whether the thread has no requests, not even seceded ones. */
+  get isIdle(): boolean {
+    return this.#entries.size === 0;
+  }
+
+  /** Whether the thread has finished starting. */
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
+  /** Whether a task has opened a client. */
+  get hasHadClients(): boolean {
+    return this.#links !== undefined;
   }
 
   /** Number of requests that have seceded. */
@@ -183,9 +210,14 @@ export class ExecutorThread {
     return this.#seceded.size;
   }
 
+  /** Whether the thread must be replaced before another task runs. One that keeps state never is. */
+  get isSpent(): boolean {
+    return this.tenancy.isSpent && !this.#keepsState;
+  }
+
   /** Whether another request can be added. */
   get hasRoom(): boolean {
-    return this.#freeCount > 0;
+    return this.#freeCount > 0 && !this.isSpent;
   }
 
   /** Settles when the thread has ended. */
@@ -202,6 +234,7 @@ export class ExecutorThread {
     entry.slot = slot;
     entry.hasSeceded = false;
     entry.sendCount++;
+    this.tenancy.add(entry.request.program ?? NO_PROGRAM);
     this.#entries.add(entry);
     this.#outbox.push(entry);
   }

@@ -7,6 +7,7 @@
 import { getLogger } from "../../../runtime/config/logging.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../../protocol/messages/types/profile.ts";
+import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
 import { BaseExecutor } from "../base_executor.ts";
 import { blame, secededLast, withActorCaveat } from "../crash_attribution.ts";
 import type {
@@ -24,6 +25,7 @@ import { timeoutError } from "../stopped_task_errors.ts";
 import { AbandonedThreads } from "./abandoned_threads.ts";
 import { ENTRY } from "./launch.ts";
 import { StackHistory } from "./profile_history.ts";
+import { RetiredThreads } from "./retired_threads.ts";
 import { Entry } from "./request_records.ts";
 import { ExecutorThread, type ThreadEnd, type ThreadListener, type ThreadOptions } from "./thread.ts";
 
@@ -71,6 +73,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   /** Threads that take requests. */
   readonly #threads: ExecutorThread[] = [];
   readonly #abandoned = new AbandonedThreads((thread, task) => this.#onLost(thread, task));
+  readonly #retired = new RetiredThreads((thread) => this.#abandoned.addUnresponsive(thread));
   readonly #pollTimer: ReturnType<typeof setInterval>;
   /** Requests that no thread has room for. */
   #backlog: Entry[] = [];
@@ -92,6 +95,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       settings: settingsOf(options),
       startProxy: options.startProxy,
       callActor: options.callActor,
+      programs: this.programs,
     };
     this.#listener = {
       onReady: () => this.#onReady(),
@@ -102,7 +106,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       onSecede: (thread, { key }, seconds) => {
         options.onSecede?.(key, seconds);
         if (thread.secededCount === SLOTS) this.logFull(`Thread ${thread.number}`, SLOTS);
-        if (thread.load === 0 && this.#threads.includes(thread)) this.#stealFor(thread);
+        this.#feed(thread);
       },
       onEnd: (thread, end) => this.#onEnd(thread, end),
     };
@@ -140,9 +144,11 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       const request = batch[i] as ExecutionRequest;
       const entry = new Entry(request, this.functionBody(request.functionHash));
       this.entries.set(request.key, entry);
+      this.programs.note(request.program ?? NO_PROGRAM);
       this.#assign(entry);
     }
     this.#post();
+    if (this.#backlog.length > 0) this.replaceSpent();
   }
 
   /** See {@linkcode Executor.withdraw}. */
@@ -173,15 +179,44 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     if (entry === undefined || this.isClosing) return;
     if (this.#takeBack(entry)) return this.reportWithdrawn(entry);
     const thread = entry.thread as ExecutorThread;
-    if (!this.#threads.includes(thread) || thread.hasFinished(entry)) return;
+    if (!this.#working.includes(thread) || thread.hasFinished(entry)) return;
     thread.stop(entry, entry.stopReason ?? "cancelled", true);
     this.#dismiss(thread);
     this.#abandoned.addTask(thread, entry, seconds);
   }
 
+  /** The threads that may have requests, and were not abandoned. */
+  get #working(): readonly ExecutorThread[] {
+    return [...this.#threads, ...this.#retired];
+  }
+
+  /** See {@linkcode BaseExecutor.replaceSpent}. */
+  protected override replaceSpent(): void {
+    const { tasksPerThread } = this.#threadOptions.settings;
+    this.#replace((thread) => thread.isSpent && thread.activeCount < tasksPerThread);
+  }
+
+  /** See {@linkcode Executor.replaceIdle}. */
+  replaceIdle(): boolean {
+    return this.#replace((thread) => thread.isIdle && thread.tenancy.isUsed);
+  }
+
+  /** Replaces the threads that are due. Their remaining tasks run on. Returns whether there were any. */
+  #replace(isDue: (thread: ExecutorThread) => boolean): boolean {
+    const due = this.isClosing ? [] : this.#threads.filter(isDue);
+    for (const thread of due) {
+      this.#threads[this.#threads.indexOf(thread)] = this.#startThread(thread.number);
+      this.#retired.add(thread);
+    }
+    if (due.length === 0) return false;
+    this.#assignBacklog();
+    for (const thread of this.#threads) if (thread.load === 0 && !thread.isSpent) this.#stealFor(thread);
+    return true;
+  }
+
   /** Removes a thread from the pool, and reassigns the requests that it has not started. */
   #dismiss(thread: ExecutorThread): void {
-    this.#threads.splice(this.#threads.indexOf(thread), 1);
+    if (!this.#retired.delete(thread)) this.#threads.splice(this.#threads.indexOf(thread), 1);
     for (const entry of thread.withdrawLast(Infinity)) this.#assign(entry);
     this.#post();
   }
@@ -221,12 +256,15 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     for (let i = 1; i <= this.nthreads; i++) this.#threads.push(this.#startThread(i));
   }
 
-  /** Assigns a request to the least loaded thread; {@linkcode #post} sends it. */
+  /** Assigns a request to the least loaded thread, if possible a ready one; {@linkcode #post} sends it. */
   #assign(entry: Entry): void { // hot: per task
     let best: ExecutorThread | undefined;
     for (let i = 0; i < this.#threads.length; i++) {
       const thread = this.#threads[i] as ExecutorThread;
-      if (thread.hasRoom && (best === undefined || thread.load < best.load)) best = thread;
+      if (!thread.hasRoom) continue;
+      if (best === undefined || thread.load < best.load || (thread.load === best.load && !best.isReady)) {
+        best = thread;
+      }
     }
     if (best === undefined) this.#backlog.push(entry);
     else best.add(entry);
@@ -245,8 +283,15 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     if (this.isClosing) return;
     this.report(outcomes);
     if (this.#backlog.length > 0) this.#assignBacklog();
-    // An idle thread steals work, unless it has been abandoned.
-    if (thread.load === 0 && this.#threads.includes(thread)) this.#stealFor(thread);
+    this.#feed(thread);
+  }
+
+  /** Gives work to a thread whose load has fallen, or else replaces or closes it. */
+  #feed(thread: ExecutorThread): void { // hot: per batch
+    if (!this.#threads.includes(thread)) return this.#retired.closeIfDone(thread);
+    if (!thread.isSpent) return thread.load === 0 ? this.#stealFor(thread) : undefined;
+    if (this.#backlog.length > 0) this.replaceSpent();
+    else this.replaceSpentSoon();
   }
 
   #assignBacklog(): void {
@@ -320,7 +365,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   #pollThreads(): void {
-    for (const thread of [...this.#threads]) {
+    this.#retired.poll(UNRESPONSIVE_POLLS);
+    for (const thread of this.#working) {
       const unanswered = thread.findUnanswered(UNRESPONSIVE_POLLS);
       if (unanswered !== "unresponsive") {
         for (const entry of unanswered) this.reportWithdrawn(entry);
@@ -329,8 +375,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
         this.#abandoned.addUnresponsive(thread);
       }
     }
-    for (const thread of this.#threads) {
-      if (thread.load === 0) this.#stealFor(thread);
+    for (const thread of this.#working) {
+      this.#feed(thread);
       thread.requestHeapCheck();
       thread.syncForgotten();
     }
@@ -343,6 +389,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       this.#replaceAbandoned(this.#endStopped(thread));
       return;
     }
+    const isRetired = this.#retired.delete(thread);
+    if (isRetired && thread.isIdle) return;
     const at = this.#threads.indexOf(thread);
     const { begun, others: unbegun } = thread.takeEntries();
     const guilty = this.#blame(begun, end);
@@ -351,9 +399,9 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     if (end.wasReady) this.#readyCount--;
     else this.#startFailures++;
     let replacement: ExecutorThread | undefined;
-    if (this.#startFailures < START_FAILURES_MAX) {
+    if (!isRetired && this.#startFailures < START_FAILURES_MAX) {
       replacement = this.#threads[at] = this.#startThread(thread.number);
-    } else {
+    } else if (!isRetired) {
       this.#threads.splice(at, 1);
       this.#started.reject(threadError("Cannot start an executor thread", end));
     }
@@ -373,7 +421,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
         if (entry.isAlone && replacement?.hasRoom) replacement.add(entry);
         else this.#assign(entry);
       }
-      this.#post();
+      this.#assignBacklog();
     }
     this.report(failures);
   }
@@ -406,8 +454,9 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.#started.promise.catch(() => {}); // avoid an unhandled rejection if nobody is waiting
     this.#started.reject(threadError("Cannot start an executor", this.#lastEnd));
     clearInterval(this.#pollTimer);
-    await Promise.all([this.#abandoned.close(), ...this.#threads.map((thread) => this.#closeThread(thread))]);
-    for (const thread of this.#threads) thread.takeEntries(); // releases the entries' inputs
+    const threads = this.#working;
+    await Promise.all([this.#abandoned.close(), ...threads.map((thread) => this.#closeThread(thread))]);
+    for (const thread of threads) thread.takeEntries(); // releases the entries' inputs
   }
 
   async #closeThread(thread: ExecutorThread): Promise<void> {

@@ -11,7 +11,7 @@ const { defineProperty, deleteProperty, getOwnPropertyDescriptor, isExtensible, 
 const { getPrototypeOf, setPrototypeOf } = Reflect;
 
 /** The globals that this package's code uses. They are checked along with their prototypes. */
-const GLOBALS =
+export const GLOBALS: string =
   "Object Function Array String Number Boolean Symbol BigInt Math JSON Reflect Atomics Promise Proxy Map Set " +
   "WeakMap WeakSet WeakRef FinalizationRegistry Date RegExp Error AggregateError EvalError RangeError " +
   "ReferenceError SyntaxError TypeError URIError ArrayBuffer SharedArrayBuffer DataView Int8Array Uint8Array " +

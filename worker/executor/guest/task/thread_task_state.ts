@@ -5,6 +5,7 @@
  */
 
 import type { Address, FunctionHash, Key } from "../../../../protocol/messages/types/field_validators.ts";
+import type { ProgramId } from "../../../../protocol/messages/types/programs.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { CurrentTask } from "../../current_task.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
@@ -58,6 +59,8 @@ export class Job {
   readonly fn: LoadedFunction | undefined;
   /** Hash of the function. */
   readonly hash: FunctionHash;
+  /** The program that submitted the task. */
+  readonly program: ProgramId;
   /** The task in its packed form. */
   readonly task: PackedTask;
   /** The batch that the task arrived in. Cleared when the task ends. */
@@ -83,7 +86,14 @@ export class Job {
   #stopError: Error | undefined = undefined;
 
   /** Creates the state for a task of a batch. */
-  constructor(task: PackedTask, hash: FunctionHash, fn: LoadedFunction | undefined, batch: Batch) {
+  constructor(
+    task: PackedTask,
+    hash: FunctionHash,
+    fn: LoadedFunction | undefined,
+    batch: Batch,
+    program: ProgramId,
+  ) {
+    this.program = program;
     this.slot = task[0];
     this.key = task[1];
     this.fn = fn;

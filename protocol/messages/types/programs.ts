@@ -1,0 +1,28 @@
+/**
+ * Programs, the unit that workers keep apart. A program is a client, together with the clients that its tasks
+ * open. The id of such a client contains its program, so a journal and Dask's scheduler keep that too.
+ *
+ * @module
+ */
+
+import type { ClientId } from "./field_validators.ts";
+
+/** A program: the id of its first client. */
+export type ProgramId = string & { readonly __brand: "ProgramId" };
+
+/** The program of tasks whose client is not known. It never counts as connected. */
+export const NO_PROGRAM = "" as ProgramId;
+
+/** How the id of a task's client begins. `worker/python/scheduler_plugin.py` reads this form too. */
+const OF_TASK = "Client-of(";
+
+/** Returns the `name` for a client that a task of `program` opens. */
+export function taskClientName(program: string): string {
+  return `of(${program})`;
+}
+
+/** Returns the program that a client belongs to. */
+export function programOf(client: ClientId): ProgramId { // hot: per task
+  const id: string = client;
+  return (id.startsWith(OF_TASK) ? id.slice(OF_TASK.length, id.lastIndexOf(")")) : id) as ProgramId;
+}

@@ -1,0 +1,239 @@
+/** What a program's tasks leave in a thread or process, and which other programs can see it. */
+
+import { assert, assertEquals, assertNotEquals } from "@std/assert";
+import { Client, Config, fireAndForget, LocalCluster, workerClient, type WorkerOptions } from "../../mod.ts";
+import { startCluster, type TestCluster } from "../support/clusters/cluster.ts";
+import { JournaledCluster } from "../support/clusters/journaled_cluster.ts";
+import { Folder } from "../support/files.ts";
+import { pollUntil } from "../support/poll.ts";
+import { mock, realm, seen, UNTOUCHED } from "../support/program_state.ts";
+import { SilentProxy } from "../support/silent_proxy.ts";
+
+async function oneThread(options: WorkerOptions): Promise<TestCluster> {
+  const cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
+  await cluster.addWorker({ nthreads: 1, ...options });
+  return cluster;
+}
+
+/** Mocks with `name` if there is one, waits for the event `go`, and returns what it sees then. */
+async function seenLater(name: string | undefined, isBefore: boolean): Promise<(string | undefined)[]> {
+  const replace = () => {
+    globalThis.fetch = () => Promise.resolve(new Response(name));
+    Deno.env.set("PROGRAMS_TEST", name as string);
+  };
+  await using client = await workerClient();
+  if (isBefore) replace();
+  await client.event(`waiting-${name}`).set();
+  await client.event("go").wait();
+  if (!isBefore) replace();
+  return [await (await fetch("data:,real")).text(), Deno.env.get("PROGRAMS_TEST")];
+}
+
+/** Returns a variable as each kind of child process sees it. */
+async function seenByChildren(name: string): Promise<string[]> {
+  const { execFile, execFileSync } = await import("node:child_process");
+  const args = ["eval", `console.log(Deno.env.get("${name}") ?? "unset")`];
+  const text = ({ stdout }: Deno.CommandOutput) => new TextDecoder().decode(stdout);
+  return [
+    text(await new Deno.Command(Deno.execPath(), { args }).output()),
+    text(Deno.spawnAndWaitSync(Deno.execPath(), args)),
+    await new Promise<string>((resolve) => execFile(Deno.execPath(), args, (_, out) => resolve(out))),
+    String(execFileSync(Deno.execPath(), args)),
+  ].map((output) => output.trim());
+}
+
+for (const executor of ["threads", "processes"] as const) {
+  Deno.test(`A later program gets no old module, global or variable, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    using folder = new Folder();
+    const load = async (path: string) => (await import(`file://${path}`)).default as number;
+    for (const version of [1, 2, 3]) {
+      await using client = await cluster.connect();
+      assertEquals(await client.submit(seen).result(), UNTOUCHED);
+      const path = folder.file("edited.js", `export default ${version};`);
+      assertEquals(await client.submit(load, path).result(), version);
+      await client.submit(mock, "ann").result();
+    }
+    assertEquals(Deno.env.get("PROGRAMS_TEST"), undefined);
+  });
+
+  Deno.test(`Programs that overlap each have their own globals and variables, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    const [ann, bob, eve] = [cluster.client, await cluster.connect(), await cluster.connect()];
+    const first = await ann.submit(realm).result();
+    for (const name of ["ann", "ann again"]) {
+      await ann.submit(mock, name).result();
+      assertEquals(await eve.submit(seen).result(), UNTOUCHED);
+      await bob.submit(mock, "bob").result();
+      assertEquals(await ann.submit(seen).result(), UNTOUCHED.map(() => name));
+      assertEquals(await bob.submit(seen).result(), UNTOUCHED.map(() => "bob"));
+    }
+    await bob.close();
+    assertEquals(await eve.submit(seen).result(), UNTOUCHED);
+    assertEquals(await ann.submit(realm).result(), first);
+  });
+
+  Deno.test(`A waiting task keeps its globals while another program's run, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    const [ann, bob, eve] = [cluster.client, await cluster.connect(), await cluster.connect()];
+    const early = ann.submit(seenLater, "ann", true);
+    await eve.event("waiting-ann").wait();
+    const late = bob.submit(seenLater, "bob", false);
+    await eve.event("waiting-bob").wait();
+    assertEquals(await eve.submit(seen).result(), UNTOUCHED);
+    await eve.event("go").set();
+    assertEquals([await early.result(), await late.result()], [["ann", "ann"], ["bob", "bob"]]);
+    assertEquals(await eve.submit(seen).result(), UNTOUCHED);
+  });
+
+  Deno.test(`Child processes get the variables of their task's program, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    using folder = new Folder();
+    const [ann, bob] = [cluster.client, await cluster.connect()];
+    const load = async (path: string) => (await import("node:process")).default.loadEnvFile(path);
+    await ann.submit(load, folder.file(".env", "PROGRAMS_FILE=ann")).result();
+    assertEquals(await bob.submit(seenByChildren, "PROGRAMS_FILE").result(), Array(4).fill("unset"));
+    assertEquals(await ann.submit(seenByChildren, "PROGRAMS_FILE").result(), Array(4).fill("ann"));
+
+    await ann.submit(() => Deno.env.delete("HOME")).result();
+    assertEquals((await ann.submit(seenByChildren, "HOME").result()).slice(0, 3), Array(3).fill("unset"));
+    assertEquals(await bob.submit(() => Deno.env.toObject()["HOME"]).result(), Deno.env.get("HOME"));
+  });
+
+  Deno.test(`A task's client belongs to the task's program, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    const { client } = cluster;
+    await client.submit(mock, "ann").result();
+    const nested = async () => {
+      await using inner = await workerClient();
+      return await inner.submit(() => Deno.env.get("PROGRAMS_TEST")).result();
+    };
+    assertEquals(await client.submit(nested).result(), "ann");
+  });
+
+  Deno.test(`The remaining tasks of programs that have left share a realm, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    const report = async (_: unknown) => {
+      await using client = await workerClient();
+      await client.event("go").wait();
+      const name = await client.submit(() => (globalThis as { realm?: string }).realm ??= crypto.randomUUID())
+        .result();
+      await (await client.queue<string>("realms")).put(name);
+    };
+    const queue = await cluster.client.queue<string>("realms");
+    for (let i = 0; i < 2; i++) {
+      await using client = await cluster.connect();
+      let last = client.submit(report, 0);
+      for (let step = 1; step < 6; step++) last = client.submit(report, last);
+      fireAndForget(last);
+    }
+    await cluster.client.event("go").set();
+    const realms = new Set<string>();
+    for (let i = 0; i < 12; i++) realms.add(await queue.get());
+    assert(realms.size <= 2, `12 subtasks ran in ${realms.size} realms`);
+    assert(!realms.has(await cluster.client.submit(realm).result()), "a later program got their realm");
+  });
+
+  Deno.test(`A task runs on once, while its program leaves and another comes, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    using folder = new Folder();
+    const log = folder.file("log", "");
+    const ann = await cluster.connect();
+    const first = await ann.submit(realm).result();
+    fireAndForget(ann.submit(async (log: string) => {
+      await Deno.writeTextFile(log, "begun ", { append: true });
+      while (!(await Deno.readTextFile(log)).includes("go")) await new Promise((go) => setTimeout(go, 5));
+      await Deno.writeTextFile(log, "ended", { append: true });
+    }, log));
+    await pollUntil(() => Deno.readTextFileSync(log) !== "");
+    await ann.close();
+    const later = cluster.client.submit(realm);
+    Deno.writeTextFileSync(log, "go ", { append: true });
+    assertNotEquals(await later.result(), first);
+    assertEquals(Deno.readTextFileSync(log), "begun go ended");
+  });
+
+  Deno.test(`What a program left running ends without a further task, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    await cluster.client.submit(async (port: number) => {
+      Reflect.set(globalThis, "kept", await Deno.connect({ hostname: "127.0.0.1", port }));
+    }, listener.addr.port).result();
+    using conn = await listener.accept();
+    await cluster.client.close();
+    assertEquals(await conn.read(new Uint8Array(1)), null);
+  });
+
+  Deno.test(`Client.run gives a later program nothing of an earlier one, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    const ann = await cluster.connect();
+    await ann.run(mock, "ann");
+    const first = await ann.run(realm);
+    assertEquals(await ann.run(realm), first);
+    await ann.close();
+    assertEquals(Object.values(await cluster.client.run(seen)), [UNTOUCHED]);
+    assertNotEquals(await cluster.client.run(realm), first);
+  });
+}
+
+Deno.test("Actors that share a thread keep their programs apart", async () => {
+  await using cluster = await oneThread({
+    config: new Config().with({ "distributed.worker.actor-threads": 0 }),
+  });
+  const make = (name?: string) => {
+    if (name !== undefined) globalThis.fetch = () => Promise.resolve(new Response(name));
+    return {
+      fetched: async () => await (await fetch("data:,real")).text(),
+      realm: () => (globalThis as { realm?: string }).realm ??= crypto.randomUUID(),
+    };
+  };
+  const [ann, bob] = [await cluster.connect(), await cluster.connect()];
+  const [anns, bobs] = [await ann.actor(make, "ann"), await bob.actor(make)];
+  assertEquals([await bobs.fetched(), await anns.fetched()], ["real", "ann"]);
+  const first = await anns.realm();
+  assertEquals(await bobs.realm(), first);
+  await Promise.all([ann.close(), bob.close()]);
+  assertNotEquals(await (await cluster.client.actor(make)).realm(), first);
+});
+
+Deno.test("A program keeps its thread when it reconnects", async () => {
+  await using cluster = await oneThread({});
+  await using proxy = new SilentProxy(cluster.scheduler.address);
+  await using client = await Client.connect(proxy.address);
+  const first = await client.submit(realm).result();
+  proxy.cut();
+  assertEquals(await client.submit(realm).result(), first);
+});
+
+Deno.test("A program keeps its thread across a restart with a journal, and loses it when it leaves", async () => {
+  await using cluster = await JournaledCluster.start("in-process");
+  await cluster.addWorker("w");
+  const ann = await cluster.connect();
+  const first = await ann.submit(realm).result();
+  await cluster.stopScheduler();
+  await cluster.startScheduler();
+  assertEquals(await ann.submit(realm).result(), first);
+  await ann.close();
+  assertNotEquals(await (await cluster.connect()).submit(realm).result(), first);
+});
+
+for (const executor of ["threads", "processes"] as const) {
+  Deno.test(`Memory that one program's tasks leave in ${executor} is freed before it gets them killed`, async () => {
+    const options = { nWorkers: 1, threadsPerWorker: 1, processes: true, memoryLimit: "700MiB", executor };
+    await using cluster = await LocalCluster.start(options);
+    await using client = await cluster.connectClient();
+    const workerId = async () => Object.values((await client.schedulerInfo()).workers)[0]?.id;
+    const first = await workerId();
+    const keep = () => {
+      const kept = (globalThis as { kept?: Uint8Array[] }).kept ??= [];
+      return kept.push(new Uint8Array(Math.max(560 * 2 ** 20 - Deno.memoryUsage().rss, 0)).fill(1));
+    };
+    for (let round = 0; round < 2; round++) {
+      // Also gives the new thread a task that needs little memory, so that replacing it again is of use.
+      const before = await client.submit(realm).result();
+      await client.submit(keep).result();
+      while (await client.submit(realm).result() === before);
+    }
+    assertEquals(await workerId(), first);
+  });
+}

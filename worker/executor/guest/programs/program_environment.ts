@@ -1,0 +1,87 @@
+/**
+ * Gives each program in a thread its own environment variables. A task's writes go to an overlay, because the
+ * real environment belongs to the whole process. Nothing is copied, so this needs no permission.
+ *
+ * @module
+ */
+
+import { readFileSync } from "node:fs";
+import process from "node:process";
+import { parseEnv } from "node:util";
+import type { ProgramId } from "../../../../protocol/messages/types/programs.ts";
+
+/** The variables that a program has written; undefined for one that it has deleted. */
+type Overlay = Map<string, string | undefined>;
+
+const { get, toObject } = Deno.env;
+/** Windows ignores the case of names. */
+const nameOf = Deno.build.os === "windows" ? (name: string) => `${name}`.toUpperCase() : String;
+
+/**
+ * Redirects `Deno.env`, on which Deno builds `process.env`, and the environment of child processes.
+ *
+ * @param caller Returns the program of the calling code.
+ */
+export function separateEnvironments(caller: () => ProgramId): void {
+  const overlays = new Map<ProgramId, Overlay>();
+  const own = () => overlays.size === 0 ? undefined : overlays.get(caller());
+  const read = (name: string) => {
+    const overlay = own();
+    return overlay?.has(nameOf(name)) === true ? overlay.get(nameOf(name)) : get(name);
+  };
+  const write = (name: string, value: string | undefined) => {
+    get(name); // checks the name and the permission, as a real write does
+    if (value?.includes("\0")) throw new TypeError(`The value of "${name}" contains a NUL character`);
+    overlays.set(caller(), (own() ?? new Map()).set(nameOf(name), value));
+  };
+  const env: Deno.Env = {
+    get: read,
+    has: (name) => read(name) !== undefined,
+    set: (name, value) => write(name, String(value)),
+    delete: (name) => write(name, undefined),
+    toObject: () => overlaid(toObject(), own()),
+  };
+  Object.assign(Deno.env, env);
+  process.loadEnvFile = (path = ".env") => {
+    for (const [name, value] of Object.entries(parseEnv(readFileSync(path, "utf8")))) {
+      if (!env.has(name)) write(name, value);
+    }
+  };
+  passToChildren(own);
+}
+
+function overlaid(variables: Record<string, string>, overlay: Overlay | undefined): Record<string, string> {
+  if (overlay === undefined) return variables;
+  const kept = Object.entries(variables).filter(([name]) => !overlay.has(nameOf(name)));
+  for (const [name, value] of overlay) if (value !== undefined) kept.push([name, value]);
+  return Object.fromEntries(kept);
+}
+
+/** Makes Deno's child processes inherit the overlay. Those of `node:child_process` get `process.env`. */
+function passToChildren(own: () => Overlay | undefined): void {
+  const inheriting = (options: Deno.CommandOptions = {}): Deno.CommandOptions => {
+    const overlay = own();
+    if (overlay === undefined || options.clearEnv === true) return options;
+    // Only a complete list can leave a variable out, and reading it needs the permission for all of them.
+    const clearEnv = Deno.permissions.querySync({ name: "env" }).state === "granted";
+    const inherited = clearEnv
+      ? overlaid(toObject(), overlay)
+      : Object.fromEntries(Array.from(overlay, ([name, value = ""]) => [name, value]));
+    return { ...options, clearEnv, env: { ...inherited, ...options.env } };
+  };
+  Deno.Command = class Command extends Deno.Command {
+    constructor(command: string | URL, options?: Deno.CommandOptions) {
+      super(command, inheriting(options));
+    }
+  };
+  for (const name of ["spawn", "spawnAndWait", "spawnAndWaitSync"] as const) {
+    const start = Deno[name] as (...args: unknown[]) => unknown;
+    const wrapped = (
+      command: unknown,
+      second?: string[] | Deno.CommandOptions,
+      third?: Deno.CommandOptions,
+    ) =>
+      Array.isArray(second) ? start(command, second, inheriting(third)) : start(command, inheriting(second));
+    Reflect.set(Deno, name, wrapped);
+  }
+}
