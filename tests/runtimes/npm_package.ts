@@ -102,6 +102,25 @@ Deno.test("A Bag of the npm package reads CSV, and writes and reads Parquet, fro
   assertEquals(stdout, `[["Oslo",3]]\n`, stderr);
 });
 
+Deno.test("A Bag of the npm package uses CSV and Parquet in a sandbox without npm", async () => {
+  const data = `${folder}/data`;
+  await Deno.mkdir(data);
+  await Deno.writeTextFile(`${data}/in.csv`, "city\nOslo\n");
+  await Deno.writeTextFile(
+    `${fromGit}/sandbox.js`,
+    `import { LocalCluster } from "@dask/distributed";
+    import { readCsv, readParquet } from "@dask/distributed/bag";
+    const taskPermissions = "read=${data},write=${data}";
+    await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, executor: "processes", taskPermissions });
+    await using client = await cluster.connectClient();
+    await readCsv(client, "${data}/in.csv").writeParquet("${data}/out");
+    console.log(JSON.stringify(await readParquet(client, "${data}/out").toArray()));`,
+  );
+  const command = [`${fromGit}/node_modules/.bin/deno`, "run", "-A", "sandbox.js"] as const;
+  const { stdout, stderr } = await runToEnd({ command, cwd: fromGit, env });
+  assertEquals(stdout, `[{"city":"Oslo"}]\n`, stderr);
+});
+
 Deno.test("The dask command of the npm package starts a cluster with a sandbox, and stops at SIGTERM", async () => {
   const dask = `${fromTarball}/node_modules/.bin/dask`;
   const place = { cwd: fromTarball, env };
