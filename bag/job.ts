@@ -122,11 +122,24 @@ export class Job implements Disposable {
   /** Runs tasks, shows their progress if the user asked for it, and returns their results. */
   async run<T>(tasks: readonly Delayed<T>[]): Promise<T[]> {
     const futures = this.submit(tasks);
+    await this.#showProgress(futures);
+    return await this.fetch(futures);
+  }
+
+  /** Like `run`, for submitted tasks whose results stay unread, and so may change if they are lost. */
+  async finish(futures: readonly Future<unknown>[]): Promise<void> {
+    await this.#showProgress(futures);
+    await Promise.all(futures.map(async (future) => {
+      const error = await future.exception(withSignal({}, this.#options.signal));
+      if (error !== undefined) throw error;
+    }));
+  }
+
+  async #showProgress(futures: readonly Future<unknown>[]): Promise<void> {
     const { progress: show, signal } = this.#options;
     const wait = signal === undefined ? {} : { signal };
     if (show === true) await progress(futures, wait);
     else if (show) { for await (const report of progressOf(futures, wait)) show(report); }
-    return await this.fetch(futures);
   }
 
   /** Runs a task that does not count as progress. */

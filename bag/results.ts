@@ -5,12 +5,12 @@
  */
 
 import type { Future } from "../client/futures/future.ts";
-import { type Delayed, delayed, isDelayed } from "../client/submit/delayed.ts";
+import { type Delayed, isDelayed } from "../client/submit/delayed.ts";
 import { delayedIn } from "../client/submit/graph.ts";
 import { replaceHandles } from "../client/submit/nested_futures.ts";
 import type { Part, Sink } from "./formats/format.ts";
 import type { Job } from "./job.ts";
-import { type LaterPiece, NOT_STORED, passes, passFunction, type Stage } from "./stages.ts";
+import { type LaterPiece, passes, passFunction, type Stage } from "./stages.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { Output, Partition, Piece } from "./tasks/pass.ts";
 import { toBytes } from "./tasks/pieces.ts";
@@ -54,14 +54,10 @@ export async function* partitionRows(
   }
 }
 
-const sizeOf = delayed(function persist(piece: Piece) {
-  return piece.length;
-}, NOT_STORED);
-
 /** Computes the partitions of a stage, and returns their Futures, which the caller must release. */
 export async function persistedPieces(job: Job, stage: Stage): Promise<Future<Piece>[]> {
   const futures = job.submit(passes<Piece>(job, stage, "persist", { kind: "piece" }));
-  await job.run(futures.map((future) => sizeOf(future)));
+  await job.finish(futures);
   job.disown(futures);
   return futures;
 }

@@ -28,8 +28,11 @@ export interface Stage {
 /** Maximum number of inputs of a task, and of pieces in its result, in shuffles and reductions. */
 const BRANCHES_MAX = 16;
 
-/** Options of tasks that only move bytes. A cache has the same bytes in the results of the passes before. */
-export const NOT_STORED: TaskOptions = { cache: false };
+/**
+ * Options of tasks that only move bytes. A cache has the same bytes in the results of the passes before. They
+ * are pure, so that only those passes decide whether recomputed rows count as changed.
+ */
+const MOVING: TaskOptions = { cache: false, pure: true };
 
 /** Returns a stage without steps. */
 export function stageOf(
@@ -130,7 +133,7 @@ export function shuffled(
   keying: Keying,
   count: number,
 ): LaterPiece[][] {
-  const regroup = taskFunction("regroup", { name: "shuffle", shared: undefined, options: NOT_STORED });
+  const regroup = taskFunction("regroup", { name: "shuffle", shared: undefined, options: MOVING });
   const { length } = stage.partitions;
   const rounds = Math.max(1, roundsFor(length), roundsFor(count));
   const [fanIn, fanOut] = [rootOf(length, rounds), rootOf(count, rounds)];
@@ -157,7 +160,7 @@ export function shuffled(
 /** Sent as source with a numeric index, so that workers don't copy the other pieces (`docs/tuning.md`). */
 const pick = delayed(function takePiece(pieces: Piece[], index: number) {
   return pieces[+index] as Piece;
-}, NOT_STORED);
+}, MOVING);
 
 /** Returns the number of rounds in which {@linkcode BRANCHES_MAX} branches reach `count`. */
 function roundsFor(count: number): number {

@@ -101,6 +101,7 @@ async function withoutRetiring(
 }
 
 async function finished(session: Session, states: readonly KeyState[], deadline: Deadline): Promise<void> {
+  session.need(states);
   const error = await firstError(session, states, deadline);
   if (error !== undefined) throw error;
 }

@@ -5,11 +5,12 @@
  */
 
 import { aggregate, copierOf } from "./aggregates.ts";
-import { KeyIndex, partitionOf } from "./keys.ts";
+import { hashOf, KeyIndex } from "./keys.ts";
 import { isSuspect } from "./neutrality.ts";
 import type { Batches, End, Fold, Keying, Output, UserFunction } from "./pass.ts";
 import { checkCancelled, type PassContext } from "./pass_context.ts";
 import { BATCH_ROWS, type Chunk, chunkOf, chunksOfRows, packPieces, pieceOf } from "./pieces.ts";
+import { compareBy } from "../../protocol/values/serialize.ts";
 import { collect } from "./steps.ts";
 
 /** Reads `batches`, and returns the result that {@linkcode End} describes. */
@@ -42,10 +43,14 @@ export async function endRows(end: End, batches: Batches, context: PassContext):
         return pieceOf(i === 0 ? withSkipped(chunks) : chunks);
       });
     }
-    case "table":
-      return pieceOf(withSkipped(await chunksByKey(batches, end, 1)));
-    case "shuffle":
-      return packPieces(withSkipped(await chunksByKey(batches, end, end.bounds.at(-1) ?? 1)), end.bounds);
+    case "table": {
+      const buckets = await bucketsByKey(batches, end, 1);
+      return compareBy(buckets.checksum, pieceOf(withSkipped(buckets.finish())));
+    }
+    case "shuffle": {
+      const buckets = await bucketsByKey(batches, end, end.bounds.at(-1) ?? 1);
+      return compareBy(buckets.checksum, packPieces(withSkipped(buckets.finish()), end.bounds));
+    }
   }
 }
 
@@ -58,20 +63,20 @@ export async function* checked(batches: Batches): AsyncGenerator<unknown[]> {
 }
 
 /** Serializes rows with their keys, for the `count` partitions that the keys belong to. */
-async function chunksByKey(batches: Batches, keying: Keying, count: number): Promise<Chunk[]> {
+async function bucketsByKey(batches: Batches, keying: Keying, count: number): Promise<Buckets> {
   const { key = (row) => row, reduce } = keying;
   if (reduce === undefined) {
     const buckets = new Buckets(count, false);
-    for await (const batch of batches) for (const row of batch) buckets.add(key(row), row);
-    return buckets.finish();
+    for await (const batch of batches) for (const row of batch) buckets.add(key(row), row, 1);
+    return buckets;
   }
   const index = new KeyIndex();
   const { values, suspect = false } = reduce === "first"
     ? { values: await firsts(batches, key, index) }
     : await folds(batches, key, index, reduce);
   const buckets = new Buckets(count, suspect);
-  values.forEach((value, number) => buckets.add(index.keys[number], value));
-  return buckets.finish();
+  values.forEach((value, number) => buckets.add(index.keys[number], value, index.counts[number] ?? 0));
+  return buckets;
 }
 
 /** Returns the first row of each key. */
@@ -106,6 +111,11 @@ async function folds(
 
 /** Collects rows by the partition of their key, and serializes each batch as soon as it is full. */
 class Buckets {
+  /**
+   * Depends on how many rows each key has, and not on their order or contents. If two runs of a task agree on
+   * it, pieces of both can be mixed without losing or repeating a row.
+   */
+  checksum = 0;
   readonly #count: number;
   readonly #isSuspect: boolean;
   readonly #open: ({ keys: unknown[]; rows: unknown[] } | undefined)[];
@@ -117,8 +127,11 @@ class Buckets {
     this.#open = Array.from({ length: count });
   }
 
-  add(key: unknown, row: unknown): void { // hot: per row
-    const target = partitionOf(key, this.#count);
+  /** Adds a row that stands for `weight` rows of the input. */
+  add(key: unknown, row: unknown, weight: number): void { // hot: per row
+    const hash = hashOf(key);
+    this.checksum = (this.checksum + Math.imul(hash | 1, weight)) | 0;
+    const target = hash % this.#count;
     const batch = this.#open[target] ??= { keys: [], rows: [] };
     batch.keys.push(key);
     if (batch.rows.push(row) >= BATCH_ROWS) this.#flush(target);

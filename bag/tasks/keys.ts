@@ -17,6 +17,8 @@ const DEPTH_MAX = 100;
 export class KeyIndex {
   /** The first key of each number. */
   readonly keys: unknown[] = [];
+  /** How often the key of each number was added. */
+  readonly counts: number[] = [];
   readonly #ofPrimitives = new Map<unknown, number>();
   readonly #ofObjects = new Map<unknown, number>();
 
@@ -34,20 +36,21 @@ export class KeyIndex {
     if (number === undefined) {
       numbers.set(id, number = this.keys.length);
       this.keys.push(key === 0 ? 0 : key); // -0 becomes 0, as in a Map
-    }
+      this.counts.push(1);
+    } else (this.counts[number] as number)++;
     return number;
   }
 }
 
-/** Returns the partition of a key, from 0 to below `count`. It is the same in every process. */
-export function partitionOf(key: unknown, count: number): number { // hot: per row
+/** Returns an unsigned 32-bit hash of a key. It is the same in every process. */
+export function hashOf(key: unknown): number { // hot: per row
   let hash = typeof key === "number" && (key | 0) === key
     ? key
     : hashOfText(typeof key === "string" ? key : textOf(key));
   // The finalizer of MurmurHash3, so that keys such as multiples of `count` are spread too.
   hash = Math.imul(hash ^ hash >>> 16, 0x85ebca6b);
   hash = Math.imul(hash ^ hash >>> 13, 0xc2b2ae35);
-  return ((hash ^ hash >>> 16) >>> 0) % count;
+  return (hash ^ hash >>> 16) >>> 0;
 }
 
 /** FNV-1a over UTF-16 code units. */

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { KeyIndex, partitionOf } from "./keys.ts";
+import { hashOf, KeyIndex } from "./keys.ts";
 
-Deno.test("KeyIndex gives equal keys one number, and partitionOf gives them one partition", () => {
+Deno.test("KeyIndex gives equal keys one number, and hashOf gives them one hash", () => {
   const classes: unknown[][] = [
     [0, -0],
     [NaN, NaN],
@@ -31,7 +31,7 @@ Deno.test("KeyIndex gives equal keys one number, and partitionOf gives them one 
     assertEquals(index.find(keys[0]), undefined);
     for (const key of keys) {
       assertEquals([index.add(key), index.find(key)], [number, number]);
-      assertEquals(partitionOf(key, 1e6), partitionOf(keys[0], 1e6));
+      assertEquals(hashOf(key), hashOf(keys[0]));
     }
   });
 });
@@ -44,9 +44,9 @@ Deno.test("KeyIndex refuses keys that have no equality by content", () => {
   }
 });
 
-Deno.test("partitionOf spreads regular keys evenly", () => {
+Deno.test("hashOf spreads regular keys evenly", () => {
   for (const keyOf of [(i: number) => 16 * i, (i: number) => i / 4, (i: number) => `user${i}`, Array.of]) {
-    const counts = Map.groupBy(Array(16_000).keys(), (i) => partitionOf(keyOf(i), 16));
+    const counts = Map.groupBy(Array(16_000).keys(), (i) => hashOf(keyOf(i)) % 16);
     assert(counts.size === 16 && counts.values().every(({ length }) => length > 850 && length < 1150));
   }
 });

@@ -29,6 +29,7 @@ interface Host {
 
 /** What {@linkcode TaskValues} needs from the driver of the client's state machine. */
 interface Machine {
+  readonly discards: number;
   has(state: KeyState): boolean;
   handle(stimuli: readonly ClientStimulus[]): unknown;
 }
@@ -50,21 +51,36 @@ export class TaskValues {
     using deadline = this.#host.deadline(wait, describeTasks(states));
     const fetched: Fetched = new Map();
     const retries = new FetchRetries();
-    for (;;) {
-      await this.#host.waitFor(states, deadline);
-      for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.#host.errorOf(state);
-      // Skip the fetch if all results are here already: small ones arrive inside the scheduler's reports.
-      if (areFetched(states, fetched)) return valuesOf(states, fetched);
-      const missing = await this.#fetchOnce(states, fetched, retries, deadline.signal, ahead);
-      const [first] = missing;
-      if (first === undefined) {
-        if (areFetched(states, fetched)) return valuesOf(states, fetched);
-        // A result that had arrived inside a report was lost during the fetch, so wait for its task again.
-        continue;
+    let { discards } = this.#machine;
+    const hasAll = () => {
+      // The scheduler was told that some results are unread, and may have replaced them.
+      if (discards !== this.#machine.discards) fetched.clear();
+      discards = this.#machine.discards;
+      return areFetched(states, fetched);
+    };
+    let isRead = false;
+    this.#machine.handle([{ op: "begin-read", keyRefs: states }]);
+    try {
+      for (;;) {
+        await this.#host.waitFor(states, deadline);
+        for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.#host.errorOf(state);
+        // Skip the fetch if all results are here already: small ones arrive inside the scheduler's reports.
+        if (hasAll()) break;
+        const missing = await this.#fetchOnce(states, fetched, retries, deadline.signal, ahead);
+        const [first] = missing;
+        if (first === undefined) {
+          if (hasAll()) break;
+          // A result that had arrived inside a report was lost during the fetch, so wait for its task again.
+          continue;
+        }
+        const pause = retries.failed(first, (worker) => this.#fetcher.failureOf(worker));
+        await this.#host.platform.clock.sleep(pause, deadline.signal);
+        this.#machine.handle([{ op: "lacking", keyRefs: missing }]);
       }
-      const pause = retries.failed(first, (worker) => this.#fetcher.failureOf(worker));
-      await this.#host.platform.clock.sleep(pause, deadline.signal);
-      this.#machine.handle([{ op: "lacking", keyRefs: missing }]);
+      isRead = true;
+      return valuesOf(states, fetched);
+    } finally {
+      this.#machine.handle([{ op: "end-read", keyRefs: states, isRead }]);
     }
   }
 

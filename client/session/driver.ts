@@ -94,6 +94,11 @@ export class Driver {
     return this.#state.keyRefs();
   }
 
+  /** See {@linkcode ClientState.discards}. */
+  get discards(): number {
+    return this.#state.discards;
+  }
+
   /** Number of keys that this client holds Futures of. */
   get keyCount(): number {
     return this.#state.keyCount;

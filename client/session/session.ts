@@ -503,6 +503,11 @@ export class Session implements FutureOwner {
     yield* follow(this, states, { links, intervalMs, signal: deadline.signal });
   }
 
+  /** Has lost results brought back to workers. Their tasks count as lost until then. */
+  need(states: readonly KeyState[]): void {
+    this.#driver.handle([{ op: "need", keyRefs: states }]);
+  }
+
   /** Releases one Future's reference to its key. */
   drop(state: KeyState): void { // hot: per task
     this.unawaited.onReleased(state);

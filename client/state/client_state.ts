@@ -15,6 +15,7 @@ import {
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type {
   CancelledKeys,
+  CheckReads,
   Durable,
   KeyInMemory,
   StillWanted,
@@ -33,6 +34,7 @@ import type {
   Cancel,
   ClientStimulus,
   Desire,
+  EndRead,
   Interrupt,
   RetryAnswer,
   Submit,
@@ -131,6 +133,7 @@ export class ClientState {
   #unlisted: Set<KeyRecord> | undefined = undefined;
   /** Why the connection to the scheduler closed for good, if it did. */
   #disconnected: string | undefined = undefined;
+  #discards = 0;
   #outgoing: readonly ClientStreamMessage[] = NONE;
   #wanted: KeyRef | undefined = undefined;
   #ended: KeyRef[] | undefined = undefined;
@@ -178,6 +181,11 @@ export class ClientState {
   /** Number of keys that the client holds. */
   get keyCount(): number {
     return this.#keys.size;
+  }
+
+  /** Number of times that unread results were given up. A fetch that spans a change may have stale values. */
+  get discards(): number {
+    return this.#discards;
   }
 
   /** Why the scheduler could not commit this client's latest messages; undefined if it could. */
@@ -247,6 +255,16 @@ export class ClientState {
       }
       case "lost-data":
         return this.#changing(this.#reported(stimulus.key))?.lose();
+      case "key-finished":
+        return this.#keyFinished(stimulus.key);
+      case "check-reads":
+        return this.#checkReads(stimulus);
+      case "begin-read":
+        return this.#beginRead(stimulus.keyRefs);
+      case "end-read":
+        return this.#endRead(stimulus);
+      case "need":
+        return this.#request(stimulus.keyRefs.flatMap((ref) => this.#current(ref)?.record ?? NONE));
       case "task-retried":
         return this.#changing(this.#reported(stimulus.key))?.restart();
       case "cancelled-keys":
@@ -448,10 +466,11 @@ export class ClientState {
     const { record } = keyRef;
     assert(record.count > 0, "A key reference is removed from a record that has none");
     if (keyRef.functionHash !== undefined) this.#functions.remove(keyRef.functionHash);
+    if (keyRef.readers > 0 && keyRef.status === "finished") record.isRead = true; // the fetch may still succeed
     if (record.count > 1) record.remove(keyRef);
     else {
       this.#keys.delete(record.key);
-      this.#outbox.releaseKey(record.key, record.status === "finished");
+      this.#outbox.releaseKey(record.key, record.status === "finished", record.isRead);
     }
   }
 
@@ -634,7 +653,67 @@ export class ClientState {
     }
     if (result !== undefined) record.result = result;
     record.nbytes = nbytes;
+    record.isDeferred = false;
     this.#end(record, "finished");
+  }
+
+  #keyFinished(key: Key): void {
+    const record = this.#changing(this.#reported(key));
+    if (record === undefined) return;
+    record.defer();
+    if (record.mustBeRequested) this.#request([record]);
+    else this.#end(record, "finished");
+  }
+
+  #beginRead(refs: readonly KeyRefId[]): void { // hot: per task
+    let lost: KeyRecord[] | undefined;
+    for (const ref of refs) {
+      const keyRef = this.#current(ref);
+      if (keyRef === undefined) continue;
+      keyRef.readers++;
+      if (keyRef.record.mustBeRequested) (lost ??= []).push(keyRef.record);
+    }
+    if (lost !== undefined) this.#request(lost);
+  }
+
+  #endRead({ keyRefs, isRead }: EndRead): void { // hot: per task
+    for (const ref of keyRefs) {
+      const keyRef = this.#current(ref);
+      if (keyRef === undefined) continue;
+      keyRef.readers--;
+      keyRef.record.isRead ||= isRead;
+    }
+  }
+
+  /** Asks the scheduler to bring back those of these results that are deferred. */
+  #request(records: readonly KeyRecord[]): void {
+    const deferred = records.filter(({ isDeferred }) => isDeferred);
+    for (const record of deferred) this.#changing(record)?.lose();
+    if (deferred.length > 0) {
+      this.#outbox.push({
+        op: "client-needs-keys",
+        keys: deferred.map(({ key }) => key),
+      });
+    }
+  }
+
+  /** Tells the scheduler which results the program has read, and drops the copies of the others. */
+  #checkReads({ run_id, keys }: CheckReads): void {
+    const { read = [], unread = [] } = Object.groupBy(
+      keys,
+      (key) => this.#keys.get(key)?.isRead === true ? "read" : "unread",
+    );
+    if (read.length > 0) this.#outbox.push({ op: "reads-checked", run_id, keys: read, read: true });
+    if (unread.length === 0) return;
+    this.#outbox.push({ op: "reads-checked", run_id, keys: unread, read: false });
+    this.#discards++;
+    const finished = unread.flatMap((key) => this.#reported(key) ?? NONE)
+      .filter(({ status }) => status === "finished");
+    for (const record of finished) {
+      this.#changing(record)?.defer();
+      record.result = undefined;
+    }
+    this.#request(finished.filter(({ mustBeRequested }) => mustBeRequested));
   }
 
   /** Completes a report that does not say who cancelled: this client, if it has ever cancelled anything. */

@@ -86,6 +86,8 @@ export class KeyRef implements KeyState {
   /** Number of live Futures. */
   futures = 1;
   ends = 0;
+  /** Number of fetches of the result that are in progress. */
+  readers = 0;
   siblings: Siblings | undefined = undefined;
   contentKey: Key | undefined = undefined;
   isPureUnstated = false;
@@ -189,6 +191,10 @@ export class KeyRecord {
   exception: unknown = undefined;
   blame: Blame | undefined = undefined;
   reason: string | undefined = undefined;
+  /** Whether the task has finished, and its lost result is recomputed only on request. */
+  isDeferred = false;
+  /** Whether the program may have got the task's value. */
+  isRead = false;
   isCancelledByProgram = false;
   /** Number of the newest reference that existed when the program last waited for the task. */
   lastAwaited = -1;
@@ -278,6 +284,17 @@ export class KeyRecord {
     this.#forget("lost");
   }
 
+  /** Notes that no worker holds the result of the finished task. */
+  defer(): void {
+    this.isDeferred = true;
+    this.workers = NO_WORKERS;
+  }
+
+  /** Whether a fetch is waiting for a result that won't come unless the client asks for it. */
+  get mustBeRequested(): boolean { // hot: per task
+    return this.isDeferred && this.result === undefined && this.keyRefs.some(({ readers }) => readers > 0);
+  }
+
   /** Marks the task as pending again. */
   restart(): void {
     this.#forget("pending");
@@ -293,6 +310,7 @@ export class KeyRecord {
   #forget(status: FutureStatus): void {
     assertTask(this.status !== "cancelled", this, "changes its status after it was cancelled");
     this.status = status;
+    this.isDeferred = false;
     this.workers = NO_WORKERS;
     this.result = undefined;
     this.exception = undefined;

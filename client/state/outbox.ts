@@ -78,9 +78,12 @@ export class Outbox {
   #messages: ClientStreamMessage[] = [];
   /** The last message, if it is a graph. */
   #graph: GrowingGraph | undefined = undefined;
-  /** The last message other than a graph, if it is a release that more keys may be added to. */
-  #release: GrowingRelease | undefined = undefined;
-  /** Keys of the tasks that are queued after `#release`, and of their inputs. */
+  /**
+   * The last messages other than graphs, if they are releases that more keys may be added to: one for the
+   * results that the program has read, and one for the others.
+   */
+  #releases: { read?: GrowingRelease; unread?: GrowingRelease } | undefined = undefined;
+  /** Keys of the tasks that are queued after the first of `#releases`, and of their inputs. */
   #behind: KeyTable<Key, 1> | undefined = undefined;
 
   /** @param sendsAcks Whether the scheduler acknowledges sequence numbers; Dask's does not. */
@@ -115,7 +118,7 @@ export class Outbox {
     if (group?.function === fn.hash && group.variant === variant) group.tasks.push(row);
     else if (variant === undefined) graph.groups.push({ function: fn.hash, tasks: [row] });
     else graph.groups.push({ function: fn.hash, tasks: [row], variant });
-    if (this.#release !== undefined) this.#noteBehind(row);
+    if (this.#releases !== undefined) this.#noteBehind(row);
   }
 
   #noteBehind({ 0: key, 2: references }: TaskRow): void { // hot: per task
@@ -126,7 +129,7 @@ export class Outbox {
   }
 
   #endRelease(): void {
-    this.#release = undefined;
+    this.#releases = undefined;
     this.#behind = undefined;
   }
 
@@ -140,16 +143,24 @@ export class Outbox {
    *
    * @param isFinished Whether the key's task has a result. The release may then overtake tasks that don't use
    * the key, so that a loop which alternates submits and releases produces only two messages.
+   * @param isRead Whether the program has read the result.
    */
-  releaseKey(key: Key, isFinished = false): void { // hot: per task
+  releaseKey(key: Key, isFinished = false, isRead = false): void { // hot: per task
     const mayPass = this.#behind === undefined ||
       (isFinished && this.mayMixCallers && !this.#behind.has(key));
-    if (this.#release === undefined || !mayPass) {
-      const release: GrowingRelease = { op: "client-releases-keys", keys: [] };
-      this.push(release);
-      this.#release = release;
-    }
-    this.#release.keys.push(key);
+    if (!mayPass) this.#endRelease();
+    const releases = this.#releases ??= {};
+    const release = isRead && this.#sendsAcks
+      ? releases.read ??= this.#beginRelease({ read: true })
+      : releases.unread ??= this.#beginRelease({});
+    release.keys.push(key);
+  }
+
+  #beginRelease(fields: Pick<ClientReleasesKeys, "read">): GrowingRelease {
+    const release: GrowingRelease = { op: "client-releases-keys", keys: [], ...fields };
+    this.#graph = undefined;
+    this.#messages.push(release);
+    return release;
   }
 
   /** Requests keys that may already be on the cluster. */

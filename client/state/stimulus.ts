@@ -138,6 +138,32 @@ export interface Lacking {
   readonly keyRefs: readonly KeyRefId[];
 }
 
+/**
+ * The program begins to fetch results. Until {@linkcode EndRead}, those that are lost are recomputed, unless
+ * the client has a copy.
+ */
+export interface BeginRead {
+  readonly op: "begin-read";
+  /** References to the results. */
+  readonly keyRefs: readonly KeyRefId[];
+}
+
+/** Ends a {@linkcode BeginRead}. */
+export interface EndRead {
+  readonly op: "end-read";
+  /** The same references. */
+  readonly keyRefs: readonly KeyRefId[];
+  /** Whether the program got the values. */
+  readonly isRead: boolean;
+}
+
+/** The program needs results on workers. Finished tasks whose results no worker holds become lost. */
+export interface Need {
+  readonly op: "need";
+  /** References to the results. */
+  readonly keyRefs: readonly KeyRefId[];
+}
+
 /** Sends a message that creates no Future, after all earlier messages. */
 export interface SendMessage {
   readonly op: "send";
@@ -203,6 +229,9 @@ export type ClientStimulus =
   | Retry
   | RetryAnswer
   | Lacking
+  | BeginRead
+  | EndRead
+  | Need
   | SendMessage
   | Flush
   | Unsendable

@@ -3,12 +3,15 @@ import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { extractFutures } from "./arguments.ts";
 import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts";
+import { UnawaitedTasks } from "../futures/unawaited_tasks.ts";
 import { KeyRecord, KeyRef } from "../state/key_state.ts";
 import { replaceFutures } from "./nested_futures.ts";
 
 const OWNER: FutureOwner = {
   platform: systemPlatform,
   schedulerAddress: "tls://127.0.0.1:8786" as Address,
+  status: "running",
+  unawaited: new UnawaitedTasks({ states: () => [], release: () => {} }),
   waitFor: () => Promise.resolve(),
   fetch: () => Promise.resolve([]),
   cancel: () => Promise.resolve(),

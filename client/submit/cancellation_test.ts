@@ -9,7 +9,7 @@ Deno.test("Tasks downstream of many signals are cancelled by the first, and not 
     watch: () => {},
     abort(keyRefs): void {
       aborted.push(Array.from(keyRefs.keys(), ({ key }) => key));
-      for (const want of keyRefs.keys()) if (!want.ended) (want as KeyRef).record.cancel(undefined);
+      for (const want of keyRefs.keys()) if (!want.ended) (want as KeyRef).record.cancel(undefined, true);
     },
   };
   const task = (key: string, ...inputs: KeyState[]) => {

@@ -24,8 +24,12 @@ const codesByLength = new Map<number, number[]>();
  * less than one value would corrupt the elements after it.
  */
 export function frameToString(frame: Uint8Array): FrameString | undefined { // hot: per task
+  return isOneValue(frame) ? bytesToString(frame) : undefined;
+}
+
+/** Like {@linkcode frameToString}, for bytes that are never concatenated. */
+export function bytesToString(frame: Uint8Array): FrameString { // hot: per task
   const { length } = frame;
-  if (!isOneValue(frame)) return undefined;
   let codes = codesByLength.get(length);
   if (codes === undefined) codesByLength.set(length, codes = new Array<number>(length).fill(0));
   for (let i = 0; i < length; i++) codes[i] = frame[i] as number;

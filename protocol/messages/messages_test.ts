@@ -71,6 +71,8 @@ const FROM_CLIENT: Rows<typeof CLIENT_STREAM> = {
   "client-releases-functions": { functions: KEYS },
   "client-desires-keys": { keys: NAMED_KEYS, number: NUMBERED },
   "client-releases-keys": { keys: NAMED_KEYS },
+  "client-needs-keys": { keys: NAMED_KEYS },
+  "reads-checked": { run_id: NUMBER, keys: NAMED_KEYS, read: BOOLEAN },
   "cancel-keys": {
     keys: NAMED_KEYS,
     force: BOOLEAN,
@@ -113,6 +115,8 @@ const TO_CLIENT: Rows<typeof CLIENT_REPORTS> = {
   },
   "task-erred": { key: KEY },
   "lost-data": { key: KEY },
+  "key-finished": { key: KEY },
+  "check-reads": { run_id: NUMBER, keys: KEYS },
   "task-retried": { key: KEY },
   "cancelled-keys": { keys: KEYS, reason: UNREAD, msg: UNREAD },
   "adjust-heartbeat-interval": { interval: NUMBER },

@@ -114,13 +114,14 @@ export function kindOf({ header, frames }: Serialized | SlicedPayload): number |
 }
 
 /** Maximum bytes of a value that is sent in the body of a message (`docs/wire.md`, "Inline values"). */
-const INLINE_BYTES = 1024;
+export const INLINE_BYTES = 1024;
 /**
  * First byte of an inline value that is not plain data. The payload kind follows it. No MessagePack value
  * starts with this byte.
  */
-const MARK = 0xc1;
-const HEAD_BYTES = 2;
+export const MARK = 0xc1;
+/** Bytes of `MARK` and the payload kind. */
+export const HEAD_BYTES = 2;
 
 /** Converts a single-frame payload of at most `most` bytes to an inline value; undefined for others. */
 export function toInline(payload: Serialized, most = INLINE_BYTES): Uint8Array | undefined { // hot: per task

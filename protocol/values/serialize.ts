@@ -60,6 +60,18 @@ export function serializeWithoutColumns(value: unknown, path = "value"): Seriali
   return joined(serializeInSlices(value, path, false));
 }
 
+/** The checksums that {@linkcode compareBy} has stated. */
+const checksums = new WeakMap<object, number>();
+
+/**
+ * Makes a task's result count as unchanged if another run of the task states the same 32-bit checksum,
+ * whatever its bytes are. The checksum travels in the payload's header. Returns `result`.
+ */
+export function compareBy<Result extends object>(checksum: number, result: Result): Result {
+  checksums.set(result, checksum);
+  return result;
+}
+
 /**
  * Like {@linkcode serializeValue}, but does not yet copy the small buffers of a value that has many.
  *
@@ -71,6 +83,8 @@ export function serializeInSlices(
   path: string,
   usesColumns: boolean,
 ): Serialized | SlicedPayload {
+  const checksum = typeof value === "object" ? checksums.get(value as object) : undefined;
+  if (checksum !== undefined) return clonePayload(value, path, undefined, checksum);
   const encoded = usesColumns ? encodeData(value, false) : encodePlain(value);
   if (encoded instanceof Uint8Array) return payloadOfKind(PayloadKind.plain, encoded);
   return encoded ?? (ArrayBuffer.isView(value) ? viewPayload(value) : undefined) ?? clonePayload(value, path);
@@ -103,11 +117,17 @@ function bufferIfUsual(view: ArrayBufferView): ArrayBuffer | undefined {
   return buffer instanceof ArrayBuffer && !buffer.detached && isBuiltinView(view) ? buffer : undefined;
 }
 
-function clonePayload(value: unknown, path: string, addressOf?: AddressOf): Serialized | SlicedPayload {
+function clonePayload(
+  value: unknown,
+  path: string,
+  addressOf?: AddressOf,
+  checksum?: number,
+): Serialized | SlicedPayload {
   const { body, buffers } = encodeCloneInSlices(value, path, { addressOf });
-  const header = buffers.length === 0
+  const usual = buffers.length === 0
     ? JAVASCRIPT_HEADER
     : { "serializer": "javascript", "num-sub-frames": 1 + buffers.length };
+  const header = checksum === undefined ? usual : { ...usual, checksum };
   return body instanceof Uint8Array
     ? new Serialized(header, [body, ...buffers])
     : new SlicedPayload(header, [body, ...buffers]);

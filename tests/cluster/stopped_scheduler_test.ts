@@ -28,7 +28,7 @@ async function withCluster(
     const client = await engine.connect({});
     await engine.run(() => act(client, stop, engine));
   } finally {
-    await engine.close();
+    await engine.close(AbortSignal.abort());
   }
 }
 

@@ -7,7 +7,7 @@
 
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { FailureLog } from "./failure_log.ts";
-import { describeFunction } from "./failure_text.ts";
+import { functionName } from "../../protocol/messages/types/function_name.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -46,6 +46,7 @@ import { bytesText } from "../../internal/units.ts";
 import { receivingBytes, SIGNIFICANT_BYTES } from "../../internal/memory/policy.ts";
 import { withoutFrames } from "../../internal/v8/stack_filter.ts";
 import { FineMetrics } from "./fine_metrics.ts";
+import { checksumOf } from "./result_checksum.ts";
 import { ScatteredValues, type ScatterSender } from "./scattered_values.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "../state/instruction.ts";
 import type { Stimulus } from "../state/stimulus.ts";
@@ -534,6 +535,7 @@ export class WorkerDriver {
       key,
       run_id: runId,
       nbytes: result.nbytes,
+      checksum: checksumOf(result),
       type: pickledName(typename),
       typename,
       start: start + delay,
@@ -555,7 +557,7 @@ export class WorkerDriver {
   /** Returns the name of the function of a running task. */
   functionOf(key: Key): string {
     const hash = this.#hashOf(key);
-    return describeFunction(hash === undefined ? undefined : this.executor.functionBody(hash));
+    return functionName(hash === undefined ? undefined : this.executor.functionBody(hash));
   }
 
   #hashOf(key: Key): NativeSpec[0] | undefined {

@@ -7,13 +7,8 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import {
-  describeAttempt,
-  describeFailure,
-  describeFunction,
-  type FailedRun,
-  oneLine,
-} from "./failure_text.ts";
+import { describeAttempt, describeFailure, type FailedRun, oneLine } from "./failure_text.ts";
+import { functionName } from "../../protocol/messages/types/function_name.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -91,7 +86,7 @@ export class FailureLog {
     const id = `${hash} ${hasRetries} ${exceptionText.split("(", 1)[0]}`; // `RangeError("…")`
     let kind = this.#kinds.get(id);
     if (kind === undefined) {
-      const title = `${hasRetries ? "attempts" : "tasks"} of ${describeFunction(body)}`;
+      const title = `${hasRetries ? "attempts" : "tasks"} of ${functionName(body)}`;
       this.#kinds.set(id, kind = { title, logged: new Set(), count: 0, latest: undefined });
     }
     return kind;

@@ -5,10 +5,9 @@
  */
 
 import { sum } from "../../internal/sum.ts";
-import { isRecord } from "../../protocol/messages/types/field_validators.ts";
+import { fieldsOfBody, functionName } from "../../protocol/messages/types/function_name.ts";
 import { decodeSteps, type FusedStep } from "../../protocol/messages/types/fused_steps.ts";
 import type { NativeSpec } from "../../protocol/messages/types/run_spec.ts";
-import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { deserializeArguments, typenameOf } from "../../protocol/values/serialize.ts";
 import type { ExecutionFailure } from "../executor/executor.ts";
 import { fillPlaces, placeAt } from "../executor/substitute_dependencies.ts";
@@ -56,7 +55,7 @@ export function describeFailure(run: FailedRun, showsArguments: boolean): string
     "Compute Failed",
     `Key:       ${key}`,
     `Attempt:   ${attempt}`,
-    `Function:  ${describeFunction(body)}`,
+    `Function:  ${functionName(body)}`,
     ...showsArguments ? [`Arguments: ${formatArguments(runSpec, isFused(body))}`] : [],
     `Exception: ${exceptionText}`,
     tracebackText,
@@ -66,33 +65,8 @@ export function describeFailure(run: FailedRun, showsArguments: boolean): string
   ].join("\n");
 }
 
-/** Caches function names by body. The profiler looks one up after every task that takes 1 ms or more. */
-const names = new WeakMap<Uint8Array, string>();
-
-/** Returns the name of a serialized function, or `"unknown"`. */
-export function describeFunction(body: Uint8Array | undefined): string {
-  if (body === undefined) return "unknown";
-  let name = names.get(body);
-  if (name === undefined) {
-    const fields = tryDecode(body);
-    name = isRecord(fields) && typeof fields["name"] === "string" ? fields["name"] : "unknown";
-    names.set(body, name);
-  }
-  return name;
-}
-
 function isFused(body: Uint8Array | undefined): boolean {
-  const fields = body && tryDecode(body);
-  return isRecord(fields) && fields["kind"] === "fused";
-}
-
-/** Decodes MessagePack; returns undefined if the bytes are invalid. */
-function tryDecode(bytes: Uint8Array): unknown {
-  try {
-    return decodeMsgpack(bytes);
-  } catch {
-    return undefined;
-  }
+  return body !== undefined && fieldsOfBody(body)["kind"] === "fused";
 }
 
 function formatArguments(spec: NativeSpec, hasSteps: boolean): string {

@@ -95,6 +95,10 @@ export function messageForDask(message: WorkerStreamMessage): RawMessage | undef
     case "fetch-failed":
       logger.warning(message.reason); // the fetch is retried, as on Dask's workers
       return undefined;
+    case "task-finished": {
+      const { checksum: _, ...known } = message;
+      return known as unknown as RawMessage;
+    }
     case "reschedule": {
       const { op, key, stimulus_id } = message;
       return { op, key, stimulus_id };

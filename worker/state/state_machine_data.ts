@@ -344,6 +344,7 @@ export class WorkerMachine {
     this.clearHolders(ts);
     ts.clearWaitingFor();
     ts.nbytes = -1;
+    ts.checksum = undefined;
     ts.previous = State.NONE;
     ts.next = State.NONE;
     ts.done = false;

@@ -28,6 +28,8 @@ export interface ExecuteSuccess {
   readonly run_id: number;
   /** Bytes of the serialized result. */
   readonly nbytes: number;
+  /** See {@linkcode TaskFinished.checksum}. */
+  readonly checksum?: number;
   /** Pickle of the result's type, or of its name. */
   readonly type: Uint8Array;
   /** Name of the result's type. */

@@ -185,6 +185,8 @@ export class TaskState implements HeapItem {
   holdsResources: boolean = false;
   /** Bytes of the result; -1 if unknown. */
   nbytes: number = -1;
+  /** Checksum of the result; undefined unless this worker computed it. */
+  checksum: number | undefined = undefined;
   /** Pickle of the result's type, or of its name; `null` if unknown. */
   type: Uint8Array | null = null;
   /** Name of the result's type. */

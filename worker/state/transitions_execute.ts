@@ -197,6 +197,7 @@ export function sendTaskFinished(m: WorkerMachine, ts: TaskState, payload: Paylo
   assertTask(success === payload, ts, "is reported as finished, but did not succeed");
   ts.finishedRunId = success === null ? ts.runId : success.run_id;
   const message = finishedMessage(ts, ts.finishedRunId, m.stimulusId);
+  if (ts.checksum !== undefined) message.checksum = ts.checksum;
   if (ts.inlineResult && success?.result !== undefined) message.result = success.result;
   m.instructions.push(message);
 }

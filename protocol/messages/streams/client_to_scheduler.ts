@@ -178,6 +178,28 @@ export interface ClientReleasesKeys {
   readonly op: "client-releases-keys";
   /** Keys of the tasks. */
   readonly keys: readonly Key[];
+  /** Not in Dask: the program has read these results. Absent if it has read none of them. */
+  readonly read?: true;
+}
+
+/** Client → scheduler, not in Dask: the program is fetching these results, which no worker holds. */
+export interface ClientNeedsKeys {
+  /** Operation name. */
+  readonly op: "client-needs-keys";
+  /** Keys of the tasks. */
+  readonly keys: readonly Key[];
+}
+
+/** Client → scheduler, not in Dask: answers `check-reads` for some of its keys. */
+export interface ReadsChecked {
+  /** Operation name. */
+  readonly op: "reads-checked";
+  /** Echo of the question's `run_id`. */
+  readonly run_id: number;
+  /** Keys of the tasks. */
+  readonly keys: readonly Key[];
+  /** Whether the program has read these results. */
+  readonly read: boolean;
 }
 
 /** Client → scheduler: cancels these keys. */
@@ -242,7 +264,21 @@ function parseDesiresKeys(message: RawMessage): ClientDesiresKeys | FireAndForge
 }
 
 function parseReleasesKeys(message: RawMessage): ClientReleasesKeys {
-  return { op: "client-releases-keys", keys: namedKeys(message) };
+  const keys = namedKeys(message);
+  return { op: "client-releases-keys", keys, ...message["read"] === true && { read: true } };
+}
+
+function parseNeedsKeys(message: RawMessage): ClientNeedsKeys {
+  return { op: "client-needs-keys", keys: namedKeys(message) };
+}
+
+function parseReadsChecked(message: RawMessage): ReadsChecked {
+  return {
+    op: "reads-checked",
+    run_id: checkNumber(message, "run_id"),
+    keys: namedKeys(message),
+    read: checkBoolean(message, "read"),
+  };
 }
 
 function parseCancelKeys(message: RawMessage): CancelKeys {
@@ -363,6 +399,8 @@ export const CLIENT_STREAM = named({
     parts: keyParts,
     mayLinger: true,
   },
+  "client-needs-keys": { access: SUBMIT, parse: parseNeedsKeys, parts: keyParts },
+  "reads-checked": { access: SUBMIT, parse: parseReadsChecked, parts: keyParts },
   "cancel-keys": { access: SUBMIT, parse: parseCancelKeys, parts: cancelParts },
   "update-data": { access: SUBMIT, parse: parseUpdateData, parts: valueParts },
   // `report-key` requires submit access, because the scheduler's reply can contain a small result, or an

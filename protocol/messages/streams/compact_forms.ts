@@ -73,7 +73,7 @@ function readRunSpec(from: ValueReader): readonly unknown[] { // hot: per task
 
 const taskFinished: CompactForm<TaskFinished> = { // hot: per task
   op: "task-finished",
-  size: 11,
+  size: 12,
   fits: ({ startstops, metadata }) => startstops.at(-1)?.action === "compute" && isEmpty(metadata),
   write(message, to) {
     const { startstops } = message;
@@ -89,6 +89,7 @@ const taskFinished: CompactForm<TaskFinished> = { // hot: per task
     to.value(startstops.length === 1 ? null : startstops.slice(0, -1));
     to.repeated(message.stimulus_id);
     to.value(message.result);
+    to.value(message.checksum);
   },
   read: (from) => ({
     op: "task-finished",
@@ -102,6 +103,7 @@ const taskFinished: CompactForm<TaskFinished> = { // hot: per task
     startstops: readSteps(from),
     stimulus_id: from.repeated(),
     result: from.next() ?? undefined,
+    checksum: from.next() ?? undefined,
     metadata: EMPTY,
   }),
 };

@@ -104,6 +104,30 @@ export interface LostData {
   readonly key: Key;
 }
 
+/**
+ * Scheduler → client, not in Dask: the task has finished, but no worker holds its result. A copy that the
+ * client has stays valid. A client without one gets the result by sending `client-needs-keys`.
+ */
+export interface KeyFinished {
+  /** Operation name. */
+  readonly op: "key-finished";
+  /** Key of the task. */
+  readonly key: Key;
+}
+
+/**
+ * Scheduler → client, not in Dask: asks which of these lost results the program has read, because they are
+ * about to change. The client drops its copies of the others, and answers with `reads-checked`.
+ */
+export interface CheckReads {
+  /** Operation name. */
+  readonly op: "check-reads";
+  /** The run that returned a different result. */
+  readonly run_id: number;
+  /** Keys of the tasks. */
+  readonly keys: readonly Key[];
+}
+
 /** Scheduler → client: the failed task runs again. */
 export interface TaskRetried {
   /** Operation name. */
@@ -186,6 +210,10 @@ function parseCancelledKeys(message: RawMessage): CancelledKeys {
   };
 }
 
+function parseCheckReads(message: RawMessage): CheckReads {
+  return { op: "check-reads", run_id: checkNumber(message, "run_id"), keys: checkKeys(message, "keys") };
+}
+
 function parseHeard(message: RawMessage): Heard {
   checkNumber(message, "number");
   return message as unknown as Heard;
@@ -218,6 +246,8 @@ export const CLIENT_REPORTS = named({
     brief: withShortError<ClientTaskErred>,
   },
   "lost-data": { access: THE_SCHEDULER, parse: aboutKey<LostData> },
+  "key-finished": { access: THE_SCHEDULER, parse: aboutKey<KeyFinished> },
+  "check-reads": { access: THE_SCHEDULER, parse: parseCheckReads, parts: keyParts },
   "task-retried": { access: THE_SCHEDULER, parse: aboutKey<TaskRetried> },
   "cancelled-keys": { access: THE_SCHEDULER, parse: parseCancelledKeys, parts: keyParts },
   "adjust-heartbeat-interval": { access: THE_SCHEDULER, parse: parseAdjustHeartbeat },

@@ -76,6 +76,8 @@ export interface TaskFinished {
    * result is small.
    */
   readonly result?: Uint8Array;
+  /** Not in Dask: a signed 32-bit integer that equal results share. Absent if another worker computed it. */
+  readonly checksum?: number;
 }
 
 /** Worker → scheduler: a task failed. */
@@ -224,7 +226,8 @@ function parseTaskFinished(message: RawMessage): TaskFinished { // hot: per task
   checkNumber(message, "run_id");
   checkSize(message, "nbytes");
   checkName(message, "typename");
-  const { result } = message as { readonly result?: unknown };
+  const { result, checksum } = message as { readonly result?: unknown; readonly checksum?: unknown };
+  if (checksum !== undefined && !Number.isInteger(checksum)) refuse(message, "checksum", "an integer");
   if (result !== undefined && !(result instanceof Uint8Array)) refuse(message, "result", "bytes");
   checkStartStops(message);
   return checkAboutKey(message) as unknown as TaskFinished;

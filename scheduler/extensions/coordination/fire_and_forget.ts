@@ -67,6 +67,6 @@ export class FireAndForget implements Extension {
   }
 }
 
-function hasEnded({ state }: TaskState): boolean {
-  return state === State.MEMORY || state === State.ERRED || state === State.FORGOTTEN;
+function hasEnded({ state, isDeferred }: TaskState): boolean {
+  return isDeferred || state === State.MEMORY || state === State.ERRED || state === State.FORGOTTEN;
 }

@@ -163,7 +163,8 @@ function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" 
   const failed = new Set<TaskState>();
   const stack = [...tasks];
   for (let ts = stack.pop(); ts !== undefined; ts = stack.pop()) {
-    if (found.has(ts) || (!complete && ts.whoHas.size > 0)) continue;
+    const isDone = ts.whoHas.size > 0 || ts.hasOnlyCopy || ts.isDeferred;
+    if (found.has(ts) || (!complete && isDone)) continue;
     if (ts.failure !== null) {
       failed.add(ts);
       if (!complete) continue;

@@ -104,6 +104,11 @@ export class FunctionBodies implements Extension {
     return this.#bodies.has(hash) ? undefined : "unknown function";
   }
 
+  /** See {@linkcode Extension.functionBody}. */
+  functionBody(hash: FunctionHash): Uint8Array | undefined {
+    return this.#bodies.get(hash)?.bytes;
+  }
+
   /** Sends a task's function body to the worker ahead of the task, unless the worker already has the body. */
   taskPlaced(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
     const hash = ts.group.function;

@@ -100,6 +100,10 @@ function reasonFor(m: SchedulerMachine, ts: TaskState): string {
         ? "it failed"
         : `its dependency "${keyText(ts.failure.culprit)}" failed`;
     default:
+      if (ts.hasOnlyCopy) {
+        return "it is done; only the scheduler has its result, and sends it to a worker on demand";
+      }
+      if (ts.isDeferred) return "it is done; its result was lost, and is recomputed if it is needed";
       return m.clients.size === 0 ? "no client is connected" : "no client or task needs its result";
   }
 }

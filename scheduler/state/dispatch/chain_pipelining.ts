@@ -51,7 +51,8 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   if (busy > nthreads && urgencyCounts.countUpTo(ts.urgency, nthreads + 1) > nthreads) return;
   if (!m.reach.isFullyConnected(m.now)) return;
   let last = ts;
-  for (let i = 0; i < SHORT_FACTOR * m.followersMax; i++) {
+  // No task follows one that is recomputed, because it would start before the result has been compared.
+  for (let i = 0; i < SHORT_FACTOR * m.followersMax && last.checksum === null; i++) {
     const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
     if (next === undefined || (i >= m.followersMax && next.group.prefix.duration >= SHORT_SECONDS)) return;
     if (next.sentAheadTo === null) {

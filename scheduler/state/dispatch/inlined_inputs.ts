@@ -2,8 +2,7 @@
  * Inlines small results into the message of a task that has many inputs. Locating, fetching, tracking and
  * freeing a result costs a worker more than running a short task.
  *
- * The scheduler does not count as a holder. `smallResult` is set only while workers hold the result, and must
- * be cleared whenever their value may change.
+ * The scheduler does not count as a holder. `smallResult` must be cleared whenever the value may change.
  *
  * @module
  */
@@ -12,7 +11,9 @@ import { assert } from "../../../internal/assert.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { isNative, type NativeSpec, type Reference } from "../../../protocol/messages/types/run_spec.ts";
+import { HEAD_BYTES, INLINE_BYTES, isMarked, MARK } from "../../../protocol/values/payload_kinds.ts";
 import {
+  bytesToString,
   frameFromString,
   type FrameString,
   frameToString,
@@ -31,12 +32,21 @@ const RESULT_BYTES_MAX = 256;
 /** Maximum total bytes of inputs that are inlined into one task. Concatenating them blocks the event loop. */
 const INLINED_BYTES_MAX = 16 * 2 ** 20;
 
-/** Keeps a result that arrived inside `task-finished`, if it is a single small value. */
+/**
+ * Keeps a result that arrived inside `task-finished`, if it can be inlined, or can save a task with a checksum
+ * from running again.
+ */
 // hot: per task
 export function noteSmallResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {
   assert(ts.smallResult === null, "A task still has the small result of an earlier run");
-  if (frame === undefined || frame.length > RESULT_BYTES_MAX || m.manyInputs === Infinity) return;
-  ts.smallResult = frameToString(frame) ?? null;
+  if (frame === undefined || frame.length > HEAD_BYTES + INLINE_BYTES) return;
+  if (ts.checksum === null && (frame.length > RESULT_BYTES_MAX || m.manyInputs === Infinity)) return;
+  ts.smallResult = isMarked(frame) ? bytesToString(frame) : frameToString(frame) ?? null;
+}
+
+/** Returns the scheduler's copy of a result, if it is plain data and small enough for inlining. */
+function inlinable({ smallResult: frame }: TaskState): FrameString | null { // hot: per input
+  return frame !== null && frame.length <= RESULT_BYTES_MAX && frame.charCodeAt(0) !== MARK ? frame : null;
 }
 
 /** Whether a task's small inputs are inlined into its message. Never true for Python tasks. */
@@ -72,7 +82,7 @@ export function inlineInputs(m: SchedulerMachine, ts: TaskState): TaskWithInline
   let [next, nbytes] = [0, 0];
   for (const reference of ts.references) { // hot: per input
     const input = inputs[next]?.key === reference[0] ? inputs[next++] : undefined;
-    const frame = input?.smallResult ?? null;
+    const frame = input === undefined ? null : inlinable(input);
     if (frame !== null && nbytes < INLINED_BYTES_MAX && !repeated.has(reference[0])) {
       frames.push(frame);
       nbytes += frame.length;
@@ -132,27 +142,27 @@ function follows(place: readonly unknown[], other: readonly unknown[], distance:
  * inlined. Such a task already has all its inputs, and would otherwise be restarted.
  */
 export function handOverInlined(m: SchedulerMachine, lastCopies: readonly TaskState[]): void {
+  const receiverOf = ({ waiters }: TaskState) =>
+    waiters.list.find((dts) => dts.processingOn?.hasLeft === false && canInlineInputs(m, dts))?.processingOn;
+  const small = lastCopies.filter((ts) => inlinable(ts) !== null && !ts.isActor);
+  for (const [ws, tasks] of Map.groupBy(small, receiverOf)) if (ws) handOver(m, ws, tasks);
+}
+
+/** Sends the scheduler's copies of results to a worker, which counts as their holder at once. */
+export function handOver(m: SchedulerMachine, ws: WorkerState, tasks: readonly TaskState[]): void {
   const stimulus_id = `keep-results-${m.transitionCounter}`;
-  const byWorker = new Map<WorkerState, [Key, Uint8Array][]>();
-  for (const ts of lastCopies) {
-    if (ts.smallResult === null || ts.isActor) continue;
-    const ws = ts.waiters.list.find((dts) => dts.processingOn?.hasLeft === false && canInlineInputs(m, dts))
-      ?.processingOn;
-    if (ws === undefined || ws === null) continue;
+  const results = tasks.map((ts): [Key, Uint8Array] => {
+    assert(ts.smallResult !== null, "A result is handed over, but the scheduler has no copy of it");
     addReplica(m, ts, ws);
     ws.handedOver.set(ts.key, stimulus_id);
-    const results = byWorker.get(ws) ?? [];
-    byWorker.set(ws, results);
-    results.push([ts.key, frameFromString(ts.smallResult)]);
-  }
-  for (const [ws, results] of byWorker) {
-    m.outbox.sendToWorker(ws, { op: "keep-results", results, stimulus_id });
-  }
+    return [ts.key, frameFromString(ts.smallResult)];
+  });
+  m.outbox.sendToWorker(ws, { op: "keep-results", results, stimulus_id });
 }
 
 /**
  * Whether a worker's report of having or lacking a result is stale, because it predates the worker's receipt
- * of that result from {@linkcode handOverInlined}.
+ * of that result from {@linkcode handOver}.
  */
 export function isBeforeHandOver(ws: WorkerState, key: Key, stimulusId: string): boolean { // hot: per input
   const awaited = ws.handedOver.get(key);

@@ -172,6 +172,8 @@ export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState):
     m.outbox.sendToClient(cs, hasChoice ? { ...report, workers: holdersFor(ts, cs) } : report);
   } else if (ts.state === State.ERRED) {
     m.outbox.sendToClient(cs, erredReport(ts));
+  } else if (ts.isDeferred) {
+    m.outbox.sendToClient(cs, { op: "key-finished", key: ts.key });
   }
 }
 

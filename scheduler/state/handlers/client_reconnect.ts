@@ -10,6 +10,7 @@ import { assert } from "../../../internal/assert.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { StillWanted } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { ClientState } from "../model/client_state.ts";
+import { askAgain } from "./changed_results.ts";
 import { releaseKeys, removeClient } from "./client_stimuli.ts";
 import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import type { ClientAway, ResumeClient } from "../model/stimulus.ts";
@@ -71,6 +72,7 @@ export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void 
   m.emit({ event: "client-back", client });
   if (session.isJournaled === true) m.outbox.sendToClient(cs, { op: "durable", number: cs.lastDurable });
   sendWantedKeys(m, cs);
+  askAgain(m, cs);
 }
 
 /**
@@ -91,8 +93,8 @@ function sendWantedKeys(m: SchedulerMachine, cs: ClientState): void {
   m.outbox.sendToClient(cs, { op: "resumed" });
 }
 
-function statusOf({ state }: TaskState): StillWanted["status"] {
-  if (state === State.MEMORY) return "finished";
+function statusOf({ state, isDeferred }: TaskState): StillWanted["status"] {
+  if (state === State.MEMORY || isDeferred) return "finished";
   return state === State.ERRED ? "error" : "pending";
 }
 

@@ -14,6 +14,9 @@ import { wantTask } from "./graph.ts";
 import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
 import { State, type TaskState } from "../model/task_state.ts";
+import { noteSeen } from "../model/exposure.ts";
+import { runTransitions } from "../transitions/transitions.ts";
+import { allowChange, stopAsking } from "./changed_results.ts";
 import type { AddClient, ClientMessage, Retry } from "../model/stimulus.ts";
 
 const UNKNOWN_KEY = "unknown key";
@@ -66,7 +69,11 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
   cs.hasLeft = true;
   if (!cs.isHolder) settlePromises(m, m.promised.withdraw(cs));
   cs.saidGoodbye = saidGoodbye;
-  return cs.isHolder ? undefined : () => m.extensions.clientLeft(m, cs);
+  if (cs.isHolder) return;
+  return () => {
+    stopAsking(m, cs, runTransitions);
+    m.extensions.clientLeft(m, cs);
+  };
 }
 
 /**
@@ -92,11 +99,20 @@ export function settlePromises(m: SchedulerMachine, keys: readonly Key[]): void 
   for (const key of keys) for (const cs of m.promised.take(key)) desireKeys(m, cs, [key]);
 }
 
-/** Releases keys that a client no longer wants. */
-export function releaseKeys(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
+/**
+ * Releases keys that a client no longer wants.
+ *
+ * @param isUnread Whether the client has said that it has read none of their results.
+ */
+export function releaseKeys(
+  m: SchedulerMachine,
+  cs: ClientState,
+  keys: readonly Key[],
+  isUnread = false,
+): void {
   for (const key of keys) {
     const ts = m.find(key, cs.wantsWhat.first);
-    if (ts !== undefined && ts.whoWants.has(cs)) releaseTask(m, cs, ts);
+    if (ts !== undefined && ts.whoWants.has(cs)) releaseTask(m, cs, ts, isUnread);
     else releaseWithoutTask(m, cs, key);
   }
 }
@@ -108,7 +124,8 @@ function releaseWithoutTask(m: SchedulerMachine, cs: ClientState, key: Key): voi
 }
 
 /** Releases one task for a client (Dask's `_client_releases_keys`). */
-function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): void {
+function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState, isUnread = false): void {
+  if (!isUnread && !cs.isHolder) noteSeen(m, ts);
   assert(!cs.hasLeft, "A client releases a task after it has left");
   assert(cs.wantsWhat.delete(ts), "A client releases a task that it does not want");
   assert(ts.removeWanter(cs), "A released task does not list the client in `whoWants`");
@@ -229,6 +246,7 @@ export function retryKeys(m: SchedulerMachine, { ask, keys }: Retry): Afterwards
   const failed = new Set(keys.flatMap((key) => m.tasks.get(key) ?? []).filter(hasFailed));
   for (const ts of failed) { // also visits tasks added during the loop
     const causes = [...ts.dependencies].filter(hasFailed);
+    allowChange(m, ts);
     if (causes.length === 0) m.recommendations.add(ts, State.WAITING);
     for (const cause of causes) failed.add(cause);
   }

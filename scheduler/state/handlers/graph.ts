@@ -30,6 +30,7 @@ import { reportTask } from "../dispatch/task_messages.ts";
 import { TaskDetails } from "../model/task_options_and_failures.ts";
 import { State, type TaskState, withDependents } from "../model/task_state.ts";
 import type { Place } from "../model/fair_share.ts";
+import { stopDeferring } from "../transitions/lost_results.ts";
 import { limitSpecOf } from "../model/limiters.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
@@ -59,6 +60,7 @@ export function wantTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): v
   m.journal?.taskChanged(ts);
   m.promised.release(ts.key, cs); // or the client would want the task again when a waiting graph arrives
   m.suspended.touch(ts);
+  if (ts.isDeferred && !cs.reportsReads) stopDeferring(m, ts);
 }
 
 /** Creates the tasks of a graph, in the state `released`. No client wants them yet. */
@@ -297,6 +299,7 @@ function detailsOf(cs: ClientState, annotations: GraphAnnotations): TaskDetails 
   details.retryPolicy = annotations.retry_policy ?? null;
   if (annotations.limit !== undefined) details.limit = limitSpecOf(annotations.limit, cs.id);
   details.isActor = annotations.actor === true;
+  details.isPure = annotations.pure === true;
   details.resources = resources ?? null;
   if (workers !== undefined && workers.length > 0) details.restrictions = workers;
   details.looseRestrictions = annotations.allow_other_workers ?? false;

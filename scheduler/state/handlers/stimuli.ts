@@ -10,6 +10,8 @@ import type { WorkerStreamMessage } from "../../../protocol/messages/streams/wor
 import { clientAway, resumeClient } from "./client_reconnect.ts";
 import type { ClientState } from "../model/client_state.ts";
 import * as clients from "./client_stimuli.ts";
+import { readsChecked } from "./changed_results.ts";
+import { needKeys } from "../transitions/lost_results.ts";
 import { setAhead } from "./clock_jumps.ts";
 import { dropData, updateData } from "./scattered_data.ts";
 import { updateGraph } from "./graph.ts";
@@ -137,7 +139,11 @@ export function handleClient(m: SchedulerMachine, cs: ClientState, message: Clie
     case "client-desires-keys":
       return clients.desireKeys(m, cs, message.keys);
     case "client-releases-keys":
-      return clients.releaseKeys(m, cs, message.keys);
+      return clients.releaseKeys(m, cs, message.keys, cs.reportsReads && message.read !== true);
+    case "client-needs-keys":
+      return needKeys(m, cs, message.keys);
+    case "reads-checked":
+      return readsChecked(m, cs, message);
     case "cancel-keys":
       return clients.cancelKeys(m, cs, message);
     case "report-key":

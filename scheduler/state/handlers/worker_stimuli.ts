@@ -29,7 +29,8 @@ import { assert, unreachable } from "../../../internal/assert.ts";
 import { canInlineInputs, isBeforeHandOver } from "../dispatch/inlined_inputs.ts";
 import { checkData } from "./scattered_data.ts";
 import { canComputeAgain, computeAgain } from "../placement/unreachable_inputs.ts";
-import { isDrained, mustRunElsewhere } from "./drained_workers.ts";
+import { hasChanged, reviewChange } from "./changed_results.ts";
+import { finishRun, noteRunStart } from "./finished_runs.ts";
 import { TaskTooLarge } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { noteMissedTurn } from "../placement/queue_starvation.ts";
@@ -130,23 +131,14 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     // task's state on that worker is unknown, so the task starts again.
     if (ts.processingOn === ws) m.recommendations.add(ts, State.RELEASED);
     else m.outbox.freeKey(ws, message.key, m.stimulusId);
-  } else if (ts.processingOn === ws && isDrained(m, ws) && mustRunElsewhere(m, ts)) {
-    m.recommendations.add(ts, State.RELEASED);
   } else if (ts.processingOn === ws) {
-    if (ts.limit !== null) noteRunStart(m, ts, message);
-    transition(m, ts, State.MEMORY, message);
-    m.extensions.taskRan(m, ts, ws, message);
+    if (hasChanged(ts, message)) reviewChange(m, ts, message);
+    else finishRun(m, ts, ws, message);
   } else if (ts.state !== State.WAITING && !ts.whoHas.has(ws)) {
     // Tell the worker to free the stray result. A task in the state `waiting` is skipped, because `free-keys`
     // was already sent when that task was released.
     m.outbox.freeKey(ws, message.key, m.stimulusId);
   }
-}
-
-/** Tells a task's limiter when the run that has just ended started. No two clocks are compared. */
-function noteRunStart(m: SchedulerMachine, ts: TaskState, { startstops }: TaskFinished | TaskErred): void {
-  const run = startstops.findLast(({ action }) => action === "compute");
-  if (run !== undefined) m.limiters.noteStart(ts, m.now - Math.max(run.stop - run.start, 0));
 }
 
 function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): void {

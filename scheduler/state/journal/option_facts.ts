@@ -25,6 +25,7 @@ export function optionsFact(details: TaskDetails): TaskOptionsFact {
     looseRestrictions: details.looseRestrictions,
     resources: details.resources,
     isActor: details.isActor,
+    isPure: details.isPure,
   };
 }
 
@@ -38,6 +39,7 @@ export function restoredOptions(fact: TaskOptionsFact): TaskDetails {
   details.looseRestrictions = fact.looseRestrictions;
   details.resources = fact.resources;
   details.isActor = fact.isActor;
+  details.isPure = fact.isPure ?? false;
   return details;
 }
 

@@ -18,6 +18,7 @@ import type { TaskFailure } from "../model/task_options_and_failures.ts";
 import { State, type TaskState, tickOf } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { restoredFailure, restoredOptions } from "./option_facts.ts";
+import { restoreFlags } from "./result_facts.ts";
 
 /** The tasks of a page, in the order of its facts. */
 interface RestoredPage {
@@ -37,6 +38,7 @@ export function restoreTasks(m: SchedulerMachine, facts: StoredFacts): void {
   const byNumber = new Map<number, TaskState>();
   for (const { tasks } of pages) for (const ts of tasks) byNumber.set(ts.sequence, ts);
   for (const page of pages) restoreOutcomes(m, page, byNumber);
+  for (const { tasks, progress } of pages) tasks.forEach((ts, i) => restoreFlags(m, ts, progress, i));
   for (const page of pages) restoreAssignments(m, page);
 }
 

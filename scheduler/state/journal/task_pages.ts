@@ -20,6 +20,7 @@ import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { TaskDetails } from "../model/task_options_and_failures.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { failureFact, optionsFact } from "./option_facts.ts";
+import { flagsOf } from "./result_facts.ts";
 
 /** Number of task numbers per page. It is part of the file format. */
 export const PAGE_TASKS = 64;
@@ -185,6 +186,8 @@ function progressOf(m: SchedulerMachine, entries: readonly Entry[]): ProgressFac
     runIds: tasks.map(({ runId }) => runId),
     sizes: tasks.map(({ nbytes }) => nbytes),
     typeOf: tasks.map(({ type }) => type === null ? -1 : types.indexOf(type, (same) => same)),
+    checksums: tasks.map(({ checksum }) => checksum),
+    flags: tasks.map(flagsOf),
     histories: entries.map((entry) => historyOf(m, entry)),
     peers: peers.values,
     types: types.values,

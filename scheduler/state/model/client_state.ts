@@ -80,4 +80,12 @@ export class ClientState {
     this.session = session;
     this.lastSeen = now;
   }
+
+  /**
+   * Whether the client says which results it needs and has read. Those of this package do, and only they
+   * number their messages. An internal client needs and reads nothing.
+   */
+  get reportsReads(): boolean { // hot: per batch
+    return this.lastHandled > 0 || this.isHolder;
+  }
 }

@@ -130,6 +130,29 @@ export class ActorLost extends Error {
   }
 }
 
+/** A lost result was recomputed and came out different, although the earlier one has been used. */
+export class ResultChanged extends Error {
+  /** Name of the error: that of the corresponding Python exception. */
+  override readonly name = "RuntimeError";
+  /** Stable error code. */
+  readonly code = "RESULT_CHANGED";
+  /** Key of the task. */
+  readonly key: Key;
+
+  /** @param fn Name of the task's function. */
+  constructor(key: Key, fn: string) {
+    super(
+      `The result of task "${keyText(key)}" was lost, and its function "${fn}" returned a different one ` +
+        "when it ran again. The first result has been used, so the two would contradict each other. " +
+        "Make the result depend only on the arguments (pass in a seed, an id or the time; in a Bag, " +
+        "compute keys from the rows alone), keep more copies with client.replicate(), " +
+        "or accept a new result with retry()",
+    );
+    this.stack = stackOf(this);
+    this.key = key;
+  }
+}
+
 /** The inputs and arguments of a task don't fit into the worker's memory. */
 export class InputsTooLarge extends Error {
   /** Name of the error: that of the corresponding Python exception. */

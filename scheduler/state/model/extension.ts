@@ -87,6 +87,8 @@ export interface Extension {
   graphArrived?(m: SchedulerMachine, cs: ClientState | null, message: Pick<UpdateGraph, "functions">): void;
   /** Returns the reason for refusing all tasks that call this function; undefined if they are accepted. */
   refusal?(hash: FunctionHash): string | undefined;
+  /** Returns the serialized function with this hash, if the extension stores it. */
+  functionBody?(hash: FunctionHash): Uint8Array | undefined;
   /** A worker is about to be told to run a task. */
   taskPlaced?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;
   /** A task finished on a worker, or failed there with no retries left. */
@@ -248,6 +250,11 @@ export class Extensions {
       if (reason !== undefined) return reason;
     }
     return "";
+  }
+
+  /** The first {@linkcode Extension.functionBody}. */
+  functionBody(hash: FunctionHash): Uint8Array | undefined {
+    return this.#all.map((extension) => extension.functionBody?.(hash)).find((body) => body !== undefined);
   }
 
   /** See {@linkcode Extension.taskPlaced}. */

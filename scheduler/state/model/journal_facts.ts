@@ -107,6 +107,8 @@ export interface TaskOptionsFact {
   readonly looseRestrictions: boolean;
   readonly resources: Readonly<Record<string, number>> | null;
   readonly isActor: boolean;
+  /** Default: false. */
+  readonly isPure?: boolean;
 }
 
 /** The definitions of a page of tasks. All fields but the last two have one entry per task. */
@@ -153,6 +155,18 @@ export interface TaskHistoryFact {
   readonly producesData: boolean;
 }
 
+/** What is known about a task's result, also after its loss. */
+export const RESULT_FLAGS = {
+  /** The task has finished. */
+  computed: 1,
+  /** A program may have read the result, or something computed from it. */
+  seen: 2,
+  /** The result is lost, and is recomputed only if it is needed. */
+  deferred: 4,
+  /** The task has failed because its result changed. */
+  changed: 8,
+} as const;
+
 /**
  * The progress of a page of tasks. All fields but `peers` and `types` are in the order of its `TasksFact`.
  */
@@ -169,6 +183,10 @@ export interface ProgressFact {
   readonly sizes: readonly number[];
   /** Indexes into `types`; -1 if unknown. */
   readonly typeOf: readonly number[];
+  /** Checksums that recomputed results must have; null for none. Default: none. */
+  readonly checksums?: readonly (number | null)[];
+  /** Sums of {@linkcode RESULT_FLAGS}. Default: `seen` for each task with a size. */
+  readonly flags?: readonly number[];
   /** Null for a task to which nothing unusual has happened. */
   readonly histories: readonly (TaskHistoryFact | null)[];
   /** The distinct lists of client ids or worker addresses. */

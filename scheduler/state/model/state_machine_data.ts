@@ -5,6 +5,7 @@
  */
 
 import { assert, assertTask } from "../../../internal/assert.ts";
+import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { hasSameBytes } from "../../../internal/bytes.ts";
 import { Recommendations } from "../../../internal/machine/recommendations.ts";
 import { Story } from "../../../internal/machine/story.ts";
@@ -137,6 +138,16 @@ export interface FreeWait {
   deadline: number;
 }
 
+/** A run whose result differs from the lost one; see `handlers/changed_results.ts`. */
+export interface ChangedRun {
+  /** The task. */
+  readonly ts: TaskState;
+  /** The worker's report. */
+  readonly finished: TaskFinished;
+  /** The keys of which each client has yet to say whether it has read them. */
+  readonly unanswered: Map<ClientState, Set<Key>>;
+}
+
 /** An optional callback to run after the transitions that a stimulus recommended. */
 export type Afterwards = (() => void) | void;
 
@@ -257,6 +268,10 @@ export class SchedulerMachine {
    * Tasks placed during the current stimulus whose dependent may be sent ahead; see `chain_pipelining.ts`.
    */
   placed: TaskState[] = [];
+  /** Runs that returned a changed result, and wait for the answers of clients, by run id. */
+  readonly changedRuns: Map<number, ChangedRun> = new Map();
+  /** Tasks that may be waiting only for the scheduler's copies of results; see `lost_results.ts`. */
+  readonly restoring: Set<TaskState> = new Set();
   /** Failed tasks that are waiting out their retry delay. */
   readonly pauses: RetryDelays = new RetryDelays();
   /** Limits on the starts of tasks, with the tasks that wait for them. */
@@ -337,7 +352,7 @@ export class SchedulerMachine {
 
   /** Number of ready tasks that wait for a worker. */
   get queuedCount(): number {
-    let count = 0;
+    let count = this.restoring.size;
     for (const { queued, unrunnable } of this.pools) count += queued.size + unrunnable.size;
     return count;
   }

@@ -63,7 +63,11 @@ export class TaskDetails {
   isQueueable = true;
   producesData = false;
   isActor = false;
+  isPure = false;
   mayInline = true;
+  isDeferred = false;
+  hasChanged = false;
+  waitsForCopies = false;
   failures = 0;
   suspicious = 0;
   failure: TaskFailure | null = null;
@@ -182,6 +186,38 @@ export class DetailedTask {
   }
   set isActor(value: boolean) {
     if (value !== this.#details.isActor) this.#own().isActor = value;
+  }
+
+  /** Whether the task was submitted with `pure: true`. */
+  get isPure(): boolean {
+    return this.#details.isPure;
+  }
+
+  /**
+   * Whether the result was lost, and is recomputed only if a dependent or a fetch needs it. For its clients,
+   * the task is still finished (`transitions/lost_results.ts`).
+   */
+  get isDeferred(): boolean {
+    return this.#details.isDeferred;
+  }
+  set isDeferred(value: boolean) {
+    if (value !== this.#details.isDeferred) this.#own().isDeferred = value;
+  }
+
+  /** Whether the task has failed because its result changed. A retry then accepts any result. */
+  get hasChanged(): boolean {
+    return this.#details.hasChanged;
+  }
+  set hasChanged(value: boolean) {
+    if (value !== this.#details.hasChanged) this.#own().hasChanged = value;
+  }
+
+  /** Whether the task has ever waited for an input of which only the scheduler had a copy. */
+  get waitsForCopies(): boolean {
+    return this.#details.waitsForCopies;
+  }
+  set waitsForCopies(value: boolean) {
+    if (value !== this.#details.waitsForCopies) this.#own().waitsForCopies = value;
   }
 
   /** Whether inputs may be inlined into the task's message; false once that message was too large. */

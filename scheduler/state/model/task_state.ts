@@ -66,6 +66,19 @@ export const STATE_NAMES = [
 /** Name of a state. */
 export type StateName = typeof STATE_NAMES[number];
 
+/** How far a task's result has got, whether or not a worker still holds it. */
+export const Exposure = {
+  /** The task has not finished, or its result was given up because an input changed. */
+  NONE: 0,
+  /** The task has finished. */
+  COMPUTED: 1,
+  /** A program may have read the result, or something computed from it. This also holds for all inputs. */
+  SEEN: 2,
+} as const;
+
+/** One of {@linkcode Exposure}. */
+export type Exposure = typeof Exposure[keyof typeof Exposure];
+
 /** Shared by all tasks without inputs, so that they keep no part of their message in memory. */
 const NO_REFERENCES: readonly Reference[] = [];
 
@@ -161,9 +174,17 @@ export class TaskState extends DetailedTask {
   /** Pickle of the result's type, from the last run. */
   type: Uint8Array | null = null;
   /**
-   * Copy of a small result, kept while workers hold it, for inlining into dependents (`inlined_inputs.ts`).
+   * Copy of a small result, for inlining into dependents (`inlined_inputs.ts`). If the task has a checksum, it
+   * outlasts the loss of all holders (`lost_results.ts`).
    */
   smallResult: FrameString | null = null;
+  /**
+   * Checksum that a recomputed result must have (`changed_results.ts`). Null if any result will do: the task
+   * has not finished, is pure, creates an actor, or is Python's.
+   */
+  checksum: number | null = null;
+  /** How far the result has got. */
+  exposure: Exposure = Exposure.NONE;
 
   #alone: Members<TaskState> | null = null;
 
@@ -377,7 +398,12 @@ export class TaskState extends DetailedTask {
 
   /** Whether a client or a dependent needs the result. */
   get needed(): boolean {
-    return this.whoWants.size > 0 || this.waiters.size > 0;
+    return this.waiters.size > 0 || (this.whoWants.size > 0 && !this.isDeferred);
+  }
+
+  /** Whether the scheduler has a copy of the result, and no worker has one. */
+  get hasOnlyCopy(): boolean {
+    return this.smallResult !== null && this.state === State.RELEASED;
   }
 }
 

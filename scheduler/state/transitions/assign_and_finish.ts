@@ -18,7 +18,7 @@ import { decideWorker, decideWorkerNonRootish } from "../placement/placement.ts"
 import { decideWorkerRootish } from "../placement/root_tasks.ts";
 import { addReplica, addToProcessing, exitProcessing, noteProgress } from "../dispatch/worker_accounting.ts";
 import { inMemoryReport, reportToWanters, sendTask } from "../dispatch/task_messages.ts";
-import { runsBefore, secondsBetween, State, type TaskState, tickOf } from "../model/task_state.ts";
+import { Exposure, runsBefore, secondsBetween, State, type TaskState, tickOf } from "../model/task_state.ts";
 import { bytesOn } from "../placement/memory_fit.ts";
 import { noteIsolated, noteUnplaced } from "../placement/suspects.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -170,6 +170,9 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   assert(ts.waitingOn.size === 0, "A task finished before its inputs were ready");
   assert(ts.whoHas.size === 0, "A task that just finished already has holders");
   addReplica(m, ts, ws);
+  if (!ts.isPure && !ts.isActor) ts.checksum = finished.checksum ?? ts.checksum;
+  if (ts.exposure === Exposure.NONE) ts.exposure = Exposure.COMPUTED;
+  ts.isDeferred = false;
   noteSmallResult(m, ts, finished.result);
   recommendDependents(m, ts);
   for (const dts of ts.dependencies.list) {
@@ -183,11 +186,15 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
 }
 
 /** Recommends the dependents that are ready now. */
-function recommendDependents(m: SchedulerMachine, ts: TaskState): void {
+export function recommendDependents(m: SchedulerMachine, ts: TaskState): void {
   let ready: TaskState | null = null;
   let several: TaskState[] | null = null;
   for (const dts of ts.dependents.list) {
-    if (!dts.removeWaitingOn(ts) || dts.waitingOn.size > 0) continue;
+    if (!dts.removeWaitingOn(ts)) continue;
+    if (dts.waitingOn.size > 0) {
+      if (dts.waitsForCopies) m.restoring.add(dts);
+      continue;
+    }
     assert(dts.state === State.WAITING, "A task that waited for an input is not in the state `waiting`");
     if (ready === null) ready = dts;
     else (several ??= [ready]).push(dts);

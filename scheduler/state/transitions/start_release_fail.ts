@@ -14,10 +14,17 @@ import { exitProcessing, freeReplicas, needLess } from "../dispatch/worker_accou
 import { erredReport, reportToWanters } from "../dispatch/task_messages.ts";
 import type { TaskFailure } from "../model/task_options_and_failures.ts";
 import { State, type TaskState } from "../model/task_state.ts";
+import { noteSeen } from "../model/exposure.ts";
+import { mayDefer, planRestoring } from "./lost_results.ts";
 import { poolOf } from "../model/task_classification.ts";
 
 /** Moves a released task to `waiting`, and starts its released dependencies. */
 export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
+  if (ts.isDeferred || ts.hasOnlyCopy) {
+    addWaiters(ts);
+    if (!ts.needed) return;
+    if (ts.hasOnlyCopy) return planRestoring(m, ts);
+  }
   if (ts.isData || ts.hasLostDependencies || hasErredDependency(ts)) {
     m.recommendations.add(ts, ts.isData || ts.hasLostDependencies ? State.FORGOTTEN : State.ERRED);
     return;
@@ -36,12 +43,16 @@ export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
   // Start the released dependencies in priority order. Dask starts them in an arbitrary order, so there the
   // inputs that are needed last may run first.
   if (released !== null) m.recommendAll(released, State.WAITING);
-  for (const dts of ts.dependents.list) {
-    if (dts.state === State.WAITING) ts.addWaiter(dts);
-  }
+  addWaiters(ts);
   if (!ts.needed && !isAboutToBeNeeded(ts)) {
     m.recommendations.add(ts, ts.dependents.size > 0 ? State.RELEASED : State.FORGOTTEN);
   } else if (ts.waitingOn.size === 0) m.recommendations.add(ts, State.PROCESSING);
+}
+
+function addWaiters(ts: TaskState): void { // hot: per task
+  for (const dts of ts.dependents.list) {
+    if (dts.state === State.WAITING) ts.addWaiter(dts);
+  }
 }
 
 /**
@@ -111,15 +122,18 @@ function dropDependencies(m: SchedulerMachine, ts: TaskState): void {
 /** Frees a result, or handles the loss of its last replica. */
 export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
   if (ts.waiters.size > 0) takeBackFollowers(m, ts);
+  const copy = ts.checksum !== null && ts.needed ? ts.smallResult : null;
   freeReplicas(m, ts);
   ts.setState(State.RELEASED);
+  ts.smallResult = copy;
+  ts.isDeferred = mayDefer(ts);
   if (ts.isActor && ts.needed) {
     ts.failure = { culprit: ts.key, exception: m.encodeError(new ActorLost(ts.key)), traceback: null };
     return releasedErred(m, ts);
   }
   const isData = ts.isData; // scattered values can't be recomputed
-  if (!isData) reportToWanters(m, ts, { op: "lost-data", key: ts.key });
-  if (isData || ts.hasLostDependencies) m.recommendations.add(ts, State.FORGOTTEN);
+  if (!isData) reportToWanters(m, ts, { op: ts.isDeferred ? "key-finished" : "lost-data", key: ts.key });
+  if (isData || (ts.hasLostDependencies && copy === null)) m.recommendations.add(ts, State.FORGOTTEN);
   // A result that is still needed is computed again. Dask skips this if a dependency has failed meanwhile,
   // which leaves the task's clients waiting forever.
   else if (ts.needed) m.recommendations.add(ts, State.WAITING);
@@ -150,9 +164,12 @@ export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
   assertTask(ts.failure !== null, ts, "is failing, but has no recorded failure");
   assert(ts.whoHas.size === 0, "A failing task has holders");
   ts.setState(State.ERRED);
+  ts.isDeferred = false;
   m.failures.add(ts);
   for (const dts of ts.dependents.list) {
-    if (dts.whoHas.size === 0) m.recommendations.add(dts, State.ERRED);
+    const isFinished = dts.whoHas.size > 0 || dts.hasOnlyCopy ||
+      (dts.isDeferred && dts.state === State.RELEASED);
+    if (!isFinished) m.recommendations.add(dts, State.ERRED);
   }
   for (const dts of ts.dependencies.list) {
     dts.removeWaiter(ts);
@@ -181,6 +198,7 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   assertTask(ts.failure !== null, ts, "is failing, but has no recorded failure");
   assert(ts.whoHas.size === 0, "A task that failed on its worker has holders");
   ts.setState(State.ERRED);
+  ts.isDeferred = false;
   m.failures.add(ts);
   m.turns.ended(ts);
   for (const dts of ts.waiters.list) m.recommendations.add(dts, State.ERRED);
@@ -218,6 +236,8 @@ export function forget(m: SchedulerMachine, ts: TaskState): void {
   );
   assert(ts.processingOn === null, "A task is forgotten while a worker has it");
   assert(ts.heapIndex === -1, "A task is forgotten while it is in a queue");
+  // The links to its readers and dependents go, so a change of its inputs could no longer be checked.
+  if (ts.dependents.size > 0 || ts.whoWants.size > 0) noteSeen(m, ts);
   ts.setState(State.FORGOTTEN);
   const lost = ts.lost ?? { key: ts.key, worker: null };
   for (const dts of ts.dependents.list) {
@@ -226,7 +246,8 @@ export function forget(m: SchedulerMachine, ts: TaskState): void {
     dts.removeDependency(ts);
     m.journal?.inputsChanged(dts);
     dts.removeWaitingOn(ts);
-    if (dts.state !== State.MEMORY && dts.state !== State.ERRED) m.recommendations.add(dts, State.FORGOTTEN);
+    const hasOutcome = dts.state === State.MEMORY || dts.state === State.ERRED || dts.hasOnlyCopy;
+    if (!hasOutcome) m.recommendations.add(dts, State.FORGOTTEN);
   }
   ts.dependents = NONE;
   ts.clearWaiters();

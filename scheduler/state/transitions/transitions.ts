@@ -35,6 +35,7 @@ import {
   waitingProcessing,
   waitingQueued,
 } from "./assign_and_finish.ts";
+import { releasedMemory, restoreCopies } from "./lost_results.ts";
 import { validateTask } from "./validate.ts";
 import { isReviewDue, noteStateChange, reviewHeldBack } from "./hold_back.ts";
 
@@ -50,6 +51,7 @@ export type Step = (m: SchedulerMachine, ts: TaskState, finished: TaskFinished |
  */
 export const TRANSITIONS: TransitionTable<State, Step> = new TransitionTable(STATE_NAMES.length, [
   [State.RELEASED, State.WAITING, releasedWaiting],
+  [State.RELEASED, State.MEMORY, releasedMemory],
   [State.RELEASED, State.ERRED, releasedErred],
   [State.RELEASED, State.FORGOTTEN, forget],
   [State.WAITING, State.RELEASED, waitingReleased],
@@ -124,6 +126,7 @@ export function runTransitions(m: SchedulerMachine): void {
   for (;;) {
     const ts = m.recommendations.pop();
     if (ts === undefined) {
+      if (m.restoring.size > 0 && restoreCopies(m)) continue;
       if (!isReviewDue(m, m.now)) break;
       reviewHeldBack(m);
       continue;

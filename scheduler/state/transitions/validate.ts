@@ -51,8 +51,8 @@ function checkHolders(check: Check, m: SchedulerMachine, ts: TaskState): void {
     "must have holders if and only if it is in memory",
   );
   check(
-    ts.smallResult === null || ts.state === State.MEMORY,
-    "has a cached small result, but is not in memory",
+    ts.smallResult === null || ts.state === State.MEMORY || (ts.hasOnlyCopy && ts.checksum !== null),
+    "has a copy of a small result, but is neither in memory nor released with a checksum",
   );
   check(
     (ts.pool?.queued.has(ts) ?? false) === (ts.state === State.QUEUED),
@@ -102,7 +102,7 @@ function checkLinks(check: Check, ts: TaskState): void {
       `must wait for "${dts.key}" if and only if no worker holds that result`,
     );
     check(
-      dts.state !== State.RELEASED && dts.state !== State.ERRED,
+      (dts.state !== State.RELEASED || dts.hasOnlyCopy) && dts.state !== State.ERRED,
       `is pending, but its dependency "${dts.key}" is ${dts.stateName}`,
     );
   }
@@ -129,9 +129,9 @@ function checkState(check: Check, m: SchedulerMachine, ts: TaskState): void {
     (ts.failure !== null) === (ts.state === State.ERRED),
     "must have a recorded failure if and only if it is erred",
   );
-  if (ts.state === State.RELEASED) check(ts.waiters.size === 0, "is released, but has waiters");
+  if (ts.state === State.RELEASED) check(!ts.needed || ts.hasOnlyCopy, "is released, but is needed");
+  check(!ts.isDeferred || ts.state < State.MEMORY, "is deferred, but has a result or an error");
   if (ts.state === State.QUEUED) check(ts.restrictions === null, "is queued, but has worker restrictions");
-  if (ts.state === State.RELEASED) check(ts.whoWants.size === 0, "is released, but a client wants it");
   if (isPending(ts) || ts.state === State.MEMORY) {
     check(ts.needed, "is pending or in memory, but no client or task needs it");
   }

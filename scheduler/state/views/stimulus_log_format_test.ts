@@ -71,7 +71,7 @@ Deno.test("decodeEntry keeps keys of any name, and single-key objects that are n
 
 Deno.test("decodeEntry reads entries of all kinds, and refuses other lines", () => {
   const entries: readonly RecordingEntry[] = [
-    { journal: 2, options: { workerTtl: 30 } },
+    { journal: 2, version: "0.3.0", options: { workerTtl: 30 } },
     { now: 1.5, stimuli: [] },
     { digest: "abc" },
   ];

@@ -107,7 +107,7 @@ function checkClient({ machine }: SchedulerMember, client: Program): void {
   for (const { state: known } of client.handles) {
     const ts = machine.tasks.get(known.key);
     const agrees = known.status === "cancelled" || client.isDoubtful(known.key) ||
-      (known.status === "finished" && ts?.stateName === "memory") ||
+      (known.status === "finished" && (ts?.stateName === "memory" || ts?.isDeferred === true)) ||
       (known.status === "error" && ts?.stateName === "erred");
     check(agrees, () => `"${known.key}" is ${known.status} for ${client.id}, and ${ts?.stateName} for S`);
   }

@@ -53,6 +53,8 @@ export interface Profile {
   readonly graphFailures: number;
   /** How often programs use locks, queues, variables and events, compared to tasks. */
   readonly sharing: number;
+  /** How often programs use tasks with side effects and random results, compared to other tasks. */
+  readonly impure: number;
   /** Seconds after which a silent peer is given up. */
   readonly silence: number;
   /** How many times more tasks are in graphs that can run at a time. */
@@ -124,6 +126,7 @@ function profileByLot(random: Random): Profile {
     pythonShare: sometimes(0.5, 1),
     graphFailures: sometimes(0.3, 0.5),
     sharing: sometimes(0.4, 0.5),
+    impure: 0,
     silence: 2,
     breadth: random.pick([1, 1, 4]),
     manyInputs: random.pick([1, 2, 4, 32]),

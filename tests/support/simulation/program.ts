@@ -31,12 +31,18 @@ import { PythonClientSpeech } from "./python_client.ts";
 import type { Role } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS, type SchedulerMember } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";
-import { bodyOf, type Definition, errorTextOf, PYTHON_FUNCTION, unpackValue } from "./workload.ts";
+import {
+  bodyOf,
+  type Definition,
+  errorTextOf,
+  NO_ARGUMENTS,
+  PYTHON_FUNCTION,
+  unpackValue,
+} from "./workload.ts";
 import { check, SimulationFailure } from "../../../testing/world/simulation_loop.ts";
+import { ImpureTasks } from "./impure_tasks.ts";
 import { SideTasks } from "./side_tasks.ts";
 import { DISK_FULL } from "./virtual_disk.ts";
-
-const ARGUMENTS = Uint8Array.of(0x90);
 
 /** Reasons for tasks that a full disk has refused: directly, by an input, or in a report that was lost. */
 const REFUSALS = [DISK_FULL, "lost dependencies", "while the client was disconnected"];
@@ -74,6 +80,8 @@ export class Program {
   #member: Member | undefined;
   /** Undefined unless its session survives a restart of the scheduler. */
   #side: SideTasks | undefined;
+  /** Undefined unless the profile has impure tasks, and the client is this package's. */
+  #impure: ImpureTasks | undefined;
   /** Keys that it ever asked for, or named to the scheduler. */
   readonly #named: Set<Key> = new Set();
   /** Keys that it submitted again before the scheduler had reported them as cancelled. */
@@ -156,6 +164,9 @@ export class Program {
     const { journal } = this.#setting;
     if (journal !== undefined && !this.isOfPython) {
       this.#side = new SideTasks(this.#setting, journal, this.#session, name);
+    }
+    if (this.#setting.profile.impure > 0 && !this.isOfPython) {
+      this.#impure = new ImpureTasks(this.#setting, this.#session, name);
     }
     this.#member = new Member(world, this.#setting.commons, {
       host: this.#session,
@@ -277,6 +288,18 @@ export class Program {
     const side = this.#side;
     side?.noteAcknowledged();
     if (side !== undefined) this.#run("fetch", () => side.checkReused().finally(() => side.release()));
+  }
+
+  /** Submits, reads or releases tasks that are not pure. */
+  actImpurely(): void {
+    const impure = this.#impure;
+    if (impure !== undefined) this.#run("fetch", () => impure.act());
+  }
+
+  /** Checks and releases its impure tasks, once there are no more faults. */
+  endImpureTasks(): void {
+    const impure = this.#impure;
+    if (impure !== undefined) this.#run("fetch", () => impure.readAll());
   }
 
   /** Checks that no acknowledged write to the queue or the variable is lost. Empties the queue. */
@@ -457,6 +480,7 @@ export class Program {
   }
 
   async #close(): Promise<void> {
+    if (this.#impure !== undefined) await this.#impure.end();
     await this.#session?.close();
     this.#side?.noteAcknowledged();
     this.#drop();
@@ -513,6 +537,7 @@ export class Program {
     this.#setting.world.whenQuiet(() => {
       for (const handle of this.handles) this.checkEnd(handle);
       this.#side?.checkReported();
+      this.#impure?.noteReports();
     });
   }
 
@@ -627,7 +652,7 @@ export class Program {
     const references = dependencies.map((one, i) => [one.key, i] as const);
     // Its Python worker tells the scheduler which tasks of a client of Python's are not Python's.
     const isPickled = this.isOfPython || definition.runtime === "python";
-    const spec = isPickled ? pythonTask(key, ARGUMENTS, dependencies.map((one) => one.key)) : ARGUMENTS;
+    const spec = isPickled ? pythonTask(key, NO_ARGUMENTS, dependencies.map((one) => one.key)) : NO_ARGUMENTS;
     const row: TaskRow = [key, spec, references];
     const hash = isPickled ? PYTHON_FUNCTION.hash : definition.hash;
     const body = isPickled ? PYTHON_FUNCTION.body : bodyOf(hash);
@@ -652,7 +677,8 @@ export class Program {
 
   #checkReport(key: Key, result: Uint8Array | undefined): void {
     const definition = this.#setting.catalogue.get(key);
-    if (definition !== undefined && result !== undefined && this.#side?.reusedKey !== key) {
+    const isFixed = this.#side?.reusedKey !== key && !this.#setting.catalogue.isImpure(key);
+    if (definition !== undefined && result !== undefined && isFixed) {
       this.#checkValue(definition, deserializeInline(result));
     }
   }

@@ -74,4 +74,16 @@ export const SERIES: readonly Series[] = [
     tested: 40,
     last: 100,
   },
+  {
+    what: "with side effects and random results",
+    options: { steps: 80, profile: { impure: 0.8, churn: 0.7 } },
+    tested: 50,
+    last: 150,
+  },
+  {
+    what: "with side effects and random results, if a scheduler with a journal crashes",
+    options: { steps: 60, profile: { impure: 0.8, churn: 0.5, journal: 1 } },
+    tested: 20,
+    last: 60,
+  },
 ];

@@ -13,11 +13,8 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { check } from "../../../testing/world/simulation_loop.ts";
 import type { JournalPromises } from "./journal_checks.ts";
 import type { Setting } from "./setting.ts";
-import { bodyOf, type Definition, unpackValue, versionArguments } from "./workload.ts";
+import { bodyOf, type Definition, NO_ARGUMENTS, unpackValue, versionArguments } from "./workload.ts";
 import { deserializeInline } from "../../../protocol/values/serialize.ts";
-
-/** An empty list in MessagePack. */
-const NO_ARGUMENTS = Uint8Array.of(0x90);
 
 /** The side tasks of one program. */
 export class SideTasks {

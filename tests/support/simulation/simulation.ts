@@ -255,7 +255,10 @@ export class Simulation {
     await this.#makePeace();
     await this.#waits.until(() => this.#isSettled());
     if (journal !== undefined) await this.#checkPromises(journal);
-    for (const program of this.#programs) for (const handle of program.handles) program.fetch(handle);
+    for (const program of this.#programs) {
+      for (const handle of program.handles) program.fetch(handle);
+      program.endImpureTasks();
+    }
     await this.#waits.until(() => this.#isSettled());
     const roles = [...this.#workers.values()].flatMap((one) => one.runtime === "deno" ? [one.role] : []);
     if (world.random.chance(0.3) && this.#faults.canShare(roles)) await this.#workBesideEndless();
@@ -454,6 +457,8 @@ export class Simulation {
     const program = this.#programs.length === 0 ? this.#addProgram() : random.pick(this.#programs);
     if (!program.isOpen) return;
     if (random.chance(this.#setting.profile.sharing)) return program.share();
+    const { impure } = this.#setting.profile;
+    if (impure > 0 && random.chance(impure)) return program.actImpurely();
     if (this.#outages !== undefined && random.chance(0.3)) return this.#actWithJournal(program);
     const some = program.handles.filter(() => random.chance(0.25));
     const dice = random.next() * (1 + this.#setting.profile.cancels * 0.3);

@@ -29,8 +29,17 @@ function functionOf(number: number): FunctionBody {
   return { hash: createHash("sha256").update(body).digest("hex") as FunctionHash, body };
 }
 
-/** How runs of a task end. */
-export type Kind = "ok" | "fails" | "flaky" | "data";
+/** An empty list in MessagePack. */
+export const NO_ARGUMENTS: Uint8Array = Uint8Array.of(0x90);
+
+/** How runs of a task end. Each run of a `random` task returns another result. */
+export type Kind = "ok" | "random" | "fails" | "flaky" | "data";
+
+/** A run of a task that has returned. */
+export interface Run {
+  readonly inputs: readonly number[];
+  readonly value: number;
+}
 
 /** One task, the same for everybody who names it. */
 export interface Definition {
@@ -143,6 +152,8 @@ export class Catalogue {
   readonly #private: Map<Key, Definition> = new Map();
   readonly #expected: Map<Key, number> = new Map();
   readonly #attempts: Map<Key, number> = new Map();
+  /** The runs of each task that {@linkcode Catalogue.makeImpure} made. */
+  readonly #runs: Map<Key, Run[]> = new Map();
   readonly #profile: Pick<Profile, "largeShare" | "breadth" | "failureShare" | "pythonShare">;
   #count = 0;
 
@@ -180,8 +191,21 @@ export class Catalogue {
   }
 
   /** Returns the result of a run with these inputs. The simulated roles of Python read only plain data. */
-  resultOf({ key, nbytes }: Definition, inputs: readonly number[]): Serialized {
-    return packValue(mixValue(key, inputs), nbytes, this.#profile.pythonShare > 0);
+  resultOf({ key, kind, nbytes }: Definition, inputs: readonly number[]): Serialized {
+    const runs = this.#runs.get(key);
+    const value = mixValue(key, kind === "random" ? [...inputs, runs?.length ?? 0] : inputs);
+    runs?.push({ inputs, value });
+    return packValue(value, nbytes, this.#profile.pythonShare > 0);
+  }
+
+  /** Returns the runs so far of a task that {@linkcode Catalogue.makeImpure} made. */
+  runsOf({ key }: Definition): readonly Run[] {
+    return this.#runs.get(key) ?? [];
+  }
+
+  /** Whether {@linkcode Catalogue.makeImpure} made this task. */
+  isImpure(key: Key): boolean {
+    return this.#runs.has(key);
   }
 
   /** Whether the run that ends now fails. */
@@ -253,7 +277,17 @@ export class Catalogue {
   /** Returns a task without inputs that succeeds, and that only its maker submits. Default size: random. */
   makePrivate(prefix: string, nbytes?: number): Definition {
     const made = this.#add(prefix, []);
-    const definition: Definition = { ...made, runtime: "deno", kind: "ok", nbytes: nbytes ?? made.nbytes };
+    return this.#hide({ ...made, runtime: "deno", kind: "ok", nbytes: nbytes ?? made.nbytes });
+  }
+
+  /** Returns a task that only its maker submits, and whose runs are recorded. Half of them are `random`. */
+  makeImpure(prefix: string, inputs: readonly Definition[]): Definition {
+    const made = this.#add(prefix, inputs);
+    this.#runs.set(made.key, []);
+    return this.#hide({ ...made, runtime: "deno", kind: this.#random.pick(["ok", "random"]) });
+  }
+
+  #hide(definition: Definition): Definition {
     this.#definitions.delete(definition.key);
     this.#private.set(definition.key, definition);
     return definition;
