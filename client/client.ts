@@ -1073,9 +1073,10 @@ export class Client implements Submitter, AsyncDisposable {
    * Waits for the tasks that the program submitted and never waited for. Then it cancels all other tasks,
    * unregisters from the scheduler and closes all connections. Idempotent.
    *
-   * It does not wait for tasks that the program cancelled, released, or waited for and then left, nor for their
-   * inputs, nor for tasks that a dataset, queue, variable or `fireAndForget` keeps alive. If this client started
-   * its cluster, it does wait for those of `fireAndForget`. After a second, it logs what it waits for.
+   * It does not wait for tasks that the program cancelled, released, or waited for and then left, nor for
+   * their inputs, nor for tasks that a dataset, queue, variable or `fireAndForget` keeps alive. If this
+   * client started its cluster, it does wait for those of `fireAndForget`. After a second, it logs what it
+   * waits for.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -1085,8 +1086,9 @@ export class Client implements Submitter, AsyncDisposable {
    * await client.close({ cancel: true }); // without the option, this would never return
    * ```
    *
-   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if such a task failed (the `cause` is its error), or
-   * if no worker may run it and this program's cluster can't grow. The client is closed nevertheless.
+   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if such a task failed (the `cause` is its
+   * error), or if no worker may run it and this program's cluster can't grow. The client is closed
+   * nevertheless.
    */
   close(options?: CloseOptions): Promise<void> {
     return this.#closer.close(options);

@@ -168,8 +168,8 @@ export abstract class Cluster implements AsyncDisposable {
    * Stops clients, workers and the scheduler. It first waits for the tasks of `fireAndForget`, and for those
    * that this program's open clients would wait for; see {@linkcode Client.close}. Idempotent.
    *
-   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if an unawaited task failed, or no worker may run
-   * the remaining tasks. The cluster is closed nevertheless.
+   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if an unawaited task failed, or no worker may
+   * run the remaining tasks. The cluster is closed nevertheless.
    */
   close(options?: CloseOptions): Promise<void> {
     return this.#closer.close(options);

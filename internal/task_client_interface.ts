@@ -62,9 +62,9 @@ export interface ClientTask {
   /** Frees the task's slot for other tasks while it waits for them. Does nothing if the task has ended. */
   readonly secede: () => void;
   /**
-   * Delays the task's outcome until `finish` has resolved. It is called in the task's context, once the task's
-   * function has settled. If it rejects, a task that had succeeded fails with that error. Undefined if the
-   * client lasts as long as an actor.
+   * Delays the task's outcome until `finish` has resolved. It is called in the task's context, once the
+   * task's function has settled. If it rejects, a task that had succeeded fails with that error. Undefined if
+   * the client lasts as long as an actor.
    */
   readonly beforeEnd: ((finish: () => Promise<void>) => void) | undefined;
   /** Resolves when the task must stop at once, after a cancellation or time-out. It may still be running. */

@@ -13,7 +13,9 @@ export const VERSION: string = denoJson.version;
 /** The minor release of this package, such as `"0.3"`. */
 export const MINOR_RELEASE: string = VERSION.split(".", 2).join(".");
 
-/** Whether a version of this package belongs to {@linkcode MINOR_RELEASE}, and so has the same wire format. */
+/**
+ * Whether a version of this package belongs to {@linkcode MINOR_RELEASE}, and so has the same wire format.
+ */
 export function isSameMinorRelease(version: unknown): boolean {
   return typeof version === "string" && version.startsWith(`${MINOR_RELEASE}.`);
 }

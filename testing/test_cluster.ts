@@ -420,7 +420,9 @@ export class TestCluster implements AsyncDisposable {
     return await this.#engine.run(program);
   }
 
-  /** Closes all clients, and ends the cluster. It first waits for tasks, as `Cluster.close` does. Idempotent. */
+  /**
+   * Closes all clients, and ends the cluster. It first waits for tasks, as `Cluster.close` does. Idempotent.
+   */
   close(options?: CloseOptions): Promise<void> {
     return this.#closer.close(options);
   }

@@ -289,7 +289,9 @@ export class Engine {
     await Promise.race([this.timeDriver.until(holds), this.#stalled.promise]);
   }
 
-  /** Closes like a real cluster, and kills the workers and the scheduler. `cancel` ends the wait for tasks. */
+  /**
+   * Closes like a real cluster, and kills the workers and the scheduler. `cancel` ends the wait for tasks.
+   */
   async close(cancel: AbortSignal): Promise<void> {
     const { platform } = this.#makeRole("client", "cluster", "10.0.3.2");
     const { config } = this.#options;

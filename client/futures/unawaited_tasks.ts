@@ -58,7 +58,9 @@ export class UnawaitedTasks {
     }
   }
 
-  /** Stops tracking tasks and their transitive inputs: the program waits for them, or has handed them over. */
+  /**
+   * Stops tracking tasks and their transitive inputs: the program waits for them, or has handed them over.
+   */
   markAwaited(states: readonly KeyState[]): void {
     const stack: KeyState[] = []; // not recursive, because chains can be very long
     const unheld: KeyState[] = [];

@@ -11,8 +11,8 @@ import { BOOLEAN } from "../../internal/options/validators.ts";
 /** Options of {@linkcode Client.close} and {@linkcode Cluster.close}. */
 export interface CloseOptions {
   /**
-   * Whether to cancel unfinished tasks instead of waiting for them, and not to reject for failed ones. It also
-   * ends the wait of an earlier `close`. Default: false.
+   * Whether to cancel unfinished tasks instead of waiting for them, and not to reject for failed ones. It
+   * also ends the wait of an earlier `close`. Default: false.
    */
   cancel?: boolean;
 }

@@ -25,8 +25,8 @@ const NAMED_MAX = 3;
  * Waits until the client has no pending unawaited task, or `cancel` is aborted. The client stays usable
  * meanwhile, because callbacks of the tasks may submit more.
  *
- * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if such a task failed, was cancelled by anything but
- * the program, or can never run. Each failure is reported once.
+ * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if such a task failed, was cancelled by anything
+ * but the program, or can never run. Each failure is reported once.
  */
 export async function finishUnawaited(
   session: Session,

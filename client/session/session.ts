@@ -319,7 +319,9 @@ export class Session implements FutureOwner {
     return this.#driver.want({ op: "announce", ...value });
   }
 
-  /** Returns a Future of `state`. With `siblings`, the task runs to its end unless the program waits for it. */
+  /**
+   * Returns a Future of `state`. With `siblings`, the task runs to its end unless the program waits for it.
+   */
   future<T>(state: KeyState, siblings?: Siblings): Future<T> {
     this.use.calls++;
     if (siblings !== undefined) this.unawaited.add(state, siblings);

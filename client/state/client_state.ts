@@ -466,7 +466,8 @@ export class ClientState {
     const { record } = keyRef;
     assert(record.count > 0, "A key reference is removed from a record that has none");
     if (keyRef.functionHash !== undefined) this.#functions.remove(keyRef.functionHash);
-    if (keyRef.readers > 0 && keyRef.status === "finished") record.isRead = true; // the fetch may still succeed
+    // A fetch in progress may still succeed.
+    if (keyRef.readers > 0 && keyRef.status === "finished") record.isRead = true;
     if (record.count > 1) record.remove(keyRef);
     else {
       this.#keys.delete(record.key);
@@ -689,12 +690,8 @@ export class ClientState {
   #request(records: readonly KeyRecord[]): void {
     const deferred = records.filter(({ isDeferred }) => isDeferred);
     for (const record of deferred) this.#changing(record)?.lose();
-    if (deferred.length > 0) {
-      this.#outbox.push({
-        op: "client-needs-keys",
-        keys: deferred.map(({ key }) => key),
-      });
-    }
+    if (deferred.length === 0) return;
+    this.#outbox.push({ op: "client-needs-keys", keys: deferred.map(({ key }) => key) });
   }
 
   /** Tells the scheduler which results the program has read, and drops the copies of the others. */

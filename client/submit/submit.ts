@@ -112,7 +112,9 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
   release(states: readonly KeyState[]): void;
   /** Registers a Future of a key that is on the cluster. */
   desire(key: Key, signal?: AbortSignal): KeyState;
-  /** Returns a Future of `state`. With `siblings`, the task runs to its end unless the program waits for it. */
+  /**
+   * Returns a Future of `state`. With `siblings`, the task runs to its end unless the program waits for it.
+   */
   future<T>(state: KeyState, siblings?: Siblings): Future<T>;
 }
 

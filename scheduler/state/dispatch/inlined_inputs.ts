@@ -33,8 +33,8 @@ const RESULT_BYTES_MAX = 256;
 const INLINED_BYTES_MAX = 16 * 2 ** 20;
 
 /**
- * Keeps a result that arrived inside `task-finished`, if it can be inlined, or can save a task with a checksum
- * from running again.
+ * Keeps a result that arrived inside `task-finished`, if it can be inlined, or can save a task with a
+ * checksum from running again.
  */
 // hot: per task
 export function noteSmallResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {

@@ -134,6 +134,17 @@ export function inMemoryReport(ts: TaskState, result?: Uint8Array): KeyInMemory 
     : { op: "key-in-memory", key: ts.key, type: ts.type, workers, result };
 }
 
+/**
+ * Reports a task's new result to the clients that want it. With a journal, the checksums of the task and of
+ * its inputs are committed first: otherwise a restart could change a value that a program has read.
+ */
+export function reportResult(m: SchedulerMachine, ts: TaskState, result?: Uint8Array): void { // hot: per task
+  const { journal } = m;
+  const mayChange = ts.checksum !== null || ts.dependencies.size > 0;
+  if (journal !== null && mayChange && journal.refusal === undefined) journal.reportLater(ts, result);
+  else if (ts.whoWants.size > 0) reportToWanters(m, ts, inMemoryReport(ts, result));
+}
+
 /** Returns the report that a task failed (`task-erred`). */
 export function erredReport(ts: TaskState): ClientReport {
   assertTask(ts.failure !== null, ts, "is erred, but has no recorded failure");

@@ -1,7 +1,7 @@
 /**
- * Gives each Future one value. A task that is not pure keeps the checksum of its result. If the result is lost
- * and comes out different, the task fails, unless the first result has left no trace: no worker holds anything
- * that was computed from it, and no program has read either.
+ * Gives each Future one value. A task that is not pure keeps the checksum of its result. If the result is
+ * lost and comes out different, the task fails, unless the first result has left no trace: no worker holds
+ * anything that was computed from it, and no program has read either.
  *
  * Clients report their reads only when they release a key. So those that still hold one of the results are
  * asked, and the task stays `processing` until they have answered.
@@ -125,7 +125,9 @@ function fail(m: SchedulerMachine, ts: TaskState): void {
   transition(m, ts, State.ERRED);
 }
 
-/** Lets a failed task that is retried have a new result, if a change was its failure, and its dependents too. */
+/**
+ * Lets a failed task that is retried have a new result, if a change was its failure, and its dependents too.
+ */
 export function allowChange(m: SchedulerMachine, ts: TaskState): void {
   if (!ts.hasChanged) return;
   ts.hasChanged = false;

@@ -86,16 +86,17 @@ function sendWantedKeys(m: SchedulerMachine, cs: ClientState): void {
       m.outbox.sendToClient(cs, { op: "still-wanted", status, keys: keys.slice(i, i + KEYS_PER_BATCH) });
     }
   };
-  for (const [status, tasks] of Map.groupBy(cs.wantsWhat, statusOf)) {
+  for (const [status, tasks] of Map.groupBy(cs.wantsWhat, (ts) => statusOf(m, ts))) {
     send(status, tasks.map(({ key }) => key));
   }
   send("pending", m.promised.wantedBy(cs));
   m.outbox.sendToClient(cs, { op: "resumed" });
 }
 
-function statusOf({ state, isDeferred }: TaskState): StillWanted["status"] {
-  if (state === State.MEMORY || isDeferred) return "finished";
-  return state === State.ERRED ? "error" : "pending";
+function statusOf(m: SchedulerMachine, ts: TaskState): StillWanted["status"] {
+  if (ts.state === State.MEMORY) return m.journal?.isReportedLater(ts) === true ? "pending" : "finished";
+  if (ts.isDeferred) return "finished";
+  return ts.state === State.ERRED ? "error" : "pending";
 }
 
 /** Returns the disconnected clients whose grace period has expired. */

@@ -54,8 +54,8 @@ export function updateData(
       continue;
     }
     const ts = known ?? newData(m, key);
-    if (known === undefined) m.journal?.reportLater(ts);
     wantTask(m, cs, ts);
+    if (known === undefined) m.journal?.reportLater(ts); // after a restart, the value can't be sent again
     if (ts.state === State.MEMORY) keepValue(m, ts, workers, nbytes[key] ?? -1);
     else rejectValue(m, ts, workers);
     if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);

@@ -1,13 +1,14 @@
 /**
  * Groups the changes of a scheduler's state into commits, and delays what must not happen before them.
  *
- * A restart returns to the last commit, although tasks are sent and reported without waiting for one. That is
- * safe because of three rules:
+ * A restart returns to the last commit, although tasks are sent without waiting for one. That is safe because
+ * of four rules:
  *
  * 1. A client keeps its messages until the scheduler confirms their commit, and resends them otherwise.
  * 2. A worker keeps a result for as long as the journal lists it.
  * 3. No worker receives a task while the journal lists an older task with the same key. So whatever a worker
  *    holds under a listed key is the listed result.
+ * 4. No client hears of a value that a restart could lose or change unnoticed, before its commit.
  *
  * @module
  */
@@ -46,8 +47,8 @@ class Commit {
   readonly deletedKeys = new StringSet<Key>();
   /** Results to free afterwards, by key. */
   readonly frees = new StringMap<Key, { readonly ts: TaskState; workers: WorkerState[] }>();
-  /** Scattered values to report afterwards. */
-  readonly values = new Set<TaskState>();
+  /** Values to report afterwards, each with its bytes if they are small. */
+  readonly values = new Map<TaskState, Uint8Array | undefined>();
   /** The `ask` ids of the stimuli to answer afterwards. */
   readonly asks: number[] = [];
 
@@ -163,9 +164,10 @@ export class Commits implements Journal {
   }
 
   /** See {@linkcode Journal.reportLater}. */
-  reportLater(ts: TaskState): void {
-    this.#next.values.add(ts);
-    this.#commitSoon();
+  reportLater(ts: TaskState, result?: Uint8Array): void { // hot: per task
+    this.#inProgress?.values.delete(ts);
+    this.#next.values.set(ts, result);
+    if (ts.whoWants.size > 0) this.#commitSoon();
   }
 
   /** See {@linkcode Journal.isReportedLater}. */
@@ -243,7 +245,11 @@ export class Commits implements Journal {
     if (failure !== undefined) this.#planRetry(commit);
 
     for (const { ts, workers } of commit.frees.values()) this.#free(ts, workers);
-    for (const ts of commit.values) if (ts.state === State.MEMORY) reportToWanters(m, ts, inMemoryReport(ts));
+    for (const [ts, result] of commit.values) {
+      if (ts.state === State.MEMORY && ts.whoWants.size > 0) {
+        reportToWanters(m, ts, inMemoryReport(ts, result));
+      }
+    }
     for (const [cs, number] of commit.clients) {
       if (cs.hasLeft) continue;
       if (failure === undefined) cs.lastDurable = number;

@@ -44,8 +44,12 @@ export interface Journal {
   freesLater(ts: TaskState, ws: WorkerState): boolean;
   /** These workers have received a scattered value, which replaces a result that they were yet to free. */
   valueReplaced(key: Key, workers: readonly Address[]): void;
-  /** Delays the reports about a new scattered value until it is committed, since it can't be sent again. */
-  reportLater(ts: TaskState): void;
+  /**
+   * Delays the reports about a value that is now in memory until that is committed.
+   *
+   * @param result The value, if it is small enough for the reports.
+   */
+  reportLater(ts: TaskState, result?: Uint8Array): void;
   /** Whether {@linkcode Journal.reportLater} delays the reports about a value. */
   isReportedLater(ts: TaskState): boolean;
   /**

@@ -174,8 +174,8 @@ export class TaskState extends DetailedTask {
   /** Pickle of the result's type, from the last run. */
   type: Uint8Array | null = null;
   /**
-   * Copy of a small result, for inlining into dependents (`inlined_inputs.ts`). If the task has a checksum, it
-   * outlasts the loss of all holders (`lost_results.ts`).
+   * Copy of a small result, for inlining into dependents (`inlined_inputs.ts`). If the task has a checksum,
+   * it outlasts the loss of all holders (`lost_results.ts`).
    */
   smallResult: FrameString | null = null;
   /**

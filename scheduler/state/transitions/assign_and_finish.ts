@@ -17,7 +17,7 @@ import { noteMissedTurn } from "../placement/queue_starvation.ts";
 import { decideWorker, decideWorkerNonRootish } from "../placement/placement.ts";
 import { decideWorkerRootish } from "../placement/root_tasks.ts";
 import { addReplica, addToProcessing, exitProcessing, noteProgress } from "../dispatch/worker_accounting.ts";
-import { inMemoryReport, reportToWanters, sendTask } from "../dispatch/task_messages.ts";
+import { reportResult, sendTask } from "../dispatch/task_messages.ts";
 import { Exposure, runsBefore, secondsBetween, State, type TaskState, tickOf } from "../model/task_state.ts";
 import { bytesOn } from "../placement/memory_fit.ts";
 import { noteIsolated, noteUnplaced } from "../placement/suspects.ts";
@@ -182,7 +182,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   ts.type = m.typeOf(finished.typename, finished.type);
   ts.setState(State.MEMORY);
   assert(ts.needed, "A finished task is needed by no client or dependent");
-  if (ts.whoWants.size > 0) reportToWanters(m, ts, inMemoryReport(ts, finished.result));
+  reportResult(m, ts, finished.result);
 }
 
 /** Recommends the dependents that are ready now. */

@@ -1,8 +1,8 @@
 /**
  * Avoids running a finished task again, unless it is pure. This applies to the tasks with a checksum.
  *
- * - If its result is lost, the task is *deferred*: it stays `released` although clients want it, and counts as
- *   finished for them. It runs again when a dependent must run, or a client fetches the result.
+ * - If its result is lost, the task is *deferred*: it stays `released` although clients want it, and counts
+ *   as finished for them. It runs again when a dependent must run, or a client fetches the result.
  * - Even then it does not run if the result was small enough to reach the scheduler, whose copy goes to a
  *   worker instead. That happens as late as possible: until then, the copy does not keep the inputs of its
  *   task from changing (`handlers/changed_results.ts`).
@@ -14,7 +14,7 @@ import { assert } from "../../../internal/assert.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { frameFromString } from "../../../protocol/framing/frame_strings.ts";
 import { handOver } from "../dispatch/inlined_inputs.ts";
-import { inMemoryReport, reportTask, reportToWanters } from "../dispatch/task_messages.ts";
+import { reportResult, reportTask } from "../dispatch/task_messages.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { noteSeen } from "../model/exposure.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
@@ -90,5 +90,5 @@ export function releasedMemory(m: SchedulerMachine, ts: TaskState): void {
   handOver(m, ws, [ts]);
   noteSeen(m, ts); // it may reach a client that has already said that it has not read it
   recommendDependents(m, ts);
-  reportToWanters(m, ts, inMemoryReport(ts, frameFromString(ts.smallResult)));
+  reportResult(m, ts, frameFromString(ts.smallResult));
 }

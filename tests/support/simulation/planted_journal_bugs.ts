@@ -12,23 +12,7 @@ import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { PlantedBug } from "./planted_bugs.ts";
-import { Parts } from "./setting.ts";
-
-/** Returns a function that makes parts in which one method of a class is replaced. */
-function replacing<Target, Name extends keyof Target>(
-  prototype: Target,
-  name: Name,
-  replace: (original: Target[Name]) => Target[Name],
-): () => Parts {
-  class Replaced extends Parts {
-    override plant(): Disposable {
-      const original = prototype[name];
-      prototype[name] = replace(original);
-      return { [Symbol.dispose]: () => void (prototype[name] = original) };
-    }
-  }
-  return () => new Replaced();
-}
+import { Parts, replacing } from "./setting.ts";
 
 /** A worker that rejoins takes its result for that of the listed run, if only the key is the same. */
 class RejoinByKey extends Parts {
@@ -84,7 +68,7 @@ export const PLANTED_JOURNAL_BUGS: readonly PlantedBug[] = [
   {
     name: "a request is answered before its commit",
     seeds: 60,
-    sign: /has lost|is held by|was written since|taken twice/,
+    sign: /has lost|is held by|was written since|taken twice|KeyError: queue/,
     // Only requests have a signal. The commits of registrations and of the start are still awaited.
     make: replacing(Driver.prototype, "committed", (committed) =>
       function (this: Driver, signal) {

@@ -80,6 +80,22 @@ export class Parts {
   }
 }
 
+/** Returns a function that makes parts in which one method of a class is replaced. */
+export function replacing<Target, Name extends keyof Target>(
+  prototype: Target,
+  name: Name,
+  replace: (original: Target[Name]) => Target[Name],
+): () => Parts {
+  class Replaced extends Parts {
+    override plant(): Disposable {
+      const original = prototype[name];
+      prototype[name] = replace(original);
+      return { [Symbol.dispose]: () => void (prototype[name] = original) };
+    }
+  }
+  return () => new Replaced();
+}
+
 /** What the members of one run share. */
 export interface Setting {
   /** Time and chance. */
