@@ -10,11 +10,10 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import { currentGrace } from "./grace_period.ts";
 import type { WorkerMachine } from "./state_machine_data.ts";
 import type { TaskState } from "./task_state.ts";
-import { beginTimedRun } from "./task_timeouts.ts";
 
 /**
  * Seconds after which a cancelled task is interrupted, and its thread stops counting as free. The interrupt
- * is delayed because most tasks finish sooner, and the scheduler requests some of them again right away.
+ * is delayed because most tasks finish sooner.
  */
 const INTERRUPT_AFTER = 0.1;
 
@@ -34,20 +33,9 @@ export interface CancelledRun {
 export function beginCancelledRun(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.executingRunId !== null, ts, "is cancelled, but is not in the executor");
   m.timedRuns.delete(ts);
-  // Keep an existing record. There is one if the task was interrupted, then requested again, and is now
-  // cancelled a second time.
+  // Keep an existing record. There is one if the task was requested again, and is now cancelled a second time.
   if (m.cancelledRuns.has(ts)) return;
   m.cancelledRuns.set(ts, { since: m.now, grace: m.cancelGrace, isInterrupted: false, isAbandoned: false });
-}
-
-/**
- * Handles a cancelled task that is requested again while still in the executor: it simply continues. If it
- * was already interrupted, the interrupt stands and the task runs again afterwards.
- */
-export function resumeCancelledRun(m: WorkerMachine, ts: TaskState): void {
-  if (m.cancelledRuns.get(ts)?.isInterrupted === true) return;
-  m.cancelledRuns.delete(ts);
-  beginTimedRun(m, ts);
 }
 
 /**

@@ -85,16 +85,16 @@ Deno.test("A cancelled task that finishes promptly is not reported to the schedu
   assertEquals(driver.nextDeadline, Infinity);
 });
 
-Deno.test("A cancelled task that is requested again before its interrupt keeps running", () => {
+Deno.test("A cancelled task that is requested again before its interrupt still stops, and runs again", () => {
   const driver = new Driver();
   driver.feed(compute("x"));
   driver.feed(FREE_X);
   driver.now += 0.05;
   assertEquals(driver.feed(compute("x", 2)), []);
+  assertEquals(driver.wait(), ["interrupt x", "worker-threads 0"]);
+  assertEquals(driver.now, 100.1);
+  assertEquals(driver.feed(withdrawn("x")), ["execute x", "worker-threads 1"]);
   assertEquals(driver.nextDeadline, Infinity);
-  driver.now += 1;
-  driver.feed(FREE_X);
-  assertEquals(driver.nextDeadline, driver.now + 0.1, "its time begins anew");
 });
 
 Deno.test("A task that is requested again after its interrupt still stops, and runs again", () => {

@@ -106,12 +106,14 @@ Deno.test("A run that ends in time, or is cancelled, has no deadline", () => {
   assertEquals(other.wait(), ["abandon"]);
 });
 
-Deno.test("A run that is requested again keeps its timeout", () => {
+Deno.test("A task that is requested again has its new timeout, once the cancelled run has stopped", () => {
   const driver = new Driver();
   driver.feed(compute(5));
   driver.feed({ op: "free-keys", keys: [X], stimulus_id });
   driver.feed(compute(7, 2));
-  assertEquals(driver.nextDeadline, 107);
+  assertEquals(driver.wait(), ["interrupt", "worker-threads"]);
+  driver.feed({ op: "execution-withdrawn", key: X, run_id: 1, stimulus_id });
+  assertEquals(driver.nextDeadline, driver.now + 7);
 });
 
 Deno.test("Timeouts are seconds or duration strings; other values are treated as user annotations", () => {

@@ -6,7 +6,6 @@
  */
 
 import { assertTask } from "../../internal/assert.ts";
-import { resumeCancelledRun } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./state_machine_data.ts";
 import { type Payload, State, type TaskState } from "./task_state.ts";
 import { sendLongRunning, sendTaskFinished, toMemory } from "./transitions_execute.ts";
@@ -31,13 +30,12 @@ export function cancelledFetch(m: WorkerMachine, ts: TaskState): void {
 }
 
 /**
- * A cancelled task must now be computed: its execution simply continues unless it was interrupted, but a
- * transfer has to end first.
+ * A cancelled task must now be computed, once its execution or transfer has ended. The execution is still
+ * interrupted: it may be of another call, and the scheduler accepts no outcome of an earlier run.
  */
 export function cancelledWaiting(m: WorkerMachine, ts: TaskState): void {
   assertTask(!ts.done, ts, "moves from cancelled to waiting after its run or transfer ended");
   if (ts.previous !== State.FLIGHT) {
-    resumeCancelledRun(m, ts);
     restore(m, ts, ts.previous);
     if (ts.state === State.LONG_RUNNING) sendLongRunning(m, ts, null);
     return;

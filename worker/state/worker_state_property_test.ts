@@ -49,6 +49,8 @@ class Shell {
   readonly running = new Map<Key, Execution>();
   readonly transfers = new Map<Address, readonly Key[]>();
   readonly finished = new Set<Key>();
+  /** Tasks that the worker gave back to the scheduler. */
+  readonly rescheduled = new Set<Key>();
   /** The thread count last reported to the scheduler. */
   reportedThreads: number;
   abandoned = 0;
@@ -135,6 +137,9 @@ class Shell {
           break;
         case "drop-data":
           assert(this.store.delete(instruction.key), `${instruction.key} is dropped and not here`);
+          break;
+        case "reschedule":
+          this.rescheduled.add(instruction.key);
           break;
         case "task-finished":
           this.finished.add(instruction.key);
@@ -402,9 +407,14 @@ testProperty(
       // The operation in progress is cancelled, and ends after the new work was requested.
       shell.freeAll();
       shell.finished.clear();
+      shell.rescheduled.clear();
       const last = KEYS - 1;
-      shell.compute(last, new Array<number>(last).fill(8), 0, true);
-      shell.settle(ends);
+      const request = () => {
+        shell.compute(last, new Array<number>(last).fill(8), 0, true);
+        shell.settle(ends);
+      };
+      request();
+      if (shell.rescheduled.has(keyOf(last))) request(); // its cancelled run had seceded
       assert(shell.finished.has(keyOf(last)), `${keyOf(last)} is ${shell.state.stateOf(keyOf(last))}`);
     });
   }),
