@@ -14,18 +14,6 @@ import { PeerLog } from "../core/rate_limited_log.ts";
 
 const peers = PeerLog.warnings(getLogger("distributed.comm"));
 
-/** Operations that run code outside of tasks, or forward any request in the scheduler's name. */
-const OUTSIDE_SANDBOX: ReadonlySet<string> = new Set([
-  "run",
-  "broadcast",
-  "proxy",
-  "plugin-add",
-  "plugin_add",
-  "register_worker_plugin",
-  "register_nanny_plugin",
-  "register_scheduler_plugin",
-]);
-
 /**
  * Returns why the peer of `comm` may not use the operation `op`, which needs the rights `access`; undefined
  * if it may. Every refusal is logged. A refusal for insufficient rights also increments the refusal counter.
@@ -46,7 +34,7 @@ export interface AccessGuardOptions {
  */
 export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard {
   return (op, access, comm) => {
-    const fault = releaseMismatch(comm.peerInfo) ?? sandboxFault(op, comm);
+    const fault = releaseMismatch(comm.peerInfo) ?? sandboxFault(access, comm);
     if (fault !== undefined) {
       peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${fault}`);
       return `The ${role} refuses "${op}": ${fault}`;
@@ -60,8 +48,6 @@ export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard 
   };
 }
 
-function sandboxFault(op: string, { peerInfo }: Comm): string | undefined {
-  return peerInfo.javascript?.sandbox !== undefined && OUTSIDE_SANDBOX.has(op)
-    ? NO_RUN_IN_SANDBOX
-    : undefined;
+function sandboxFault({ leavesSandbox }: Access, { peerInfo }: Comm): string | undefined {
+  return leavesSandbox && peerInfo.javascript?.sandbox !== undefined ? NO_RUN_IN_SANDBOX : undefined;
 }

@@ -54,11 +54,11 @@ const COORDINATION_FOR = {
     "performance",
     "explain",
     "similar_keys",
-    "unfinished_tasks",
-    "wanted_by_others",
     "check_idle",
     "workers_to_close",
     "adaptive_target",
+    "unfinished_tasks",
+    "wanted_by_others",
     "get_task_stream",
     "get_task_stream_index",
   ],
@@ -170,10 +170,22 @@ Deno.test("NANNY_OPERATIONS lets administrators and the scheduler replace a work
   });
 });
 
+Deno.test("The tables close the operations that run code outside of tasks to sandboxes", () => {
+  const closed = (table: OperationTable) =>
+    Object.values(table).filter(({ access }) => access.leavesSandbox).map(({ op }) => op).toSorted();
+  assertEquals([SCHEDULER_OPERATIONS, WORKER_OPERATIONS, NANNY_OPERATIONS].map(closed), [
+    ["broadcast", "proxy", "register_nanny_plugin", "register_scheduler_plugin", "register_worker_plugin"],
+    ["plugin-add", "run"],
+    ["plugin_add"],
+  ]);
+});
+
 Deno.test("CLIENT_STREAM lets observers listen only", () => {
   assertEquals(lettersOf(CLIENT_STREAM), {
     "cancel-keys": "SA",
     "client-desires-keys": "SA",
+    "client-needs-keys": "SA",
+    "reads-checked": "SA",
     "client-releases-functions": "SA",
     "client-releases-keys": "SA",
     "close-client": "OSA",

@@ -88,10 +88,13 @@ const named = (message: RawMessage): { readonly name: string; readonly runtime: 
   runtime: message["runtime"] === "deno" ? "deno" : "python",
 });
 
+/** Administrators that are not in a sandbox. */
+const UNCONFINED: Access = { ...ADMINISTER, leavesSandbox: true };
+
 /** The table rows for fan-out requests. */
 export const FAN_OUT_REQUESTS = {
   broadcast: {
-    ...row("broadcast", ADMINISTER, (message) => ({
+    ...row("broadcast", UNCONFINED, (message) => ({
       ...forwardedRequest(message),
       workers: checkNames(message, "workers"),
       hosts: checkNames(message, "hosts"),
@@ -101,7 +104,7 @@ export const FAN_OUT_REQUESTS = {
     mayWait: true,
   },
   proxy: {
-    ...row("proxy", ADMINISTER, (message) => ({
+    ...row("proxy", UNCONFINED, (message) => ({
       ...forwardedRequest(message),
       worker: checkName(message, "worker") as Address,
     }), (value) => value),
@@ -155,10 +158,10 @@ export const FAN_OUT_REQUESTS = {
     }), byWorker),
     mayWait: true,
   },
-  register_worker_plugin: row("register_worker_plugin", ADMINISTER, plugin, byWorker),
+  register_worker_plugin: row("register_worker_plugin", UNCONFINED, plugin, byWorker),
   unregister_worker_plugin: row("unregister_worker_plugin", ADMINISTER, named, byWorker),
-  register_nanny_plugin: row("register_nanny_plugin", ADMINISTER, plugin, byWorker),
+  register_nanny_plugin: row("register_nanny_plugin", UNCONFINED, plugin, byWorker),
   unregister_nanny_plugin: row("unregister_nanny_plugin", ADMINISTER, named, byWorker),
-  register_scheduler_plugin: row("register_scheduler_plugin", ADMINISTER, plugin, nothing),
+  register_scheduler_plugin: row("register_scheduler_plugin", UNCONFINED, plugin, nothing),
   unregister_scheduler_plugin: row("unregister_scheduler_plugin", ADMINISTER, named, nothing),
 } as const;

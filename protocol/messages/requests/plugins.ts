@@ -54,7 +54,7 @@ export function pluginAdd<const Op extends string>(op: Op): Row<PluginAdd<Op>> {
     name: checkName(message, "name"),
     plugin: pluginBytes(message),
   });
-  return { access: CONTROL, answer: "small", request, reply, mayWait: true };
+  return { access: { ...CONTROL, leavesSandbox: true }, answer: "small", request, reply, mayWait: true };
 }
 
 /** Returns the row of the operation `op`, which removes a plugin. */

@@ -168,7 +168,7 @@ export const WORKER_OPERATIONS = named({
   "plugin-add": pluginAdd("plugin-add"),
   "plugin-remove": pluginRemove("plugin-remove"),
   "run": {
-    access: { client: "administer", roles: ["scheduler"] },
+    access: { client: "administer", roles: ["scheduler"], leavesSandbox: true },
     answer: "small",
     request: parseRun,
     reply: (value: unknown): RunReply => value as RunReply,

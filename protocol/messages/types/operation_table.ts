@@ -19,6 +19,11 @@ export interface Access {
   readonly client?: ClientAccess;
   /** Other roles that may use it. */
   readonly roles?: readonly Exclude<Grant["role"], "client">[];
+  /**
+   * Set if the operation runs code outside of tasks, or forwards any request in the scheduler's name. A
+   * sandboxed task may not use it, even without `authorization`.
+   */
+  readonly leavesSandbox?: true;
 }
 
 /** Clients that may observe. */
