@@ -103,6 +103,7 @@ export class Engine {
   readonly #programs = new Set<Surroundings>();
   /** Rejects when the cluster stalls. */
   readonly #stalled = Promise.withResolvers<never>();
+  #hasStalled = false;
   #scheduler: RunningScheduler | undefined;
   #roles = 0;
   #machines = 0;
@@ -312,7 +313,10 @@ export class Engine {
     const closeClients = () =>
       Promise.all(Array.from(this.#clients.keys(), (client) => client.close({ cancel: true })));
     try {
-      await this.timeDriver.during(cluster.close(cancel, closeClients));
+      // After a stall, waiting would only repeat its error, and `using` would hide the first one.
+      await this.timeDriver.during(
+        cluster.close(this.#hasStalled ? AbortSignal.abort() : cancel, closeClients),
+      );
     } finally {
       this.timeDriver.stop();
       for (const { role } of this.#members.values()) role.kill(false);
@@ -356,6 +360,7 @@ export class Engine {
       (named.length === 0 ? "" : `: ${named.join(", ")}`) +
       `. Workers: ${[...this.workers.keys()].join(", ") || "none"}. ` +
       `To wait longer, raise the option "patience"`;
+    this.#hasStalled = true;
     this.#stalled.reject(new DistributedError("STALLED", text));
     for (const { session } of this.#clients.values()) void session.close(text);
   }

@@ -53,8 +53,7 @@ export async function gather(
     throw wrongArgument('Client.gather can\'t both skip failures and reject at the first: omit "failFast"');
   }
   let given = await listed(value, deadline.signal);
-  const futures: Future<unknown>[] = [];
-  replaceFutures(given, (future) => futures.push(future), WITHOUT_PATHS);
+  const futures = futuresIn(given);
   const skipped = new Set<unknown>();
   const fetching = errors === "skip"
     ? valuesOfSuccessful(futures, skipped, deadline)
@@ -69,6 +68,12 @@ export async function gather(
   if (errors === "skip" && Array.isArray(given)) given = given.filter((item) => !skipped.has(item));
   let next = 0;
   return replaceFutures(given, (future) => skipped.has(future) ? undefined : values[next++], WITHOUT_PATHS);
+}
+
+function futuresIn(value: unknown): Future<unknown>[] {
+  const futures: Future<unknown>[] = [];
+  replaceFutures(value, (future) => futures.push(future), WITHOUT_PATHS);
+  return futures;
 }
 
 /** Fetches the results when all tasks have ended. The first failure is logged when it happens. */
@@ -121,17 +126,20 @@ async function listed(value: unknown, signal: AbortSignal | undefined): Promise<
   signal?.throwIfAborted();
   const source = new Source(value as AsyncIterable<unknown>);
   const items: unknown[] = [];
+  let reading: Promise<IteratorResult<unknown>> | undefined;
   try {
     for (;;) {
       // Check before starting a read. After an abort nobody awaits the read, so its rejection would be
       // unhandled.
       signal?.throwIfAborted();
-      const step = await orAborted(Promise.resolve(source.next()), signal);
+      const step = await orAborted(reading = Promise.resolve(source.next()), signal);
       if (step.done === true) return items;
       items.push(step.value);
     }
   } catch (error) {
     source.stop(error).catch(() => {}); // ignore a failure to stop: the caller gets `error`
+    markWaitFailed(futuresIn(items));
+    reading?.then((step) => markWaitFailed(futuresIn(step.value))).catch(() => {}); // it may lose the race
     throw error;
   }
 }

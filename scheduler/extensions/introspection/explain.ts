@@ -90,6 +90,7 @@ function reasonFor(m: SchedulerMachine, ts: TaskState): string {
     case State.NO_WORKER:
       return causeOf(m, ts).reason;
     case State.QUEUED:
+      if (ts.pool?.workers.length === 0) return causeOf(m, ts).reason;
       return `all workers are saturated, with ${count(ts.pool?.queued.size ?? 0, "task")} queued`;
     case State.PROCESSING:
       return processingReason(m, ts, ts.processingOn);
