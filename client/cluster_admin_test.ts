@@ -13,6 +13,7 @@ class TimingOutAdmin extends ClusterAdmin {
     super({
       platform: { clock },
       id: "Client-a",
+      unawaited: { clear: () => {} },
       cancel: () => Promise.resolve(),
       waitFor: () => Promise.resolve(),
       ask: (row: { op: string }, request: { timeout: unknown }) => {

@@ -9,6 +9,7 @@ async function namedToDask(status: string, options: RebalanceOptions): Promise<u
   const session = {
     isPython: true,
     deadline: () => ({ [Symbol.dispose]: () => {} }),
+    need: () => {},
     waitFor: () => Promise.resolve(),
     ask: ({ op }: { readonly op: string }, request: RebalanceOptions) => {
       if (op === "rebalance") named = request.workers;

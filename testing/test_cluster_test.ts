@@ -147,7 +147,7 @@ Deno.test("TestCluster.restartWorker keeps the name, and addWorker takes options
   assertNotEquals(after, before);
   assertEquals(await cluster.addWorker({ nthreads: 4, resources: { GPU: 1 } }), "w2");
   await assertRejects(() => cluster.addWorker({ name: "w2" }), TypeError, "taken");
-  const task = cluster.client.with({ resources: { GPU: 1 } }).submit(never);
+  using task = cluster.client.with({ resources: { GPU: 1 } }).submit(never);
   await cluster.until(() => cluster.running.get(task.key) === "w2");
 });
 

@@ -162,9 +162,9 @@ class ModelWorker {
     cluster.schedule(cluster.now + 0.5 * (1 + cluster.workers.size % 97 / 97), () => this.#heartbeat());
   }
 
-  /** Handles a batch from the scheduler. Function bodies are not needed. */
+  /** Handles a batch from the scheduler. Function bodies and programs are not needed. */
   receive(commands: readonly SchedulerCommand[]): void {
-    this.#handle(commands.filter(({ op }) => !op.endsWith("-functions")) as Stimulus[]);
+    this.#handle(commands.filter(({ op }) => !/-functions$|^program-/.test(op)) as Stimulus[]);
   }
 
   #heartbeat(): void {

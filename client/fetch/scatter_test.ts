@@ -5,6 +5,7 @@ import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { type FutureOwner, makeFuture } from "../futures/future.ts";
+import { UnawaitedTasks } from "../futures/unawaited_tasks.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { Scatterer, type ScatterHost, type ScatterOptions } from "./scatter.ts";
 
@@ -17,7 +18,8 @@ const WORKER = "tcp://127.0.0.1:1";
 async function namedToDask(options: ScatterOptions): Promise<unknown[]> {
   const named: unknown[] = [];
   const platform = { ...systemPlatform, isSimulated: true, clock: { sleep: () => Promise.resolve() } };
-  const owner = { platform, drop: () => {} } as unknown as FutureOwner;
+  const unawaited = new UnawaitedTasks({ states: () => [], release: () => {} });
+  const owner = { platform, unawaited, drop: () => {} } as unknown as FutureOwner;
   const host = {
     isPython: true,
     platform,

@@ -107,7 +107,7 @@ Deno.test("Session sends large plain arguments in a separate frame", async () =>
   const client = await opening;
   client.map((text: string) => text.length, ["a".repeat(100_000), "b".repeat(100_000), "c".repeat(2000)]);
   const frames = encodeMessage(await stream.read(), { compression: null });
-  const closing = client.close();
+  const closing = client.close({ cancel: true });
   stream.abort();
   await closing;
   await scheduler.close();

@@ -25,6 +25,7 @@ async function warningsOf(act: (client: Client) => unknown): Promise<string[]> {
   await using client = await Client.connect(cluster.schedulerAddress, { config });
   using log = new LogWatch();
   await act(client);
+  await client.close({ cancel: true });
   return log.lines.filter((line) => line.includes("distributed.client - WARNING"));
 }
 

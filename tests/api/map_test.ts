@@ -26,13 +26,14 @@ async function* count(to: number, left?: () => void): AsyncGenerator<number> {
 
 Deno.test("Client.map rejects arguments that are not iterable, and says what it expects", async () => {
   await withClient(0, async (client) => {
+    using future = client.submit(inc, 1);
     const wrong: readonly (readonly [unknown, RegExp])[] = [
       [5, /not 5$/],
       [{}, /not a plain object$/],
       [{ length: 3 }, /not a plain object$/],
       [Promise.resolve([1]), /not a promise, which has to be awaited first$/],
       [undefined, /not undefined$/],
-      [client.submit(inc, 1), /not an instance of Future$/],
+      [future, /not an instance of Future$/],
     ];
     for (const [value, text] of wrong) {
       const error = assertThrows(() => client.map(inc, value as never), TypeError);
@@ -86,7 +87,9 @@ Deno.test("Client.map submits no tasks if any task's arguments can't be serializ
     };
     assertThrows(() => client.map(add, rows() as Iterable<number>, { [Symbol.iterator]: never }), RangeError);
     isLeft = false;
-    assertEquals(client.map((x: unknown, _y: number) => x, rows(), [1]).length, 1);
+    const futures = client.map((x: unknown, _y: number) => x, rows(), [1]);
+    assertEquals(futures.length, 1);
+    futures[0]?.release();
     assert(isLeft);
     await Promise.resolve();
   });

@@ -93,7 +93,7 @@ Deno.test("progressOf ignores the failure of an input that is no longer needed",
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const { client } = cluster;
   await cluster.addWorker({ name: "stays" });
-  const input = client.with({ workers: ["w1", "again"] }).submit(() => {
+  const input = client.with({ pure: true, workers: ["w1", "again"] }).submit(() => {
     if (Reflect.has(globalThis, "inputWasRead")) throw new Error("it can be read once");
     return Number(Reflect.set(globalThis, "inputWasRead", true));
   });
@@ -114,7 +114,7 @@ Deno.test("progressOf ignores the failure of an input that is no longer needed",
 Deno.test("progressOf reports a finished input that fails when it is recomputed", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const { client } = cluster;
-  const input = client.submit(() => {
+  const input = client.with({ pure: true }).submit(() => {
     if (Reflect.has(globalThis, "inputWasNeeded")) throw new Error("it can be read once");
     return Number(Reflect.set(globalThis, "inputWasNeeded", true));
   });

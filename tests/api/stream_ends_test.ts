@@ -43,13 +43,13 @@ Deno.test("Aborting a map that is waiting for its source throws an error instead
 Deno.test("A loop over a map can exit while the map is waiting for its source", async () => {
   await withClient(0, async (client) => {
     const { stream, cancelled } = stalling();
-    for await (const _ of client.map(double, stream)) break;
+    for await (using _ of client.map(double, stream)) break;
     await cancelled;
     async function* stuck(): AsyncGenerator<number> {
       yield 1;
       await new Promise(() => {});
     }
-    for await (const _ of client.map(double, stuck())) break;
+    for await (using _ of client.map(double, stuck())) break;
   });
 });
 

@@ -10,9 +10,9 @@ const inc = (x: number) => x + 1;
 async function warningsOf(act: (client: Submitter) => void): Promise<string[]> {
   await using cluster = await LocalCluster.start({ nWorkers: 0, protocol: "inproc" });
   await using client = await cluster.connectClient();
-  return captureLog(() => act(client.with({ pure: true }))).filter((line) =>
-    line.includes("distributed.client - WARNING")
-  );
+  const lines = captureLog(() => act(client.with({ pure: true })));
+  await client.close({ cancel: true });
+  return lines.filter((line) => line.includes("distributed.client - WARNING"));
 }
 
 Deno.test("Client.with warns once if options are ignored because the call shares a task", async () => {
@@ -57,7 +57,7 @@ Deno.test("Client.submit warns if restrictions and retries are ignored because a
   const fail = () => JSON.parse("{");
   const held = [first.with({ pure, workers: ["nobody"] }).submit(inc, 1), first.with({ pure }).submit(fail)];
   await held[1]?.exception();
-  second.with({ pure }).submit(inc, 1);
+  using _shared = second.with({ pure }).submit(inc, 1);
   await second.with({ pure, retries: 5 }).submit(fail).exception();
   const [one = "", two = ""] = log.lines.filter((line) => line.includes("distributed.client - WARNING"));
   assertMatch(one, /Task "inc-\w+" already exists with different workers or resources/);

@@ -211,7 +211,7 @@ Deno.test("Cancellations in a row walk the dependents once, though another clien
   fixture.state.handle([{ op: "client-messages", client: ALICE, messages }], fixture.now);
   assertEquals(looks, 1);
   assertEquals(told(fixture, ALICE), [
-    { op: "cancelled-keys", keys: keys(...names), reason: "enough", msg: "no more" },
+    { op: "cancelled-keys", keys: keys(...names), reason: "enough", msg: "no more", own: true },
     { op: "heard", number: 50 },
   ]);
   assertEquals(fixture.state.wantedBy(BOB, Infinity), keys(...names));

@@ -27,7 +27,7 @@ Deno.test("SchedulerState does not ask for a result that no client wants", () =>
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
   fixture.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
   fixture.state.handleWorkerMessage(A, status("running"), fixture.now++);
-  const [, compute] = fixture.state.takeOutbox().toWorker.get(A) ?? [];
+  const compute = fixture.state.takeOutbox().toWorker.get(A)?.find(({ op }) => op === "compute-task");
   assert(compute?.op === "compute-task" && compute.inline_result === false);
 });
 
