@@ -112,8 +112,8 @@ async function folds(
 /** Collects rows by the partition of their key, and serializes each batch as soon as it is full. */
 class Buckets {
   /**
-   * Depends on how many rows each key has, and not on their order or contents. If two runs of a task agree on
-   * it, pieces of both can be mixed without losing or repeating a row.
+   * Depends on how many rows each key has, and not on their order or contents. So rows with a timestamp count
+   * as unchanged, but so do rows that have only swapped their keys.
    */
   checksum = 0;
   readonly #count: number;

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
 import { from } from "../../bag.ts";
-import { type Future, TaskError, wait } from "../../mod.ts";
+import { delayed, type Future, TaskError, wait } from "../../mod.ts";
 import { simulate, TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
@@ -117,7 +117,7 @@ Deno.test("Real workers notice that a typed array has changed in a few bytes", a
 });
 
 const IDS = Array.from({ length: 400 }, (_, i) => i);
-const WORKER_DEATHS = { runs: 25, nWorkers: 3, faults: { kinds: ["kill"], every: "300ms" } } as const;
+const WORKER_DEATHS = { runs: 40, nWorkers: 3, faults: { kinds: ["kill"], every: "1s" } } as const;
 
 Deno.test("A groupBy by a random key has each row once, or fails", async () => {
   let failures = 0;
@@ -140,4 +140,28 @@ Deno.test("A groupBy of rows with random fields recovers", async () => {
     assert(groups.every(([key, group]) => group.length === 20 && group.every(({ id }) => id % 20 === key)));
     assertEquals(new Set(groups.flatMap(([, group]) => group.map(({ id }) => id))).size, 400);
   }, WORKER_DEATHS);
+});
+
+Deno.test("A later compute runs a freed step again, whatever it then returns", async () => {
+  await using cluster = await oneWorker();
+  const [order, id] = [delayed(draw)(5000), delayed(idOf)];
+  const futures = [];
+  for (const expected of [1, 2, 3]) {
+    futures.push(cluster.client.compute(id(order)));
+    assertEquals(await futures.at(-1)?.result(), expected);
+  }
+});
+
+Deno.test("A lost result survives the later release of its scattered input", async () => {
+  await using cluster = await oneWorker();
+  await cluster.addWorker({ name: "other" });
+  const data = await cluster.client.scatter({ size: 5000 }, { workers: ["other"] });
+  const size = cluster.client.with({ workers: ["w1"] }).submit(({ size }) => size, data);
+  const text = cluster.client.with({ workers: ["w1"] }).submit((n) => "x".repeat(n), size);
+  size.release();
+  await wait([text]);
+  await cluster.loseResults();
+  data.release();
+  await cluster.advance("5s");
+  assertEquals((await text.result()).length, 5000);
 });

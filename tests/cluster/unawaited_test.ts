@@ -337,3 +337,14 @@ Deno.test("Programs with unawaited tasks", async (t) => {
     assertEquals((await process.ended).signal, "SIGINT");
   });
 });
+
+Deno.test("A client is warned if the key of its fireAndForget task is in use", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const first = cluster.client.with({ key: "save" }).submit(pass, 1);
+  await first.result();
+  using log = new LogWatch();
+  await using other = await cluster.connect();
+  fireAndForget(other.with({ key: "save" }).submit(pass, 2));
+  await other.close();
+  assertMatch(log.lines.join("\n"), /Tasks of fireAndForget will not run: .*"save" is in use/);
+});

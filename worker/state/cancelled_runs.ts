@@ -33,7 +33,8 @@ export interface CancelledRun {
 export function beginCancelledRun(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.executingRunId !== null, ts, "is cancelled, but is not in the executor");
   m.timedRuns.delete(ts);
-  // Keep an existing record. There is one if the task was requested again, and is now cancelled a second time.
+  // Keep an existing record. There is one if the task was requested again, and is now cancelled a second
+  // time.
   if (m.cancelledRuns.has(ts)) return;
   m.cancelledRuns.set(ts, { since: m.now, grace: m.cancelGrace, isInterrupted: false, isAbandoned: false });
 }

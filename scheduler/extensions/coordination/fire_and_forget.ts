@@ -25,15 +25,17 @@ export class FireAndForget implements Extension {
   readonly clientStream: ExtensionHandlers = {
     "fire-and-forget": (m, cs, { keys }) => {
       this.#warnIfRefused(m, cs, keys);
-      this.#add(m, keys);
+      this.#add(m, keys.filter((key) => !cs.refusedKeys.has(key)));
     },
   };
 
-  /** Warns a client whose tasks a failing journal has refused, because nobody looks at their Futures. */
+  /** Warns a client whose tasks were refused, because nobody looks at their Futures. */
   #warnIfRefused(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
-    const refusal = m.journal?.refusal;
+    const refusal = keys.values()
+      .map((key) => cs.refusedKeys.get(key) ?? (m.tasks.has(key) ? undefined : m.journal?.refusal))
+      .find((reason) => reason !== undefined);
     if (refusal === undefined) return void this.#warned.delete(cs);
-    if (this.#warned.has(cs) || keys.every((key) => m.tasks.has(key))) return;
+    if (this.#warned.has(cs)) return;
     this.#warned.add(cs);
     const text = `Tasks of fireAndForget will not run: ${refusal}`;
     m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [m.now, text] });

@@ -19,6 +19,7 @@ import { ResultChanged } from "../model/errors.ts";
 import { noteSeen } from "../model/exposure.ts";
 import type { ChangedRun, SchedulerMachine } from "../model/state_machine_data.ts";
 import { Exposure, State, type TaskState } from "../model/task_state.ts";
+import { discardResult } from "../transitions/lost_results.ts";
 import { transition } from "../transitions/transitions.ts";
 import { finishRun } from "./finished_runs.ts";
 
@@ -103,14 +104,6 @@ function unusedResults(ts: TaskState): ReadonlySet<TaskState> | undefined {
     for (const dts of dependents) if (dts.exposure !== Exposure.NONE) found.add(dts);
   }
   return found;
-}
-
-/** Forgets a lost result, so that the task's next result may be any. */
-function discardResult(m: SchedulerMachine, ts: TaskState): void {
-  if (ts.hasOnlyCopy && ts.needed) m.recommendations.add(ts, State.WAITING);
-  ts.checksum = ts.smallResult = null;
-  ts.exposure = Exposure.NONE;
-  m.journal?.taskChanged(ts);
 }
 
 function fail(m: SchedulerMachine, ts: TaskState): void {

@@ -30,7 +30,7 @@ import { reportTask } from "../dispatch/task_messages.ts";
 import { TaskDetails } from "../model/task_options_and_failures.ts";
 import { State, type TaskState, withDependents } from "../model/task_state.ts";
 import type { Place } from "../model/fair_share.ts";
-import { stopDeferring } from "../transitions/lost_results.ts";
+import { discardResult, stopDeferring } from "../transitions/lost_results.ts";
 import { limitSpecOf } from "../model/limiters.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
@@ -72,7 +72,11 @@ export function addTasks(m: SchedulerMachine, cs: ClientState, graph: UpdateGrap
     beginGeneration(m, message.fifo_timeout);
     warnOfIgnoredOptions(m, cs, message, tasks.known);
   }
-  for (const ts of tasks.known) if (ts.hasLostDependencies) relinkInputs(m, ts);
+  for (const ts of tasks.known) {
+    if (ts.hasLostDependencies) relinkInputs(m, ts);
+    // The result was freed, so this is a new call, and not the recovery of the earlier one.
+    if (ts.state === State.RELEASED && !ts.isDeferred && !ts.hasOnlyCopy) discardResult(m, ts);
+  }
   return tasks;
 }
 

@@ -9,11 +9,12 @@ import { type ProgressFact, RESULT_FLAGS } from "../model/journal_facts.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { Exposure, State, type TaskState } from "../model/task_state.ts";
 
-const { computed, seen, deferred, changed } = RESULT_FLAGS;
+const { computed, seen, deferred, changed, scattered } = RESULT_FLAGS;
 
 /** Returns the stored flags of a task. */
-export function flagsOf({ exposure, whoWants, isDeferred, hasChanged }: TaskState): number { // hot: per task
-  const flags = (isDeferred ? deferred : 0) | (hasChanged ? changed : 0);
+export function flagsOf(ts: TaskState): number { // hot: per task
+  const { exposure, whoWants, isDeferred, hasChanged, needsScattered } = ts;
+  const flags = (isDeferred ? deferred : 0) | (hasChanged ? changed : 0) | (needsScattered ? scattered : 0);
   if (exposure === Exposure.NONE) return flags;
   // A client whose session ends with the scheduler can't be asked afterwards what it has read.
   const isSeen = exposure === Exposure.SEEN ||
@@ -31,7 +32,9 @@ export function restoreFlags(
   const flags = progress.flags?.[index] ?? (ts.nbytes >= 0 ? computed | seen : 0);
   ts.checksum = progress.checksums?.[index] ?? null;
   ts.hasChanged = (flags & changed) !== 0;
-  const isLost = ts.checksum !== null && progress.heldBy[index] !== -1 && !ts.hasLostDependencies;
+  ts.needsScattered = (flags & scattered) !== 0;
+  const isLost = ts.checksum !== null && progress.heldBy[index] !== -1 && !ts.hasLostDependencies &&
+    !ts.needsScattered;
   ts.isDeferred = ts.state < State.MEMORY && ((flags & deferred) !== 0 || isLost);
   if ((flags & computed) !== 0 && ts.exposure === Exposure.NONE) ts.exposure = Exposure.COMPUTED;
   if ((flags & seen) !== 0) noteSeen(m, ts);

@@ -142,11 +142,11 @@ export class ResultChanged extends Error {
   /** @param fn Name of the task's function. */
   constructor(key: Key, fn: string) {
     super(
-      `The result of task "${keyText(key)}" was lost, and its function "${fn}" returned a different one ` +
-        "when it ran again. The first result has been used, so the two would contradict each other. " +
-        "Make the result depend only on the arguments (pass in a seed, an id or the time; in a Bag, " +
-        "compute keys from the rows alone), keep more copies with client.replicate(), " +
-        "or accept a new result with retry()",
+      `The result of task "${keyText(key)}" was lost or freed, and its function "${fn}" returned a ` +
+        "different one when it ran again. The first result has been used, so the two would contradict " +
+        "each other. Make the result depend only on the arguments (pass in a seed, an id or the time; the " +
+        "order of properties counts too), keep more copies with client.replicate(), or accept a new result " +
+        "with retry()",
     );
     this.stack = stackOf(this);
     this.key = key;

@@ -165,6 +165,8 @@ export const RESULT_FLAGS = {
   deferred: 4,
   /** The task has failed because its result changed. */
   changed: 8,
+  /** The task needs a scattered value to run again. */
+  scattered: 16,
 } as const;
 
 /**

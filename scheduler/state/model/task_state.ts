@@ -183,6 +183,8 @@ export class TaskState extends DetailedTask {
    * has not finished, is pure, creates an actor, or is Python's.
    */
   checksum: number | null = null;
+  /** Whether the task has finished with a scattered value among its inputs, directly or not. */
+  needsScattered = false;
   /** How far the result has got. */
   exposure: Exposure = Exposure.NONE;
 

@@ -176,6 +176,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   noteSmallResult(m, ts, finished.result);
   recommendDependents(m, ts);
   for (const dts of ts.dependencies.list) {
+    ts.needsScattered ||= dts.isData || dts.needsScattered;
     dts.removeWaiter(ts);
     if (!dts.needed) m.recommendations.add(dts, State.RELEASED);
   }

@@ -18,14 +18,18 @@ import { reportResult, reportTask } from "../dispatch/task_messages.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { noteSeen } from "../model/exposure.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
-import { State, type TaskState } from "../model/task_state.ts";
+import { Exposure, State, type TaskState } from "../model/task_state.ts";
 import { poolOf } from "../model/task_classification.ts";
 import { recommendDependents } from "./assign_and_finish.ts";
 
-/** Whether the recomputation of a result that was just lost can wait until its value is needed. */
+/**
+ * Whether the recomputation of a result that was just lost can wait until its value is needed. It can't if it
+ * takes a scattered value, which the program may have released by then.
+ */
 export function mayDefer(ts: TaskState): boolean { // hot: per task
   if (ts.checksum === null || ts.whoWants.size === 0) return false;
-  return (ts.hasOnlyCopy || !ts.hasLostDependencies) && ts.whoWants.list.every((cs) => cs.reportsReads);
+  return (ts.hasOnlyCopy || !(ts.hasLostDependencies || ts.needsScattered)) &&
+    ts.whoWants.list.every((cs) => cs.reportsReads);
 }
 
 /** Stops deferring a task, because a client needs its value. */
@@ -35,6 +39,14 @@ export function stopDeferring(m: SchedulerMachine, ts: TaskState): void {
   m.journal?.taskChanged(ts);
   m.suspended.touch(ts);
   if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
+}
+
+/** Forgets a result that no worker holds, so that the task's next result may be any. */
+export function discardResult(m: SchedulerMachine, ts: TaskState): void {
+  if (ts.hasOnlyCopy && ts.needed) m.recommendations.add(ts, State.WAITING);
+  ts.checksum = ts.smallResult = null;
+  ts.exposure = Exposure.NONE;
+  m.journal?.taskChanged(ts);
 }
 
 /** Handles `client-needs-keys`. */
