@@ -58,6 +58,7 @@ async function restart(certificates: Certificates, journal: string, tasks: numbe
   if (futures.some(({ status }) => status !== "pending" && status !== "finished")) {
     throw new Error("A Future did not survive the restart");
   }
+  await client.close({ cancel: true }); // most of the map has not run
   // For example, a peer that gave up while the scheduler was busy, and then reconnected.
   for (const warning of scheduler.stderr.match(/^.* - WARNING - .*$/gm) ?? []) printLine(warning);
   const seconds = (time: number) => `${((time - start) / 1000).toFixed(1)} s`;

@@ -90,7 +90,7 @@ async function withLoss<T>(use: (client: Client, futures: Future<number>[]) => P
   await using cluster = await TestCluster.start({ nWorkers: 0, seed: 1 });
   const { client } = cluster;
   await cluster.addWorker({ name: "early" });
-  const lost = client.with({ workers: ["early", "last"] }).submit(() => 1);
+  const lost = client.with({ pure: true, workers: ["early", "last"] }).submit(() => 1);
   const late = client.with({ workers: ["late"] }).submit(() => 2);
   await wait([lost]);
   const outcome = use(client, [lost, late]);

@@ -20,7 +20,7 @@ async function checkSmallTasks(client: Client, from = 0): Promise<void> {
 const WAYS: Readonly<Record<string, (future: Future<void>, client: Client) => unknown>> = {
   "it is cancelled": (future) => future.cancel(),
   "its Future is released": (future) => future.release(),
-  "its client closes": (_, client) => client.close(),
+  "its client closes": (_, client) => client.close({ cancel: true }),
 };
 
 for (const [name, task] of Object.entries({ waits, spins })) {

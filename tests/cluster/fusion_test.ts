@@ -15,15 +15,16 @@ import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 
 const FUSED = { fuse: true };
+const PURE = { pure: true };
 /** Arrays of this length are in shared memory, which is used again. */
 const LENGTH = 20_000;
 
 const split = delayed(function split(text: string, separator: string) {
   return text.split(separator);
-});
+}, PURE);
 const count = delayed(function count(items: readonly unknown[]) {
   return items.length;
-});
+}, PURE);
 /** Counts its calls in the only thread of the cluster. */
 const tally = (_?: unknown) => (globalThis as Tally).calls = ((globalThis as Tally).calls ?? 0) + 1;
 type Tally = { calls?: number };
@@ -43,7 +44,7 @@ Deno.test("Fused chains", async (t) => {
   });
 
   await t.step("can be enabled in graph, persist and Delayed.compute, and by Dask's setting", async () => {
-    const ownKey = delayed((_: unknown) => currentTask().key);
+    const ownKey = delayed((_: unknown) => currentTask().key, PURE);
     const last = ownKey(split("a b", " "));
     const twoKeys = delayed((first: string) => first === currentTask().key)(ownKey(0));
     const { named } = client.graph({ named: twoKeys }, FUSED);

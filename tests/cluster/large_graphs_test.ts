@@ -44,7 +44,7 @@ for (const protocol of ["tcp", "tls"] as const) {
     const client = clientOf(await Session.open(scheduler.address, secured, { ...systemPlatform, clock }));
     const futures = client.map((x: number) => x, Array.from({ length: 2500 }, (_, i) => i));
     while (await known() < futures.length);
-    await client.close();
+    await client.close({ cancel: true });
     assertEquals(await known(), 0);
   });
 }

@@ -34,7 +34,8 @@ Deno.test("compute and gather handle a long linked list with a task in each node
 
 Deno.test("submit rejects a long linked list of Futures before their paths exhaust memory", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
-  const list = linkedList(10_000, cluster.client.submit(inc, 1));
+  using future = cluster.client.submit(inc, 1);
+  const list = linkedList(10_000, future);
   assertThrows(() => cluster.client.submit((_: unknown) => 0, list), MessageTooLarge, "nested too deeply");
 });
 
@@ -122,4 +123,5 @@ Deno.test("An element of a map over a stream wakes one of many readers, not all"
   const steps = await Promise.all(numbers.map(() => stream.next()));
   assertEquals(steps.map(({ value }) => value?.key), futures.map(({ key }) => key));
   assertLess(waits, 3 * numbers.length);
+  await cluster.close({ cancel: true });
 });

@@ -110,7 +110,7 @@ Deno.test("Permissions given to Client.with are part of the task key, and are ne
   await using client = await cluster.connectClient();
   const permissions = { read: ["/data"] };
   const careful = client.with({ permissions });
-  const keyBy = (submitter: Submitter) => submitter.submit((x: number) => x, 1).key;
+  const keyBy = (submitter: Submitter) => submitter.with({ pure: true }).submit((x: number) => x, 1).key;
   const key = keyBy(careful);
   assertEquals(keyBy(client.with({ permissions: "read=/data" })), key);
   assertEquals(new Set([key, keyBy(client), keyBy(client.with({ permissions: "none" }))]).size, 3);
@@ -118,6 +118,7 @@ Deno.test("Permissions given to Client.with are part of the task key, and are ne
   assertEquals(keyBy(careful.with({ priority: 1 })), key, "a later change does not count");
   assertEquals(keyBy(careful.with({ permissions: undefined as never })), key, "nor does undefined");
   assertThrows(() => careful.python("os:getcwd")(), TypeError, '"permissions" is not supported');
+  await client.close({ cancel: true });
 });
 
 Deno.test("LocalCluster.start rejects task permissions if tasks run in threads", async () => {

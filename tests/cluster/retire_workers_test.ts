@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Client, type Future, type Key, Worker } from "../../mod.ts";
 import { startCluster, type TestCluster } from "../support/clusters/cluster.ts";
 
@@ -99,11 +99,10 @@ Deno.test("Worker.closeGracefully closes within its timeout even if the results 
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client, workers } = cluster;
   const futures = unrepeatable(client, 3);
-  const before = await client.gather(futures);
+  await client.gather(futures);
   await Worker.closeGracefully(workers, { timeout: 1 });
   await cluster.addWorker();
-  const after = await client.gather(futures);
-  assert(after.every((value, i) => value !== before[i]), "they were computed again");
+  for (const future of futures) await assertRejects(() => future.result(), Error, "when it ran again");
 });
 
 Deno.test("Worker.close interrupts a closeGracefully that is in progress", async () => {

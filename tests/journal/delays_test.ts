@@ -3,7 +3,7 @@
 import { assertEquals } from "@std/assert";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
-import { Client, Worker } from "../../mod.ts";
+import { Client, type Future, Worker } from "../../mod.ts";
 import type { JournalRow, JournalStore, RowChange } from "../../scheduler/journal/store.ts";
 import { type SchedulerParts, SchedulerShell } from "../../scheduler/scheduler_server.ts";
 import { pollUntil } from "../support/poll.ts";
@@ -47,7 +47,7 @@ async function startScheduler(store: JournalStore, port = 0, parts: SchedulerPar
   return { address: shell.address, shell, [Symbol.asyncDispose]: () => shell.close() };
 }
 
-Deno.test("Tasks run and return their results while a commit hangs, but a write to a variable waits", async () => {
+Deno.test("Tasks run while a commit hangs, but writes, and results that a restart could change, wait", async () => {
   const store = new SlowStore();
   await using scheduler = await startScheduler(store);
   await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
@@ -55,20 +55,27 @@ Deno.test("Tasks run and return their results while a commit hangs, but a write 
   const variable = client.variable<number>("v");
   let isSet = false;
   let setting: Promise<unknown>;
+  let random: Future<number>;
+  const pure = client.with({ pure: true });
+  const hasRun = (future: Future<unknown>) =>
+    pollUntil(async () => (await client.explain(future)).state === "memory");
   {
     using hold = store.hold();
     setting = variable.set(1).then(() => isSet = true);
     await hold.reached;
     // The second round reuses the keys of the first, which no commit has listed.
     for (let round = 0; round < 2; round++) {
-      using bytes = client.submit((length: number) => new Uint8Array(length), 100_000);
-      using length = client.submit((input: Uint8Array) => input.length, bytes);
-      assertEquals(await length.result(), 100_000);
+      using bytes = pure.submit((length: number) => new Uint8Array(length), 100_000);
+      using length = pure.submit((input: Uint8Array) => input.length, bytes);
+      await hasRun(length);
       assertEquals((await bytes.result()).length, 100_000);
     }
-    assertEquals(isSet, false);
+    await hasRun(random = client.submit(() => Math.random()));
+    await pure.submit(() => 1).result(); // a report about `random` would have arrived before this one
+    assertEquals([isSet, random.status], [false, "pending"]);
   }
   await setting;
+  assertEquals(typeof await random.result(), "number");
   assertEquals(await variable.get(), 1);
 });
 

@@ -16,7 +16,8 @@ async function refusal(journal: string, ...permissions: string[]): Promise<[numb
   await using scheduler = startRole("scheduler.ts", flags, permissions);
   await scheduler.line(/^scheduler: |Scheduler at:/m);
   assert(!scheduler.stderr.includes("Scheduler at:"), `The scheduler started:\n${scheduler.stderr}`);
-  return [(await scheduler.ended).code, scheduler.stderr];
+  const { code } = await scheduler.ended;
+  return [code, scheduler.stderr.replace(/^.* - INFO - Configuration not read.*\n/, "")];
 }
 
 Deno.test("scheduler.ts says why it can't use a journal, and exits with 2 if a restart can't help", async () => {

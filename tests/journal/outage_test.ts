@@ -7,6 +7,7 @@ import {
   fireAndForget,
   type Future,
   SchedulerClosed,
+  wait,
   Worker,
 } from "../../mod.ts";
 import { Nanny } from "../../nanny.ts";
@@ -85,7 +86,9 @@ Deno.test("A worker that ended during the outage can be inspected, and one of it
   const client = await cluster.connect();
   const [lost, kept] = [random(client, "gone"), random(client, "stays")];
   const scattered = await client.scatter("only here", { workers: ["gone"] });
-  const before = await client.gather([lost, kept]);
+  const unread = random(client, "gone");
+  const [, before] = await client.gather([lost, kept]);
+  await wait([unread]);
   await committed(client);
   await cluster.stopScheduler();
   await gone.close();
@@ -107,8 +110,13 @@ Deno.test("A worker that ended during the outage can be inspected, and one of it
     assertStringIncludes(text, "tls://");
   }
   await cluster.addWorker("gone");
-  const after = await client.submit((...ids: string[]) => ids, lost, kept).result();
-  assertEquals(after.map((id, i) => id === before[i]), [false, true]);
+  const [fresh, after] = await client.submit((...ids: string[]) => ids, unread, kept).result();
+  assertEquals([fresh?.length, after], [36, before]);
+  await assertRejects(
+    () => client.submit((x: string) => x, lost).result(),
+    Error,
+    "returned a different one",
+  );
   await assertRejects(() => client.submit((x: string) => x, scattered).result(), CancelledError, "only copy");
 });
 
