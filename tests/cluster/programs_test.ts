@@ -222,18 +222,24 @@ for (const executor of ["threads", "processes"] as const) {
     const options = { nWorkers: 1, threadsPerWorker: 1, processes: true, memoryLimit: "700MiB", executor };
     await using cluster = await LocalCluster.start(options);
     await using client = await cluster.connectClient();
-    const workerId = async () => Object.values((await client.schedulerInfo()).workers)[0]?.id;
-    const first = await workerId();
+    const worker = async () => Object.values((await client.schedulerInfo()).workers)[0];
+    const first = await worker();
     const keep = () => {
       const kept = (globalThis as { kept?: Uint8Array[] }).kept ??= [];
       return kept.push(new Uint8Array(Math.max(560 * 2 ** 20 - Deno.memoryUsage().rss, 0)).fill(1));
     };
     for (let round = 0; round < 2; round++) {
-      // Also gives the new thread a task that needs little memory, so that replacing it again is of use.
+      // Until the worker has seen tasks end with little memory, so that replacing the thread again is of use.
       const before = await client.submit(realm).result();
+      for (let beats = 0, last = (await worker())?.lastSeen; beats < 2;) {
+        await client.submit(realm).result();
+        const seen = (await worker())?.lastSeen;
+        if (String(seen) !== String(last)) beats++;
+        last = seen;
+      }
       await client.submit(keep).result();
       while (await client.submit(realm).result() === before);
     }
-    assertEquals(await workerId(), first);
+    assertEquals((await worker())?.id, first?.id);
   });
 }

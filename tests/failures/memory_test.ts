@@ -59,9 +59,17 @@ Deno.test("A worker with 500 MiB takes large results, and fails only the tasks t
     const keep = async () =>
       await (Reflect.get(globalThis, "kept") ??
         Object.assign(globalThis, { kept: new Uint8Array(13e7).fill(3) }).kept);
-    const last = client.submit((a: Uint8Array) => a.at(-1), client.submit(keep));
-    assertEquals(await last.result(), 3);
-    assertEquals(await client.submit(() => Reflect.get(globalThis, "kept").at(-1)).result(), 3);
+    let kept: unknown[] | undefined;
+    // Repeat if the worker has replaced the thread, whose globals it may drop under memory pressure.
+    for (let attempt = 0; attempt < 5 && kept === undefined; attempt++) {
+      using result = client.submit(keep);
+      assertEquals(await client.submit((a: Uint8Array) => a.at(-1), result).result(), 3);
+      kept = await client.submit(() => {
+        const bytes = Reflect.get(globalThis, "kept");
+        return bytes && [bytes.length, bytes.at(-1)];
+      }).result();
+    }
+    assertEquals(kept, [13e7, 3]);
   });
   await t.step("a scattered value that does not fit is refused, also through the scheduler", async () => {
     const scatter = (from: Client) => from.scatter(new Uint8Array(320 * MIB), { hash: false, copy: false });

@@ -128,11 +128,11 @@ Deno.test("A worker exits when its nanny is killed, even while a task is in an e
   const { nanny, pid } = await startNanny(scheduler.address, certificates);
   await using _ = nanny;
   await using client = await Client.connect(scheduler.address, { security });
-  const endless = client.submit(() => {
+  using endless = client.submit(() => {
     for (;;);
   });
   while (Object.values(await client.processing()).flat().length === 0);
-  assertEquals(endless.status, "pending"); // and wanted until here: it would be cancelled otherwise
+  assertEquals(endless.status, "pending");
   nanny.kill("SIGKILL");
   await gone(pid);
 });

@@ -20,13 +20,13 @@ Deno.test("A worker process exits with code 0 on SIGTERM while a task is in a bu
   await using cluster = await ProcessCluster.start(1);
   const { client, workers: [worker] } = cluster;
   // Without --allow-write a task can't tell that it has begun; what it prints does.
-  const endless = client.submit(() => {
+  using endless = client.submit(() => {
     // deno-lint-ignore no-console
     console.log("it spins");
     for (;;);
   });
   await worker?.line(/it spins/);
-  assertEquals(endless.status, "pending"); // and wanted until here: it would be cancelled otherwise
+  assertEquals(endless.status, "pending");
   worker?.kill("SIGTERM");
   assertEquals((await worker?.ended)?.code, 0);
 });

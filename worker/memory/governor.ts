@@ -208,6 +208,8 @@ export class MemoryGovernor {
     const { ledger } = this.#process;
     const used = this.#process.used();
     this.#leastUsed = Math.min(this.#leastUsed, used);
+    // Before the steps below, which lower the other terms but not `used`.
+    const unmanaged = used - this.#results - ledger.cached - this.#garbage;
     const decided = this.#decide(now, used);
     const asks = (step: keyof Steps) => decided.some(([, steps]) => steps[step]);
 
@@ -224,7 +226,7 @@ export class MemoryGovernor {
       this.#process.collect(urgencyOf(this.#garbage, isHeldUp));
     }
     // After a replacement, the next check shows whether a pause is still needed.
-    const paused = this.#replaceIdle(used) ? [] : decided;
+    const paused = this.#replaceIdle(unmanaged) ? [] : decided;
     for (const [member, { pause }] of paused) if (pause !== member.isPaused) this.#setPaused(member, used);
 
     ledger.mayFree = this.#garbage >= SIGNIFICANT_BYTES ||
@@ -236,13 +238,12 @@ export class MemoryGovernor {
   }
 
   /** Replaces idle threads if spilling and collecting can't end the pressure. Returns whether it did. */
-  #replaceIdle(used: number): boolean {
-    const { limit, cached } = this.#process.ledger;
+  #replaceIdle(unmanaged: number): boolean {
+    const { limit } = this.#process.ledger;
     const workers = Array.from(this.#members, ({ worker }) => worker).filter((worker) => worker.limit > 0);
     const shares = workers.map(({ thresholds: { spill, pause, terminate } }) =>
       Math.min(spill, pause, terminate)
     );
-    const unmanaged = used - this.#results - cached - this.#garbage;
     if (!this.#renewal.isDue(unmanaged, limit * Math.min(...shares))) return false;
     if (!workers.map((worker) => worker.replaceIdle?.()).includes(true)) return false;
     this.#renewal.noteDone(unmanaged);

@@ -116,3 +116,10 @@ Deno.test("MemoryGovernor replaces idle threads before it pauses, but not again 
   assertEquals([afterTask(760), afterTask(760)], [[], []], "one task needs it all");
   assertEquals([afterTask(850), steps(850)], [["replace"], ["w pauses"]]);
 });
+
+Deno.test("MemoryGovernor replaces no thread for garbage that it is collecting", () => {
+  const process = new FakeProcess();
+  using _worker = process.add("w", 1000 * MB, { replaceIdle: () => process.seen.push("replace") > 0 });
+  process.ledger.noteDropped(500 * MB);
+  assertEquals(process.check(850 * MB).filter((step) => /collect|replace/.test(step)), ["collect"]);
+});

@@ -330,8 +330,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   #replaceIfFull(process: TaskProcess): void {
     const { number, usage: { memory }, taskCount } = process;
     const renewal = this.#renewals[number] ??= new Renewal();
-    if (!process.isIdle || taskCount === 0 || this.#keepsState) return;
-    if (!renewal.isDue(memory, this.#options.memoryBytes * FULL_SHARE || Infinity)) return;
+    if (taskCount === 0 || memory === 0 || this.#keepsState) return;
+    // Also ask while the process is busy: with a steady flow of tasks, low memory would else go unnoticed.
+    if (!renewal.isDue(memory, this.#options.memoryBytes * FULL_SHARE || Infinity) || !process.isIdle) return;
     renewal.noteDone(memory);
     this.#exchange(process, process.sandbox);
     this.#drop(process);
