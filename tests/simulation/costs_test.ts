@@ -9,7 +9,7 @@ const TASKS = 1000;
 const MOST = {
   bytes: [
     ["client", "scheduler", 100],
-    ["scheduler", "worker", 210],
+    ["scheduler", "worker", 250], // each batch also names the program
     ["worker", "scheduler", 230],
     ["scheduler", "client", 100],
   ],

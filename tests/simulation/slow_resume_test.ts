@@ -19,4 +19,5 @@ Deno.test("A reconnecting client with many keys waits longer for the answer, ins
   const registrations = cluster.log.filter((line) => /client-2 > scheduler: asks register-client/.test(line));
   assertEquals(registrations.length, 2, registrations.join("\n"));
   assertEquals(futures.at(-1)?.status, "pending");
+  await client.close({ cancel: true });
 });
