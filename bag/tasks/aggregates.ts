@@ -7,7 +7,7 @@
 import { isPromiseLike } from "../../internal/async/promise_like.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { described } from "../../internal/options/options.ts";
-import { checkNeutral, isSuspect } from "./neutrality.ts";
+import { checkNeutral, WatchedFold } from "./neutrality.ts";
 import type { Aggregate, Batches, Fold } from "./pass.ts";
 import { BATCH_ROWS, fromBytes, toBytes } from "./pieces.ts";
 
@@ -66,14 +66,16 @@ export function copierOf(value: unknown): () => unknown {
 }
 
 async function totalOf(batches: Batches, reduction: Fold): Promise<Folded> {
-  const { fold } = reduction;
+  const watched = new WatchedFold(reduction);
   let total = copierOf(reduction.initial)();
-  let suspect: boolean | undefined;
+  let hasRows = false;
   for await (const batch of batches) {
-    if (batch.length > 0) suspect ??= isSuspect(reduction, batch[0]);
-    for (let i = 0; i < batch.length; i++) total = fold(total, batch[i]);
+    hasRows ||= batch.length > 0;
+    for (let i = 0; i < batch.length; i++) total = watched.fold(total, batch[i]);
   }
-  return suspect === undefined ? null : { total: checkTotal(total), isSuspect: suspect };
+  if (!hasRows) return null;
+  const { totals, isSuspect } = watched.finish(checkTotal(total));
+  return { total: totals, isSuspect };
 }
 
 function combined(results: readonly Folded[], reduction: Fold): Folded {

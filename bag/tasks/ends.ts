@@ -6,7 +6,7 @@
 
 import { aggregate, copierOf } from "./aggregates.ts";
 import { hashOf, KeyIndex } from "./keys.ts";
-import { isSuspect } from "./neutrality.ts";
+import { WatchedFold } from "./neutrality.ts";
 import type { Batches, End, Fold, Keying, Output, UserFunction } from "./pass.ts";
 import { checkCancelled, type PassContext } from "./pass_context.ts";
 import { BATCH_ROWS, type Chunk, chunkOf, chunksOfRows, packPieces, pieceOf } from "./pieces.ts";
@@ -94,19 +94,18 @@ async function folds(
   key: UserFunction,
   index: KeyIndex,
   reduction: Fold,
-): Promise<{ values: unknown[]; suspect: boolean | undefined }> {
-  const { fold, initial } = reduction;
-  const newTotal = copierOf(initial);
+): Promise<{ values: unknown[]; suspect: boolean }> {
+  const watched = new WatchedFold(reduction);
+  const newTotal = copierOf(reduction.initial);
   const totals: unknown[] = [];
-  let suspect: boolean | undefined;
   for await (const batch of batches) {
-    if (batch.length > 0) suspect ??= isSuspect(reduction, batch[0]);
     for (let i = 0; i < batch.length; i++) {
       const number = index.add(key(batch[i]));
-      totals[number] = fold(number < totals.length ? totals[number] : newTotal(), batch[i]);
+      totals[number] = watched.fold(number < totals.length ? totals[number] : newTotal(), batch[i]);
     }
   }
-  return { values: totals, suspect };
+  const { totals: values, isSuspect } = watched.finish(totals);
+  return { values, suspect: isSuspect };
 }
 
 /** Collects rows by the partition of their key, and serializes each batch as soon as it is full. */

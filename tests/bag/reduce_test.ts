@@ -1,7 +1,7 @@
 // Bag.reduce and reduceBy give the result of Array.reduce, or refuse an initial value that is not neutral.
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { from } from "../../bag.ts";
+import { type Bag, from } from "../../bag.ts";
 import { Client, closure, registerClass } from "../../mod.ts";
 
 /** The arguments of `reduce`. `initial` is a function, because the reference modifies its result. */
@@ -118,4 +118,54 @@ Deno.test("Bag.reduce sees an initial value in the private fields of a registere
     bag.reduce((a, x) => a.add(x), new Account(cents), (a, b) => a.add(b.cents));
   assertEquals((await total(0)).cents, 31);
   await assertRejects(() => total(100), TypeError, "is not neutral");
+});
+
+Deno.test("Bag.reduce and reduceBy judge the initial value by rows that can't be copied", async () => {
+  await using client = await Client.connect();
+  const numbers = from(client, [1, 2, 3, 4, 5, 6], { partitions: 3 });
+  const check = async <T>(bag: Bag<T>, fold: (total: number, row: T) => number) => {
+    assertEquals(await bag.reduce(fold, 0, add), 21);
+    await assertRejects(() => bag.reduce(fold, 100, add), TypeError, "is not neutral");
+    await assertRejects(() => bag.reduceBy(() => 0, fold, 100, add).count(), TypeError, "is not neutral");
+  };
+  await check(numbers.map((x) => ({ value: () => x })), (sum, row) => sum + row.value());
+  await check(numbers.map((x) => new URLSearchParams(`n=${x}`)), (sum, row) => sum + Number(row.get("n")));
+  const instances = numbers.map((x) =>
+    new class {
+      get value() {
+        return x;
+      }
+    }()
+  );
+  await check(instances, (sum, row) => sum + row.value);
+  await check(numbers.map((x) => [x]), (sum, row) => sum + (row.pop() ?? 0));
+});
+
+Deno.test("Bag.reduce accepts a right text from rows that it uses up, or skips", async () => {
+  await using client = await Client.connect();
+  const rows = from(client, [0, 1, 0, 2], { partitions: 2 }).map((x) => [x].values());
+  const text = await rows.reduce(
+    (all, row) => [all, ...row].filter((part) => part).join(),
+    "",
+    (a, b) => `${a},${b}`,
+  );
+  assertEquals(text, "1,2");
+  const skipping = (all: string, x: number) => [all, x].filter((part) => part).join();
+  const numbers = from(client, [0, 1, 0, 2], { partitions: 2 });
+  assertEquals(await numbers.reduce(skipping, "", (a, b) => `${a},${b}`), "1,2");
+});
+
+Deno.test("Bag.reduce and reduceBy ignore the fields of a total that vary by themselves", async () => {
+  await using client = await Client.connect();
+  const bag = from(client, Array.from({ length: 3000 }, (_, i) => i), { partitions: 3 });
+  for (const now of [() => performance.now(), () => Date.now(), () => Math.random()]) {
+    type Total = { n: number; at: number };
+    const combine = closure({ now }, (a: Total, b: Total) => ({ n: a.n + b.n, at: now() }));
+    const stamping = closure({ now }, (a: Total) => ({ n: a.n + 1, at: now() }));
+    for (const fold of [stamping, (a: Total) => ({ ...a, n: a.n + 1 })]) {
+      assertEquals((await bag.reduce(fold, { n: 0, at: 0 }, combine)).n, 3000);
+      assertEquals(await bag.reduceBy((x) => x % 1000, fold, { n: 0, at: 0 }, combine).count(), 1000);
+      await assertRejects(() => bag.reduce(fold, { n: 100, at: 0 }, combine), TypeError, "is not neutral");
+    }
+  }
 });
