@@ -7,7 +7,7 @@
 
 import type { AnyFunction } from "../client/functions/function_source.ts";
 import { valueBody } from "../client/functions/function_values.ts";
-import type { Submitter } from "../client/submitter.ts";
+import { type Submitter, withoutOptions } from "../client/submitter.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { FUNCTION, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
@@ -93,7 +93,10 @@ export class Bag<out T> implements AsyncIterable<T> {
   }
 
   static {
-    newBag = <R>(submitter: Submitter, build: Plan["build"]) => new Bag<R>(submitter, { inputs: [], build });
+    newBag = <R>(submitter: Submitter, build: Plan["build"]) => {
+      const [, { pure }] = withoutOptions(submitter, ["pure"]);
+      return new Bag<R>(submitter, { inputs: [], pure, build });
+    };
   }
 
   /** Replaces each row by `fn(row)`. In a partition, an asynchronous `fn` runs for one row at a time. */
@@ -332,7 +335,7 @@ export class Bag<out T> implements AsyncIterable<T> {
 
   /** Returns a Bag whose last stage is made from this one's, and from those of `others`. */
   #then<U>(build: Plan["build"], ...others: Plan[]): Bag<U> {
-    return new Bag(this.#submitter, { inputs: [this.#plan, ...others], build });
+    return new Bag(this.#submitter, { inputs: [this.#plan, ...others], pure: this.#plan.pure, build });
   }
 
   #step<U>(kind: "map" | "filter" | "flatMap" | "mapPartitions", given: AnyFunction): Bag<U> {

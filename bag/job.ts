@@ -7,7 +7,6 @@
 import { type Future, markAwaited } from "../client/futures/future.ts";
 import { progress, progressOf } from "../client/futures/progress.ts";
 import type { ProgressReport } from "../client/futures/progress_report.ts";
-import { pureNotStated } from "../client/submit/content_keys.ts";
 import type { Delayed } from "../client/submit/delayed.ts";
 import { type TaskOptions, withSignal } from "../client/submit/task_options.ts";
 import { type Submitter, withoutOptions } from "../client/submitter.ts";
@@ -68,12 +67,10 @@ export class Job implements Disposable {
   readonly #futures = new Set<Future<unknown>>();
   readonly #skipped = new Map<string, number>();
 
-  /** @throws {TypeError} If the options have `cache` without `pure`. */
   constructor(submitter: Submitter, options: JobOptions) {
     [this.#submitter, this.passOptions] = withoutOptions(submitter, RATIONING);
-    const [, { cache, pure }] = withoutOptions(submitter, ["cache", "pure"]);
+    const [, { cache }] = withoutOptions(submitter, ["cache"]);
     this.isCached = Boolean(cache);
-    if (this.isCached && pure === undefined) throw pureNotStated("a Bag");
     this.#options = options;
   }
 

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { pureNotStated } from "../client/submit/content_keys.ts";
 import type { Job } from "./job.ts";
 import { computed, type Stage } from "./stages.ts";
 
@@ -11,6 +12,8 @@ import { computed, type Stage } from "./stages.ts";
 export interface Plan {
   /** The plans of the Bags that it is made from. */
   readonly inputs: readonly Plan[];
+  /** The option `pure` that the Bag was made with. */
+  readonly pure: boolean | undefined;
   /** Builds its last stage from those of `inputs`. */
   build(job: Job, ...inputs: Stage[]): Stage | Promise<Stage>;
 }
@@ -18,18 +21,21 @@ export interface Plan {
 /**
  * Returns the last stage of a plan. A Bag that is used twice, as in a self-join, gets tasks of its own: its
  * steps would otherwise run in the tasks of each use.
+ *
+ * @throws {TypeError} If the job has a cache, and one of its Bags does not state `pure`.
  */
 export function lastStage(job: Job, last: Plan): Promise<Stage> {
   const uses = new Map<Plan, number>([[last, 1]]);
-  for (const { inputs } of uses.keys()) { // also visits the plans that the loop adds
+  for (const { inputs, pure } of uses.keys()) { // also visits the plans that the loop adds
+    if (job.isCached && pure === undefined) throw pureNotStated(uses.size === 1 ? "a Bag" : "a joined Bag");
     for (const input of inputs) uses.set(input, (uses.get(input) ?? 0) + 1);
   }
   const built = new Map<Plan, Stage>();
   const build = async (plan: Plan): Promise<Stage> => {
     const inputs: Stage[] = [];
     for (const input of plan.inputs) inputs.push(built.get(input) ?? await build(input));
-    const own = await plan.build(job, ...inputs);
-    const stage = uses.get(plan) === 1 ? own : computed(job, own);
+    const own = { ...await plan.build(job, ...inputs), isPure: plan.pure === true };
+    const stage = uses.get(plan) === 1 ? own : { ...computed(job, own), isPure: own.isPure };
     built.set(plan, stage);
     return stage;
   };

@@ -21,6 +21,8 @@ export interface Stage {
   readonly name: string;
   readonly start: Start;
   readonly steps: readonly Step[];
+  /** False if the Bag is not `pure`. Its tasks then aren't either, whatever the options of the job. */
+  readonly isPure?: boolean;
   /** At least one. */
   readonly partitions: readonly Partition<LaterPiece>[];
 }
@@ -58,7 +60,7 @@ export type PassFunction<R> = (partition: Partition<LaterPiece>, index: number) 
  */
 export function passFunction<R>(
   job: Job,
-  { name: first, start, steps }: Stage,
+  { name: first, start, steps, isPure }: Stage,
   name: string,
   end: End,
   options: TaskOptions = {},
@@ -66,7 +68,7 @@ export function passFunction<R>(
   const run = taskFunction("runPass", {
     name: `${first}_${name}`,
     shared: { start, steps, end },
-    options: { ...job.passOptions, ...options },
+    options: { ...job.passOptions, ...isPure === false && { pure: false }, ...options },
   });
   return (partition, index) => run({ ...partition, index }) as Delayed<R>;
 }
