@@ -1,7 +1,16 @@
 /** What a program's tasks leave in a thread or process, and which other programs can see it. */
 
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
-import { Client, Config, fireAndForget, LocalCluster, workerClient, type WorkerOptions } from "../../mod.ts";
+import { pathToFileURL } from "node:url";
+import {
+  Client,
+  Config,
+  fireAndForget,
+  LocalCluster,
+  remoteModule,
+  workerClient,
+  type WorkerOptions,
+} from "../../mod.ts";
 import { startCluster, type TestCluster } from "../support/clusters/cluster.ts";
 import { JournaledCluster } from "../support/clusters/journaled_cluster.ts";
 import { Folder } from "../support/files.ts";
@@ -71,6 +80,99 @@ for (const executor of ["threads", "processes"] as const) {
     await bob.close();
     assertEquals(await eve.submit(seen).result(), UNTOUCHED);
     assertEquals(await ann.submit(realm).result(), first);
+  });
+
+  Deno.test(`Each program that imports a module gets what the import changes, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    using folder = new Folder();
+    const module = (name: string, source: string) => pathToFileURL(folder.file(name, source)).href;
+    module("plain.js", "export const plain = 1;");
+    module("env.cjs", 'process.env.IMPORT_CJS = "cjs";');
+    module("outer.cjs", 'require("./env.cjs");');
+    module(
+      "setup.ts",
+      `import "./outer.cjs";
+      process.env.IMPORT_DEFAULT ??= "default";
+      await (async function later() { await null; Deno.env.set("IMPORT_LATE", "late"); })();
+      globalThis.fetch = async () => new Response("polyfill");`,
+    );
+    const look = `export const look = async () => [
+      ...["CJS", "DEFAULT", "LATE", "TASK"].map((name) => process.env["IMPORT_" + name]),
+      await (await fetch("data:,real")).text(),
+    ];
+    export const write = async () => { await null; process.env.IMPORT_TASK = "task"; };`;
+    const load = (name: string, imports: string) =>
+      remoteModule<Record<"look" | "write", () => Promise<unknown>>>(
+        module(name, `import "./plain.js"; ${imports} ${look}`),
+      );
+    const first = load("first.js", 'import "./setup.ts";');
+    const second = load("second.js", 'import "./setup.ts"; if (!process.env.IMPORT_LATE) throw "too late";');
+    const [unrelated, required] = [load("unrelated.js", ""), load("required.js", 'import "./env.cjs";')];
+    const [all, none] = [["cjs", "default", "late", undefined, "polyfill"], [...Array(4), "real"]];
+    const seenBy = async (fn: () => Promise<unknown>) => await (await cluster.connect()).submit(fn).result();
+
+    await cluster.client.submit(first.write).result();
+    assertEquals(await cluster.client.submit(first.look).result(), all.with(3, "task"));
+    assertEquals(await seenBy(first.look), all);
+    assertEquals(await seenBy(second.look), all);
+    assertEquals(await seenBy(unrelated.look), none);
+    assertEquals(await seenBy(required.look), none.with(0, "cjs"));
+
+    const own = await cluster.connect();
+    await own.submit(() => Deno.env.set("IMPORT_DEFAULT", "own")).result();
+    assertEquals(await own.submit(first.look).result(), all.with(1, "own"));
+  });
+
+  Deno.test(`A function's own import gives each program what it changes, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    using folder = new Folder();
+    const url = (name: string, source: string) => pathToFileURL(folder.file(name, source)).href;
+    const setup = url("setup.js", 'process.env.IMPORTED = "yes"; Deno.inspect = () => "yes";');
+    const load = async (url: string) => {
+      await import(url);
+      return [Deno.env.get("IMPORTED"), Deno.inspect(1)];
+    };
+    const isPlain = () => "value" in (Object.getOwnPropertyDescriptor(globalThis, "fetch") ?? {});
+    assertEquals(await cluster.client.submit(load, setup).result(), ["yes", "yes"]);
+    assert(await cluster.client.submit(isPlain).result(), "a single program has accessors for globals");
+    assertEquals(await (await cluster.connect()).submit(load, url("other.js", "")).result(), [
+      undefined,
+      "1",
+    ]);
+    assertEquals(await (await cluster.connect()).submit(load, setup).result(), ["yes", "yes"]);
+  });
+
+  Deno.test(`Each program that uses a module gets the globals that it redefines, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    using folder = new Folder();
+    const source = `Object.defineProperty(globalThis, "atob", { value: () => "polyfill" });
+      export const decode = () => atob("YQ==");`;
+    const { decode } = remoteModule<{ decode(): string }>(pathToFileURL(folder.file("a.js", source)).href);
+    assertEquals(await cluster.client.submit(decode).result(), "polyfill");
+    assertEquals(await (await cluster.connect()).submit(decode).result(), "polyfill");
+    assertEquals(await (await cluster.connect()).submit(seen).result(), UNTOUCHED);
+  });
+
+  Deno.test(`A thread in use drops the globals of a program that has left, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    await cluster.client.submit(realm).result();
+    const ann = await cluster.connect();
+    await ann.submit(() => {
+      globalThis.fetch = () => Promise.resolve(new Response());
+      Reflect.set(globalThis, "mocked", new WeakRef(fetch));
+    }).result();
+    const isKept = async () => {
+      (await import("node:v8")).setFlagsFromString("--expose-gc");
+      (await import("node:vm")).runInNewContext("gc")();
+      return Reflect.get(globalThis, "mocked").deref() !== undefined;
+    };
+    assert(await cluster.client.submit(isKept).result());
+    await ann.close();
+    let isFreed = false;
+    for (let i = 0; i < 20 && !isFreed; i++) {
+      isFreed = !await (await cluster.connect()).submit(isKept).result();
+    }
+    assert(isFreed);
   });
 
   Deno.test(`A waiting task keeps its globals while another program's run, in ${executor}`, async () => {

@@ -16,6 +16,8 @@ export function mock(name: string): void {
   globalThis.fetch = () => Promise.resolve(new Response(name));
   Object.defineProperty(globalThis, "atob", { value: () => name, configurable: true });
   Deno.inspect = () => name;
+  Response.prototype.json = () => Promise.resolve(name);
+  globalThis.btoa = () => name;
   Deno.env.set("PROGRAMS_TEST", name);
   process.env["PROGRAMS_NODE"] = name;
 }
@@ -27,10 +29,12 @@ export async function seen(): Promise<(string | undefined)[]> {
     fetched,
     atob("YQ=="),
     Deno.inspect(1),
+    await new Response('"json"').json(),
+    btoa("a"),
     process.env["PROGRAMS_TEST"],
     Deno.env.get("PROGRAMS_NODE"),
   ];
 }
 
 /** What {@linkcode seen} returns if nothing was mocked. */
-export const UNTOUCHED: (string | undefined)[] = ["real", "a", "1", undefined, undefined];
+export const UNTOUCHED: (string | undefined)[] = ["real", "a", "1", "json", "YQ==", undefined, undefined];

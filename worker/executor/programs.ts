@@ -81,7 +81,8 @@ export class Programs {
  * tasks don't cost a thread each.
  */
 export class Tenancy {
-  readonly #programs: Programs;
+  /** The programs that the executor knows of. */
+  readonly programs: Programs;
   /** The connected programs whose tasks were sent here. */
   readonly #tenants = new Set<ProgramId>();
   #last: ProgramId | undefined;
@@ -92,7 +93,7 @@ export class Tenancy {
   #isSpent = false;
 
   constructor(programs: Programs) {
-    this.#programs = programs;
+    this.programs = programs;
   }
 
   /** Whether the thread or process has had a task. */
@@ -102,20 +103,20 @@ export class Tenancy {
 
   /** Whether the thread or process must take no further task. Once true, it stays true. */
   get isSpent(): boolean { // hot: per task
-    if (this.#changes !== this.#programs.changes) this.#update();
+    if (this.#changes !== this.programs.changes) this.#update();
     return this.#isSpent;
   }
 
   /** Records a task of `program`, which {@linkcode Programs.note} has seen. */
   add(program: ProgramId): void { // hot: per task
     if (program === this.#last) return;
-    if (!this.isUsed) this.#arrivals = this.#programs.arrivals;
+    if (!this.isUsed) this.#arrivals = this.programs.arrivals;
     this.#last = program;
-    if (this.#programs.isConnected(program)) this.#tenants.add(program);
+    if (this.programs.isConnected(program)) this.#tenants.add(program);
   }
 
   #update(): void {
-    const programs = this.#programs;
+    const programs = this.programs;
     this.#changes = programs.changes;
     const isOutdated = this.#tenants.size > 0 || programs.arrivals > this.#arrivals;
     for (const program of this.#tenants) if (!programs.isConnected(program)) this.#tenants.delete(program);

@@ -56,6 +56,8 @@ export type PackedValue = [header: number, uses: number, ...places: Places];
 export interface PackedExtras {
   /** The program of this task and the following ones. Default: that of the task before, or `NO_PROGRAM`. */
   readonly program?: ProgramId;
+  /** Programs whose variables and replaced globals to drop. Earlier tasks keep them. */
+  readonly departed?: readonly ProgramId[];
   /** Number of this run; default: 1. */
   readonly attempt?: number;
   /** Time-out in milliseconds; default: no limit. */

@@ -9,6 +9,7 @@ import type { FunctionHash, Key } from "../../../protocol/messages/types/field_v
 import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
+import type { Programs } from "../programs.ts";
 import type { RunTasks } from "./messages.ts";
 import {
   Copied,
@@ -24,6 +25,8 @@ import {
   REUSED_BYTES_MIN,
   unpackPayload,
 } from "./batch_format.ts";
+
+type Connections = Pick<Programs, "isConnected">;
 
 const NONE: readonly never[] = [];
 
@@ -57,6 +60,8 @@ export class TaskPacker<Large> {
   #lastNumber = 0;
   /** The program of the last task that was packed. */
   #program: ProgramId = NO_PROGRAM;
+  /** The programs for which the receiver keeps state. */
+  readonly #tenants = new Set<ProgramId>();
 
   /** `large` and `overflow` convert frames for sending; see {@linkcode Packer}. */
   constructor(large: (frame: Uint8Array) => Large, overflow?: (frame: Uint8Array) => Large) {
@@ -73,8 +78,22 @@ export class TaskPacker<Large> {
     return this.#forgotten.length > 0;
   }
 
-  /** Packs tasks, which run in this order. */
-  pack(entries: readonly SlottedRequest[]): RunTasks<Large> {
+  /**
+   * Records that the receiver gets a task of `program`. If that is new and connected, returns the programs
+   * that have left. Until then they keep their state, because they may still have tasks.
+   */
+  #admit(program: ProgramId, programs: Connections | undefined): ProgramId[] {
+    if (this.#tenants.has(program)) return [];
+    const departed = programs?.isConnected(program)
+      ? [...this.#tenants].filter((tenant) => !programs.isConnected(tenant))
+      : [];
+    for (const tenant of departed) this.#tenants.delete(tenant);
+    this.#tenants.add(program);
+    return departed;
+  }
+
+  /** Packs tasks, which run in this order. Without `programs`, the receiver keeps the state of all. */
+  pack(entries: readonly SlottedRequest[], programs?: Connections): RunTasks<Large> {
     const packer = this.#packer;
     const functions: FunctionHash[] = [];
     const bodies: number[] = [];
@@ -131,7 +150,10 @@ export class TaskPacker<Large> {
         task.push(extrasOf(request, isAlone, spares, packer));
       }
       const { program = NO_PROGRAM } = request;
-      if (program !== this.#program) task[7] = { ...task[7], program: this.#program = program };
+      if (program !== this.#program) {
+        const departed = this.#admit(program, programs);
+        task[7] = { ...task[7], program: this.#program = program, ...departed.length > 0 && { departed } };
+      }
       tasks.push(task);
     }
     const forgotten = this.#forgotten;

@@ -19,6 +19,9 @@ import { hostFusedRuns } from "./functions/fused_function.ts";
 import { CallSender } from "../channel/actor_calls.ts";
 import type { ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { cleanStack } from "./functions/stack_positions.ts";
+import { findTaskContextBy } from "./modules/import_tracking.ts";
+import { watchImportsBy } from "./programs/import_effects.ts";
+import { findProgramBy } from "./programs/program.ts";
 import { separateEnvironments } from "./programs/program_environment.ts";
 import { ReplacedGlobals } from "./programs/replaced_globals.ts";
 import { IoPauses } from "./yield_for_io.ts";
@@ -112,9 +115,16 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     // Reject a task's actor calls when the task must stop. Its client's waits use the same promise.
     stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
   });
-  const globals = new ReplacedGlobals(() => loop.program);
-  const parts = { ...host, onAwait, pauses, inputs, actorAt, builtins, globals };
+  const globals = new ReplacedGlobals();
+  const noteAwait = (isAwaiting: boolean) => {
+    if (!isAwaiting) globals.stopWatching();
+    onAwait(isAwaiting);
+  };
+  const parts = { ...host, onAwait: noteAwait, pauses, inputs, actorAt, builtins, globals };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
+  findProgramBy(() => loop.program);
+  findTaskContextBy(() => loop.origin() !== undefined);
+  watchImportsBy(globals);
   hostFusedRuns(host.slots, () => loop.caller());
   announceTasks(() => loop.currentTask());
   const links = new TaskConnections((message) => post({ op: "link", message }), pauses);
@@ -123,7 +133,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     clientSettings: settings.clientSettings,
     sandbox: settings.permissions?.chosen,
     task: () => loop.caller(),
-    program: () => loop.program,
+    program: () => loop.program.id,
     open: (address, expect, first) => links.open(address, expect, first),
     secede: () => loop.secede(loop.caller()),
     noteClient: () => noteClient(loop),
@@ -156,7 +166,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     post({ op: "exit", slot: loop.slot });
   });
 
-  separateEnvironments(() => loop.program);
+  separateEnvironments();
   globals.record(); // last, so that nothing above counts as a program's replacement
 
   const handle = (command: ThreadCommand): void => {

@@ -18,6 +18,7 @@ import { typenameOf } from "../../../protocol/values/serialize.ts";
 import { bytesText } from "../../../internal/units.ts";
 import { type Builtins, type Change, isArrayIterationIntact } from "./guards/restore_builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
+import { type Program, programOf, programs } from "./programs/program.ts";
 import type { ReplacedGlobals } from "./programs/replaced_globals.ts";
 import { isReschedule } from "../reschedule.ts";
 import { Inbox } from "./batch_queue.ts";
@@ -132,7 +133,7 @@ export class TaskLoop<Large> {
   #isAlone = false;
   /** The program of the last task that was received, and of the last one that was about to start. */
   #lastReceived: ProgramId = NO_PROGRAM;
-  #program: ProgramId = NO_PROGRAM;
+  #program: Program = programOf(NO_PROGRAM);
   /** Whether code that can replace globals has run since `#program` changed. */
   #mayHaveReplaced = false;
   /** The task that ran last. */
@@ -180,7 +181,7 @@ export class TaskLoop<Large> {
   }
 
   /** The program that the calling code belongs to, even if its task has ended. */
-  get program(): ProgramId {
+  get program(): Program {
     return (this.#current ?? this.origin())?.program ?? this.#program;
   }
 
@@ -326,7 +327,8 @@ export class TaskLoop<Large> {
     const loaded = functions.map((hash) => this.#functions.get(hash));
     for (let i = 0; i < tasks.length; i++) { // hot: per task
       const task = tasks[i] as PackedTask;
-      const program = this.#lastReceived = task[7]?.program ?? this.#lastReceived;
+      task[7]?.departed?.forEach((id) => programs.delete(id));
+      const program = programOf(this.#lastReceived = task[7]?.program ?? this.#lastReceived);
       this.#queue.push(new Job(task, functions[task[2]] as FunctionHash, loaded[task[2]], batch, program));
     }
   }
@@ -417,7 +419,7 @@ export class TaskLoop<Large> {
   }
 
   /** Puts the last program's globals aside for a task of `program`. Returns false if that is impossible. */
-  #turnTo(program: ProgramId): boolean {
+  #turnTo(program: Program): boolean {
     const isRunning = this.#awaited.size + this.#seceded.size > 0;
     if (this.#mayHaveReplaced) {
       if (!this.#isInspected && this.#inspect(this.#previous)) return false;

@@ -325,7 +325,7 @@ export class TaskProcess {
       slots.push(entry.slot);
     }
     this.#piping++;
-    const pieces = encodeRun(this.#packer.pack(entries), slots, this.#frames);
+    const pieces = encodeRun(this.#packer.pack(entries, this.#tenancy.programs), slots, this.#frames);
     this.#pipes.write(pieces, () => this.#onPiped(entries));
   }
 

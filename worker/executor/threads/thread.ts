@@ -246,7 +246,7 @@ export class ExecutorThread {
 
   #post(): void {
     if (this.#isEnded) return;
-    const command = this.#packer.pack(this.#outbox);
+    const command = this.#packer.pack(this.#outbox, this.#keepsState ? undefined : this.tenancy.programs);
     this.#outbox.length = 0;
     this.#channel.post(command, transferList(command.bytes));
   }

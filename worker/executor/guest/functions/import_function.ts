@@ -19,6 +19,7 @@ import {
   withoutVersions,
 } from "../modules/module_versions.ts";
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "../modules/remote_module_hashes.ts";
+import { noteEvaluated } from "../programs/import_effects.ts";
 import { FunctionLoadError } from "./load_error.ts";
 
 /** A function that is ready to be called. */
@@ -95,10 +96,8 @@ async function locate(url: string, versions: ModuleVersions | undefined): Promis
   const web = versions?.web;
   // Prepare remote modules before calling `versionedUrl`, which may fetch them. The versions of a remote
   // module's packages are fixed when it is fetched.
-  if (web !== undefined) {
-    setHooks();
-    await prepareWebModules(web);
-  }
+  setHooks();
+  if (web !== undefined) await prepareWebModules(web);
   const specifier = versions === undefined ? await findLockedName(url) : await versionedUrl(url, versions);
   if (web === undefined) return { specifier };
   checkImport(import.meta.url, specifier, web);
@@ -134,6 +133,7 @@ async function importFunction(
     const located = await locate(url, versions);
     check = located.check;
     exports = await importModule(located.specifier);
+    noteEvaluated(located.specifier);
     await check?.();
   } catch (failure) {
     throw await importError(failure, url, versions);

@@ -27,6 +27,8 @@ import { type ActorHost, THREAD } from "../actors/actor_host.ts";
 import { isStopPoints, type StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
 import type { CachedBody } from "../../../../protocol/messages/types/cached_tasks.ts";
 import type { CachedTasks } from "../cache/cached_function.ts";
+import { setHooks } from "../modules/module_versions.ts";
+import { callingProgram, type Program } from "../programs/program.ts";
 import { currentTask } from "../../current_task.ts";
 import { Reschedule } from "../../reschedule.ts";
 import { loadClosure, type Part } from "./closure_function.ts";
@@ -142,6 +144,9 @@ function programClasses(field: Uint8Array, checks: CheckSnippets | undefined): P
   return classes;
 }
 
+/** Matches source that may import a module other than Node's. Its imports must be tracked. */
+const IMPORT = /\bimport\s*\((?!\s*["']node:)/;
+
 function loadSource(fields: Fields, checks: CheckSnippets | undefined, hash: string): TaskFunction {
   const { kind, name, source, stops } = fields;
   if (kind !== "source") {
@@ -155,6 +160,7 @@ function loadSource(fields: Fields, checks: CheckSnippets | undefined, hash: str
     throw new FunctionLoadError(`Cannot load a function: its fields "name" and "source" must be strings`);
   }
   const url = `task:${encodeURIComponent(name)}/${hash.slice(0, 16)}`;
+  if (IMPORT.test(source)) setHooks();
   const names = TASK_NAME.test(source) ? TASK_NAMES : {};
   const made = checks !== undefined && isStopPoints(stops, source.length)
     ? evaluate(name, source, stops, checks, url, names)
@@ -232,24 +238,28 @@ export function callImportedBy(later: typeof callLater): void {
 }
 
 /**
- * Returns a function that calls `prepare` on its first call, and then the function that it returns. Later
- * calls are direct. A class is called with `new`, so that actors can be created from classes.
+ * Returns a function that calls `prepare` on each program's first call, and then the function that it
+ * returns. Later calls are direct. A class is called with `new`, so that actors can be created from classes.
  */
 function preparedLater(prepare: () => Promise<Imported>, body: Fields): TaskFunction {
-  let ready: TaskFunction | undefined;
+  const ready = new WeakMap<Program, TaskFunction>();
   const callFirst = async (args: readonly unknown[]) => {
     const callNow = callLater();
     const { fn: found, check } = await prepare();
     const fn: TaskFunction = isClass(found) ? (...args) => new found(...args) : found;
     // Check the imported modules again when the function has finished, as only then are its dynamic imports
     // known.
-    const checked = ready = check === undefined ? fn : (...args) => {
+    const checked: TaskFunction = check === undefined ? fn : (...args) => {
       const result = fn(...args);
       return result instanceof Promise ? result.finally(check) : result;
     };
+    ready.set(callingProgram(), checked);
     return await callNow(() => checked(...args));
   };
-  const call: TaskFunction = (...args) => ready === undefined ? callFirst(args) : ready(...args);
+  const call: TaskFunction = (...args) => {
+    const fn = ready.get(callingProgram());
+    return fn === undefined ? callFirst(args) : fn(...args);
+  };
   inputUses.set(call, { ...inputUseOf(body), sharing: "none" }); // its source was not analysed
   return call;
 }

@@ -13,6 +13,7 @@ import {
   type TaskClasses,
   type ValueType,
 } from "../../../../protocol/values/clone/value_types.ts";
+import { callingProgram, type Program } from "../programs/program.ts";
 import type { Imported } from "./import_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
 
@@ -28,6 +29,8 @@ export class ProgramClasses {
   readonly #field: Uint8Array;
   readonly #loadPart: LoadPart;
   #classes: TaskClasses | undefined = undefined;
+  /** The programs that have imported the modules of the classes. Equal programs share this object. */
+  readonly #importers = new WeakSet<Program>();
 
   /** @param field The field `classes` of a function's body. */
   constructor(field: Uint8Array, loadPart: LoadPart) {
@@ -44,7 +47,9 @@ export class ProgramClasses {
    */
   run(task: () => unknown, onChange?: () => void): unknown { // hot: per task
     const classes = this.#classes;
-    if (classes === undefined) return this.#load().then(() => this.run(task, onChange));
+    if (classes === undefined || !this.#importers.has(callingProgram())) {
+      return this.#load().then(() => this.run(task, onChange));
+    }
     if (classes !== latest) {
       latest = classes;
       onChange?.();
@@ -75,6 +80,7 @@ export class ProgramClasses {
     findTaskClassesBy(() => running.getStore());
     const byPrototype = new Map(byName.values().map((type) => [type.Class.prototype, type]));
     this.#classes ??= { byName, byPrototype, field: this.#field };
+    this.#importers.add(callingProgram());
   }
 }
 

@@ -10,6 +10,13 @@ import { importModule, moduleUrl } from "../../../../internal/modules/import_mod
 const STOPPED = "fetched, and not run";
 const STOP = moduleUrl(`throw "${STOPPED}";`);
 
+const PREFIX = moduleUrl(`import ${JSON.stringify(STOP)};`);
+
+/** Whether `url` is that of a module that {@linkcode fetchModule} has made. */
+export function isFetcher(url: string): boolean {
+  return url.startsWith(PREFIX);
+}
+
 const fetched = new Set<string>();
 /** Makes the wrapper module of each attempt unique, as Deno caches failed imports. */
 let attempts = 0;

@@ -7,10 +7,12 @@
  */
 
 import { createHash } from "node:crypto";
+import type { ResolveHookSync } from "node:module";
 import { messageOf } from "../../../../internal/errors.ts";
 import { importModule } from "../../../../internal/modules/import_module.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { setImportHooks } from "./import_hooks.ts";
+import { trackImport, trackRequire } from "./import_tracking.ts";
 import { findLockedName, lockedName } from "./lock_file_imports.ts";
 import { noteResolved } from "./import_errors.ts";
 import { requireByVersion, type VersionedFile } from "./versioned_require.ts";
@@ -111,34 +113,17 @@ export function withoutVersions(text: string): string {
   return text.replace(/[?&]version=[0-9a-f]{16}\b/g, "");
 }
 
-/** Registers the module hooks, once. They add versions to imports, and track remote modules. */
+/** Registers the module hooks, once. They add versions to imports, and track imports. */
 export function setHooks(): void {
   if (areHooksSet) return;
   areHooksSet = true;
+  trackRequire();
   requireByVersion((url) => versionedFiles.has(url), requiredFile);
   setImportHooks({
     resolve: (name, context, next) => {
-      // Resolve an uploaded module here, because Deno would drop the version from a URL in `node_modules`.
-      if (known.get(name)?.text !== undefined) return { url: name, shortCircuit: true };
-      const { parentURL = "" } = context;
-      const parent = known.get(parentURL);
-      if (parent === undefined) {
-        const found = next(pinnedName(parentURL, name), context);
-        noteResolved(name, parentURL, found.url);
-        if (/^https?:/.test(parentURL)) {
-          checkImport(parentURL, found.url);
-          noteImport(parentURL, name, found.url);
-        }
-        return found;
-      }
-      const { versions } = parent;
-      const wanted = mappedName(name, parent);
-      const found = next(lockedName(wanted), context);
-      noteResolved(wanted, parentURL, found.url);
-      const url = withVersion(found.url, versions);
-      checkImport(parentURL, url, versions.web);
-      noteImport(parentURL, wanted, url);
-      return { ...found, url };
+      const found = resolveVersion(name, context, next);
+      trackImport(context.parentURL ?? "", found.url);
+      return found;
     },
     load: (url, context, next) => {
       if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
@@ -154,6 +139,30 @@ export function setHooks(): void {
     },
   });
 }
+
+const resolveVersion: ResolveHookSync = (name, context, next) => {
+  // Resolve an uploaded module here, because Deno would drop the version from a URL in `node_modules`.
+  if (known.get(name)?.text !== undefined) return { url: name, shortCircuit: true };
+  const { parentURL = "" } = context;
+  const parent = known.get(parentURL);
+  if (parent === undefined) {
+    const found = next(pinnedName(parentURL, name), context);
+    noteResolved(name, parentURL, found.url);
+    if (/^https?:/.test(parentURL)) {
+      checkImport(parentURL, found.url);
+      noteImport(parentURL, name, found.url);
+    }
+    return found;
+  }
+  const { versions } = parent;
+  const wanted = mappedName(name, parent);
+  const found = next(lockedName(wanted), context);
+  noteResolved(wanted, parentURL, found.url);
+  const url = withVersion(found.url, versions);
+  checkImport(parentURL, url, versions.web);
+  noteImport(parentURL, wanted, url);
+  return { ...found, url };
+};
 
 /** Applies the client's import map to a specifier that a module imports. */
 function mappedName(name: string, { url, versions: { imports, scopes } }: Known): string {

@@ -8,6 +8,7 @@
 
 import Module from "node:module";
 import { pathToFileURL } from "node:url";
+import { trackRequired } from "./import_tracking.ts";
 import { types } from "node:util";
 import { type RawFrame, type Stack, withRawStacks } from "../../../../internal/v8/raw_stacks.ts";
 import { isRequiredPath } from "../../../../internal/modules/require_specifiers.ts";
@@ -68,6 +69,7 @@ export function requireByVersion(isVersioned: (url: string) => boolean, find: Fi
       Boolean,
     );
     if (file === undefined) return asUsual();
+    trackRequired(parent, file.name);
     const known = loaded.get(file.name);
     if (known !== undefined) return known.exports;
     checkOnlyVersion(url, file);

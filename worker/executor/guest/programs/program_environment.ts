@@ -8,23 +8,21 @@
 import { readFileSync } from "node:fs";
 import process from "node:process";
 import { parseEnv } from "node:util";
-import type { ProgramId } from "../../../../protocol/messages/types/programs.ts";
+import { noteEffect } from "./import_effects.ts";
+import { callingProgram, type Program } from "./program.ts";
 
-/** The variables that a program has written; undefined for one that it has deleted. */
-type Overlay = Map<string, string | undefined>;
+type Overlay = Program["variables"];
 
 const { get, toObject } = Deno.env;
 /** Windows ignores the case of names. */
 const nameOf = Deno.build.os === "windows" ? (name: string) => `${name}`.toUpperCase() : String;
 
-/**
- * Redirects `Deno.env`, on which Deno builds `process.env`, and the environment of child processes.
- *
- * @param caller Returns the program of the calling code.
- */
-export function separateEnvironments(caller: () => ProgramId): void {
-  const overlays = new Map<ProgramId, Overlay>();
-  const own = () => overlays.size === 0 ? undefined : overlays.get(caller());
+/** Redirects `Deno.env`, on which Deno builds `process.env`, and the environment of child processes. */
+export function separateEnvironments(): void {
+  const own = () => {
+    const { variables } = callingProgram();
+    return variables.size === 0 ? undefined : variables;
+  };
   const read = (name: string) => {
     const overlay = own();
     return overlay?.has(nameOf(name)) === true ? overlay.get(nameOf(name)) : get(name);
@@ -32,7 +30,12 @@ export function separateEnvironments(caller: () => ProgramId): void {
   const write = (name: string, value: string | undefined) => {
     get(name); // checks the name and the permission, as a real write does
     if (value?.includes("\0")) throw new TypeError(`The value of "${name}" contains a NUL character`);
-    overlays.set(caller(), (own() ?? new Map()).set(nameOf(name), value));
+    const [key, wasSet] = [nameOf(name), read(name) !== undefined];
+    callingProgram().variables.set(key, value);
+    // A module that finds a variable unset usually gives it a default, which must not replace another value.
+    noteEffect(({ variables }) => {
+      if (wasSet || variables.get(key) === undefined) variables.set(key, value);
+    });
   };
   const env: Deno.Env = {
     get: read,

@@ -5,7 +5,7 @@
  */
 
 import type { Address, FunctionHash, Key } from "../../../../protocol/messages/types/field_validators.ts";
-import type { ProgramId } from "../../../../protocol/messages/types/programs.ts";
+import type { Program } from "../programs/program.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { CurrentTask } from "../../current_task.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
@@ -60,7 +60,7 @@ export class Job {
   /** Hash of the function. */
   readonly hash: FunctionHash;
   /** The program that submitted the task. */
-  readonly program: ProgramId;
+  readonly program: Program;
   /** The task in its packed form. */
   readonly task: PackedTask;
   /** The batch that the task arrived in. Cleared when the task ends. */
@@ -91,7 +91,7 @@ export class Job {
     hash: FunctionHash,
     fn: LoadedFunction | undefined,
     batch: Batch,
-    program: ProgramId,
+    program: Program,
   ) {
     this.program = program;
     this.slot = task[0];
