@@ -49,7 +49,7 @@ Deno.test("A loop over a map can exit while the map is waiting for its source", 
       yield 1;
       await new Promise(() => {});
     }
-    for await (using _ of client.map(double, stuck())) break;
+    for await (using _first of client.map(double, stuck())) break;
   });
 });
 
