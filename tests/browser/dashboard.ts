@@ -310,6 +310,11 @@ test("The dashboard fits a phone: nothing is cut off, and no list scrolls inside
   }
 });
 
+/** Connects a client whose tasks never run. */
+async function abandoningClient(stack: AsyncDisposableStack, address: string, security: Security) {
+  return stack.adopt(await Client.connect(address, { security }), (client) => client.close({ cancel: true }));
+}
+
 test("The dashboard reconnects after a scheduler restart", async () => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
@@ -370,7 +375,7 @@ test("The dashboard reports a rejected certificate", async () => {
 test("The dashboard draws task groups with cyclic dependencies", async () => {
   await using stack = new AsyncDisposableStack();
   const { page, problems, address, security } = await openEmpty(stack);
-  const client = stack.use(await Client.connect(address, { security }));
+  const client = await abandoningClient(stack, address, security);
   const fields = [1, 2, 3, 4].map((i) => new Function(`return ${i}`) as (...all: unknown[]) => number);
   const steps: Future<number>[][] = [];
   for (let i = 0; i < 1300; i++) steps.push(fields.map((f) => client.submit(f, i, ...steps.at(-1) ?? [])));
@@ -392,7 +397,7 @@ test("The dashboard's other views update without opening the overview or the wor
   await using stack = new AsyncDisposableStack();
   const { page, problems, address, security, url } = await openEmpty(stack);
   stack.use(await Worker.start(address, { name: "alice", nthreads: 1, security }));
-  const client = stack.use(await Client.connect(address, { security }));
+  const client = await abandoningClient(stack, address, security);
   await page.getByRole("link", { name: "Tasks" }).click();
   await shows(page, "#found p", ["No such task"]);
   await page.getByRole("button", { name: "Find" }).click();
@@ -415,7 +420,7 @@ test("The dashboard's other views update without opening the overview or the wor
 test("The dashboard reports when it omits task groups", async () => {
   await using stack = new AsyncDisposableStack();
   const { page, address, security } = await openEmpty(stack);
-  const client = stack.use(await Client.connect(address, { security }));
+  const client = await abandoningClient(stack, address, security);
   const futures = Array.from({ length: 501 }, (_, i) => {
     return client.map(new Function(`return ${i}`) as (x: number) => number, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });

@@ -253,6 +253,7 @@ Deno.test("Python tasks wait for a Python worker without blocking other tasks", 
   const waiting = client.python("math:sqrt")(4);
   assertEquals(await client.submit(() => 1).result(), 1);
   assertEquals(waiting.status, "pending");
+  waiting.release();
 });
 
 Deno.test("our client runs Python functions on Dask's own scheduler", async () => {

@@ -230,7 +230,7 @@ export class Member {
       return new Queue<Shared>(host, QUEUE);
     };
     return this.#queue ??= open().catch((error) => {
-      if (this.#parts.host.isJournaled) this.#queue = undefined; // the disk may be full only for a while
+      this.#queue = undefined; // a full disk or a dead link does not last
       throw error;
     });
   }

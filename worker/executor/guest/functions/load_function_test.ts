@@ -14,7 +14,10 @@ Deno.test("loadFunction evaluates in strict mode, with only globals in scope", (
   assertThrows(() => load("() => evaluate")(), ReferenceError);
 });
 
-Deno.test("loadFunction imports a module at the first call, and calls directly afterwards", async () => {
+// The import hooks stay registered.
+Deno.test("loadFunction imports a module at the first call, and calls directly afterwards", {
+  sanitizeOps: false,
+}, async () => {
   const url = `data:text/javascript,let n = 0; export const next = (x) => x + ++n; export default 3;`;
   const load = (name: string) =>
     loadFunction(encodeMsgpack({ kind: "module", name: "f", url, export: name }));
