@@ -122,8 +122,8 @@ test("The dashboard shows the scheduler's state", async (t) => {
   };
   const doubled = client.map(double, [1, 2, 3, 4, 5, 6, 7, 8]);
   const sum = client.submit(total, doubled as unknown as number[]);
-  const refused: Future<never> = client.submit(refuse, 7);
   assertEquals(await sum.result(), 8);
+  const refused: Future<never> = client.submit(refuse, 7); // last, as colours follow the order of the runs
   await assertRejects(() => refused.result());
 
   await t.step("progress bars", async () => {
