@@ -1,0 +1,27 @@
+/**
+ * Installs the `dask` command of this clone: `deno task install [--name NAME]`. The command runs the clone's
+ * files, so the clone must stay where it is. It goes where `deno install -g` puts commands.
+ *
+ * @module
+ */
+
+import { fileURLToPath } from "node:url";
+import { toolFlags } from "./flags.ts";
+import { root } from "./package.ts";
+
+const { text: { name = "dask" } } = toolFlags(Deno.args, {
+  name: { type: "string", value: "NAME", help: "Name of the command [dask]" },
+});
+const pathOf = (relative: string): string => fileURLToPath(new URL(relative, root));
+
+// Deno copies the configuration next to the command, where the clone's relative links would lead nowhere.
+const { imports, links, nodeModulesDir } = JSON.parse(await Deno.readTextFile(pathOf("deno.json")));
+const folder = await Deno.makeTempDir();
+const config = `${folder}/deno.json`;
+await Deno.writeTextFile(config, JSON.stringify({ imports, links: links.map(pathOf), nodeModulesDir }));
+const install = ["install", "--global", "--force", "--allow-all", "--config", config, "--name", name];
+const { code } = await new Deno.Command(Deno.execPath(), {
+  args: [...install, pathOf("dask.ts"), "--", `--as=${name}`],
+}).spawn().status;
+await Deno.remove(folder, { recursive: true });
+Deno.exit(code);
