@@ -39,13 +39,13 @@ export async function npmPackages(): Promise<NpmPackage[]> {
 export function npmPackage({ name, version, exports, files }: RegistryPackage): NpmPackage {
   const packed = new Map<string, string | Uint8Array>(files);
   const dependencies: Record<string, string> = {};
-  for (const path of reachable(Object.values(exports), files)) {
-    const text = textOf(files, path);
-    const rewritten = (extension: string): string =>
-      replaceSpecifiers(text, (specifier) => npmSpecifier(specifier, extension, dependencies));
-    packed.set(path, rewritten(".js"));
-    packed.set(path.replace(/\.ts$/, ".js"), javaScriptOf(rewritten(".js")));
-    packed.set(`_dist/${path.replace(/\.ts$/, ".d.ts")}`, declarationsOf(path, rewritten(".d.ts")));
+  const rewritten = (text: string, extension: string): string =>
+    replaceSpecifiers(text, (specifier) => npmSpecifier(specifier, extension, dependencies));
+  for (const [path, types] of declarationsOf(reachable(Object.values(exports), files), files)) {
+    const source = rewritten(textOf(files, path), ".js");
+    packed.set(path, source);
+    packed.set(path.replace(/\.ts$/, ".js"), javaScriptOf(source));
+    packed.set(`_dist/${path.replace(/\.ts$/, ".d.ts")}`, rewritten(types, ".d.ts"));
   }
   const manifest = {
     name: npmName(name),
@@ -67,8 +67,6 @@ const compilerOptions: ts.CompilerOptions = {
   target: ts.ScriptTarget.ESNext,
   module: ts.ModuleKind.ESNext,
   verbatimModuleSyntax: true,
-  declaration: true,
-  isolatedDeclarations: true,
 };
 
 /** Comments are copied as they are, without being parsed. */
@@ -80,11 +78,38 @@ export function javaScriptOf(text: string): string {
 }
 
 /**
- * Returns the `.d.ts` of a module. Types that cannot be inferred from this file alone are left out; the
- * public API has none.
+ * Returns the `.d.ts` of each of these modules of a package, by the module's path. They come from one
+ * program, because `ts.transpileDeclaration` repeats methods such as `[Symbol.dispose]`, and loses inferred
+ * types.
  */
-export function declarationsOf(fileName: string, text: string): string {
-  return ts.transpileDeclaration(text, { fileName, compilerOptions, jsDocParsingMode }).outputText;
+export function declarationsOf(
+  paths: Iterable<string>,
+  files: RegistryPackage["files"],
+): Map<string, string> {
+  const options: ts.CompilerOptions = {
+    ...compilerOptions,
+    strict: true,
+    noCheck: true,
+    declaration: true,
+    emitDeclarationOnly: true,
+    allowImportingTsExtensions: true,
+    moduleResolution: ts.ModuleResolutionKind.Bundler,
+    lib: ["lib.esnext.d.ts", "lib.dom.d.ts"],
+    types: [],
+  };
+  const sources = new Map(Array.from(paths, (path) => [`/${path}`, textOf(files, path)]));
+  const host = Object.assign(ts.createCompilerHost(options), {
+    jsDocParsingMode,
+    directoryExists: () => true,
+    fileExists: (path: string) => sources.has(path),
+    readFile: (path: string) => sources.get(path) ?? ts.sys.readFile(path),
+  });
+  const declarations = new Map<string, string>();
+  const write = (path: string, text: string) =>
+    declarations.set(path.replace(/^\/(.*)\.d\.ts$/, "$1.ts"), text);
+  const { diagnostics } = ts.createProgram([...sources.keys()], options, host).emit(undefined, write);
+  if (diagnostics.length > 0) throw new Error(ts.formatDiagnostics(diagnostics, host));
+  return declarations;
 }
 
 /** Returns the text of one of a package's files. */

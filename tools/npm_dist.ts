@@ -49,19 +49,20 @@ async function distFiles(): Promise<Map<string, string>> {
     if (!(name in NPM_MODULES)) throw new Error(`Cannot bundle "${specifier}": add it to NPM_MODULES`);
     return posix.join("vendor", `${name}@${version}`, path || `${NPM_MODULES[name]}`);
   };
-  const addModule = (path: string, text: string): void => {
-    const source = replaceSpecifiers(text, (specifier) => {
+  const rewritten = (path: string, text: string): string =>
+    replaceSpecifiers(text, (specifier) => {
       if (specifier.startsWith("node:")) return undefined;
       if (specifier.startsWith(".")) return compiledName(specifier);
       needed.add(specifier);
       return `./${posix.relative(posix.dirname(path), compiledName(locate(specifier)))}`;
     });
-    dist.set(compiledName(path), javaScriptOf(source));
-    dist.set(path.replace(/\.ts$/, ".d.ts"), declarationsOf(path, source));
+  const addModule = (path: string, text: string): void => {
+    dist.set(compiledName(path), javaScriptOf(rewritten(path, text)));
   };
   const addPackage = (folder: string, { exports, files }: RegistryPackage): void => {
-    for (const path of reachable(Object.values(exports), files)) {
+    for (const [path, types] of declarationsOf(reachable(Object.values(exports), files), files)) {
       addModule(folder + path, textOf(files, path));
+      dist.set(folder + path.replace(/\.ts$/, ".d.ts"), rewritten(folder + path, types));
     }
   };
   /** Copies a module of an npm package, and those that it imports. */

@@ -17,6 +17,9 @@ export interface ChildEnd {
   readonly signal: string | null;
 }
 
+/** The signals that this package and its tests send. */
+export type ChildSignal = "SIGINT" | "SIGTERM" | "SIGKILL" | "SIGSTOP" | "SIGCONT";
+
 /** A running program: the part of `Deno.ChildProcess` that this package uses. */
 export interface Spawned {
   /** The process id. */
@@ -30,7 +33,7 @@ export interface Spawned {
   /** Resolves when the process has exited. */
   readonly status: Promise<ChildEnd>;
   /** Sends a signal. Does nothing if the process has exited. */
-  kill(signal: Deno.Signal): void;
+  kill(signal: ChildSignal): void;
 }
 
 /** Starts `program`, with `env` added to this process's environment. Throws if it can't be started. */
@@ -41,7 +44,7 @@ export function spawn(program: string, args: string[], env: Readonly<Record<stri
 const spawnOnDeno: typeof spawn = (program, args, env) => {
   const child = spawnCommand(program, { args, env, stdin: "piped", stdout: "piped", stderr: "piped" });
   const { pid, stdin, stdout, stderr, status } = child;
-  const kill = (signal: Deno.Signal): void => {
+  const kill = (signal: ChildSignal): void => {
     try {
       child.kill(signal);
     } catch (error) {

@@ -159,11 +159,11 @@ function* slicesOf(frames: readonly Uint8Array[], size: number): Generator<Uint8
 
 /** Coalesces small slices, because each write call has a high fixed cost. */
 export class WriteBuffer {
-  readonly #file: Deno.FsFile;
+  readonly #file: Writer;
   #bytes: Uint8Array | undefined;
   #used = 0;
 
-  constructor(file: Deno.FsFile) {
+  constructor(file: Writer) {
     this.#file = file;
   }
 
@@ -183,7 +183,12 @@ export class WriteBuffer {
   }
 }
 
-async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
+/** The part of `Deno.FsFile` that writes. Programs on Node check these types without those of Deno. */
+interface Writer {
+  write(bytes: Uint8Array): Promise<number>;
+}
+
+async function writeAll(file: Writer, bytes: Uint8Array): Promise<void> {
   for (let done = 0; done < bytes.byteLength;) done += await file.write(bytes.subarray(done));
 }
 

@@ -129,7 +129,7 @@ export interface Dataset {
 }
 
 /** Names of datasets. Older Dask releases send a single name, and expect a single dataset back. */
-interface DatasetNames {
+export interface DatasetNames {
   readonly names: readonly Key[];
   readonly isOne?: boolean;
 }

@@ -16,7 +16,7 @@ import { type RequestId, requestIdOf } from "./journal.ts";
 const TASKS: Access = { client: "submit", roles: ["worker"] };
 
 /** An operation-table entry for a request that has `Fields`. */
-interface RowOf<Op extends string, Fields extends object, Reply, Answer> {
+export interface RowOf<Op extends string, Fields extends object, Reply, Answer> {
   readonly access: Access;
   readonly answer: Answer;
   request(message: RawMessage): Readonly<Fields> & { readonly op: Op; readonly request_id?: RequestId };
