@@ -14,7 +14,7 @@ import { runClient } from "./cli/client.ts";
 import { runProgram } from "./cli/run_as_process.ts";
 
 export { Client } from "./client/client.ts";
-export type { ClientOptions } from "./client/session/client_options.ts";
+export type { ClientOptions, OwnClusterOptions } from "./client/session/client_options.ts";
 export { Security } from "./security/security.ts";
 
 export { ActorLostError } from "./protocol/messages/requests/actor_handles.ts";

@@ -17,7 +17,7 @@
 export { type Actor, type ActorMaker } from "./client/actors.ts";
 export { ActorLostError } from "./protocol/messages/requests/actor_handles.ts";
 export { Client } from "./client/client.ts";
-export type { ClientOptions } from "./client/session/client_options.ts";
+export type { ClientOptions, OwnClusterOptions } from "./client/session/client_options.ts";
 export { type MemoryManagerOrder, type RetireWorkersOptions } from "./client/cluster_admin.ts";
 export {
   type ClusterPlugin,

@@ -135,7 +135,7 @@ export class Job implements Disposable {
   async #showProgress(futures: readonly Future<unknown>[]): Promise<void> {
     const { progress: show, signal } = this.#options;
     const wait = signal === undefined ? {} : { signal };
-    if (show === true) await progress(futures, wait);
+    if (show === true) await progress(futures, { ...wait, failFast: true });
     else if (show) { for await (const report of progressOf(futures, wait)) show(report); }
   }
 

@@ -43,7 +43,13 @@ import type { GatherOptions } from "./fetch/gather.ts";
 import { Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
 import { type Actor, type ActorMaker, existingActor } from "./actors.ts";
 import { rebalance, type RebalanceOptions, replicate, type ReplicateOptions } from "./replication.ts";
-import { CLIENT_OPTIONS, type ClientOptions, SCHEDULER } from "./session/client_options.ts";
+import {
+  checkClusterOptions,
+  type ClientOptions,
+  type OwnClusterOptions,
+  SCHEDULER,
+  splitConnectOptions,
+} from "./session/client_options.ts";
 import { type CloseOptions, Closer } from "./session/closing.ts";
 import { finishUnawaited } from "./session/finish_unawaited.ts";
 import { OwnCluster } from "./session/own_cluster.ts";
@@ -190,15 +196,17 @@ export class Client implements Submitter, AsyncDisposable {
    * @param address The scheduler's address, such as `"tls://10.0.0.5:8786"`. Default: the address in
    * `schedulerFile`, else the setting `scheduler-address`, else a new `LocalCluster`, which is closed with
    * this client. On Node and Bun, that cluster runs in processes of the Deno in npm's `deno` package.
+   * @param given Options of the client, and of that cluster, such as `{ nWorkers: 4, tasksPerThread: 10 }`.
+   * @throws {TypeError} If there are options of a cluster, but the client starts none.
    * @throws {CommAuthError} If one side refuses the other's certificate.
    * @throws {CommClosed} If no scheduler answers within `timeout` (default:
    * `distributed.comm.timeouts.connect`, `"30s"`).
    */
-  static async connect(address?: string, options: ClientOptions = {}): Promise<Client> {
+  static async connect(address?: string, given: ClientOptions & OwnClusterOptions = {}): Promise<Client> {
     refuseOldDeno();
     refuseOtherRealm();
     if (address !== undefined) checkArgument("Client.connect", "address", address, SCHEDULER);
-    checkOptions("Client.connect", options, CLIENT_OPTIONS);
+    const [options, ofCluster] = splitConnectOptions(given);
     if (options.dashboard === true && runtime.name !== "Deno") {
       throw new DistributedError(
         "NEEDS_DENO",
@@ -207,8 +215,9 @@ export class Client implements Submitter, AsyncDisposable {
     }
     const { schedulerFile } = options;
     const config = configOf(options.config);
-    const isKnown = (address ?? schedulerFile ?? config.text("scheduler-address")) !== undefined;
-    if (!isKnown) return await Client.#connectToOwn({ ...options, config });
+    const scheduler = address ?? schedulerFile ?? config.text("scheduler-address");
+    if (Object.keys(ofCluster).length > 0) await checkClusterOptions(ofCluster, scheduler);
+    if (scheduler === undefined) return await Client.#connectToOwn({ ...options, config }, ofCluster);
     using deadline = new Deadline(options, (ms) => {
       return new TimeoutError(`The modules of "distributed.client.preload" were not ready after ${ms} ms`);
     });
@@ -235,12 +244,12 @@ export class Client implements Submitter, AsyncDisposable {
     process.stderr.write(`Dashboard: ${link}\n`);
   }
 
-  static async #connectToOwn(options: ClientOptions): Promise<Client> {
+  static async #connectToOwn(options: ClientOptions, ofCluster: OwnClusterOptions): Promise<Client> {
     // Loaded on demand, because most clients have an address and never start a cluster.
     const startLocal = runtime.name === "Deno"
       ? (await import("../launcher/local.ts")).startLocal
       : (await import("../launcher/local_from_node.ts")).startLocalFromNode;
-    const cluster = await startLocal({ ...options, dashboard: false, security: options.security ?? true });
+    const cluster = await startLocal({ ...options, ...ofCluster, dashboard: false });
     const own = OwnCluster.register(cluster);
     try {
       const { schedulerAddress, security, config } = cluster;
@@ -321,6 +330,13 @@ export class Client implements Submitter, AsyncDisposable {
   submit<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...args: TaskArgs<NoInfer<P>>
+  ): Future<Awaited<R>>;
+  /** Overload of `submit` for plain values. With four overloads, TypeScript explains only the last. */
+  submit<P extends readonly unknown[], R>(fn: (...args: P) => R, ...args: NoInfer<P>): Future<Awaited<R>>;
+  /** Overload of `submit` for values and Futures, which makes the error for a wrong argument short. */
+  submit<P extends readonly unknown[], R>(
+    fn: (...args: P) => R,
+    ...args: { [I in keyof P]: P[I] | Future<P[I]> }
   ): Future<Awaited<R>>;
   submit(fn: (...args: unknown[]) => unknown, ...args: unknown[]): Future<unknown> {
     return this.#submitter.submit(fn, ...args);

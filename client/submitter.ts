@@ -60,6 +60,13 @@ export interface Submitter {
     fn: (...args: P) => R,
     ...args: TaskArgs<NoInfer<P>>
   ): Future<Awaited<R>>;
+  /** Overload of `submit` for plain values. With four overloads, TypeScript explains only the last. */
+  submit<P extends readonly unknown[], R>(fn: (...args: P) => R, ...args: NoInfer<P>): Future<Awaited<R>>;
+  /** Overload of `submit` for values and Futures, which makes the error for a wrong argument short. */
+  submit<P extends readonly unknown[], R>(
+    fn: (...args: P) => R,
+    ...args: { [I in keyof P]: P[I] | Future<P[I]> }
+  ): Future<Awaited<R>>;
   /** Calls `fn` once per element of the iterables; see {@linkcode Client.map}. */
   map<I extends (Iterable<unknown> & object)[], F extends (...args: RowOf<I>) => unknown>(
     fn: F,

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { availableParallelism } from "node:os";
 import { needsPackageFiles, PACKAGE } from "../internal/modules/package_files.ts";
 import { Security } from "../security/security.ts";
 import { ClusterRoles } from "./cluster_lifecycle.ts";
@@ -19,18 +20,27 @@ const WHAT = "Client.connect without an address";
 const LOOPBACK = "127.0.0.1";
 
 /**
- * Starts a scheduler, and one worker with a thread per core. Tasks have all permissions, like the program.
+ * Starts a scheduler, and one worker with a thread per core, unless `options` give either number. Tasks have
+ * all permissions, like the program.
  *
  * @throws {DistributedError} With code `"NEEDS_DENO"` if npm's `deno` package is missing, and `"BUNDLED"` in
  * a bundle.
  */
-export async function startLocalFromNode(
-  options: Pick<LocalClusterOptions, "config" | "security" | "signal" | "timeout">,
-): Promise<ClusterRoles> {
+export async function startLocalFromNode(options: LocalClusterOptions): Promise<ClusterRoles> {
   needsPackageFiles(WHAT);
   const deno = npmDeno(WHAT);
-  const plan = planOf(options);
-  const { protocol } = plan;
+  const plan = planOf({ ...options, processes: true });
+  const { protocol, nthreads, tasksPerThread, memoryLimit, resources, executor } = plan;
+  const isDivided = (options.nWorkers ?? options.threadsPerWorker) !== undefined;
+  const nWorkers = isDivided ? options.nWorkers ?? availableParallelism() : 1;
+  const ofWorkers = {
+    host: LOOPBACK,
+    memoryLimit,
+    ...isDivided && { nthreads },
+    ...tasksPerThread !== undefined && { tasksPerThread },
+    ...resources !== undefined && { resources },
+    ...executor,
+  };
   // A contact address in this machine's configuration files belongs to another cluster.
   const config = plan.config.without("distributed.scheduler.contact-address");
   const security = plan.security ?? (protocol === "tls" ? await Security.temporary() : undefined);
@@ -40,7 +50,7 @@ export async function startLocalFromNode(
       role,
       security,
       config,
-      silenceLogs: "warning",
+      silenceLogs: options.silenceLogs ?? "warning",
       signal,
       folder: PACKAGE.href,
       flags: ["--allow-all"],
@@ -51,10 +61,10 @@ export async function startLocalFromNode(
     scheduler: ({ signal }) =>
       start({ role: "scheduler", options: { host: LOOPBACK, port: 0, protocol } }, signal),
     worker: (scheduler, { name, signal }) =>
-      start({ role: "worker", scheduler, options: { host: LOOPBACK, name } }, signal),
+      start({ role: "worker", scheduler, options: { ...ofWorkers, name } }, signal),
     workers: {},
-    nWorkers: 1,
-    maximum: 1,
+    nWorkers,
+    maximum: Math.max(nWorkers, 1),
     security,
     config,
   }, options);

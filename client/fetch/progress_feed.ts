@@ -55,15 +55,17 @@ export interface FollowOptions {
   readonly links: CommOptions | undefined;
   /** Milliseconds between two reports. */
   readonly intervalMs: number;
+  /** Whether the first failure ends the feed. */
+  readonly failFast: boolean;
   /** Stops the feed. */
   readonly signal: AbortSignal | undefined;
 }
 
-/** Yields reports until the tasks have ended, or one has failed. */
+/** Yields reports until the tasks have ended, or with `failFast` until one has failed. */
 export async function* follow(
   host: FollowHost,
   states: readonly KeyState[],
-  { links, intervalMs, signal }: FollowOptions,
+  { links, intervalMs, failFast, signal }: FollowOptions,
 ): AsyncGenerator<ProgressReport, undefined> {
   const { clock, ids, network } = host.platform;
   let retries = new FetchRetries();
@@ -75,7 +77,8 @@ export async function* follow(
       const options = { ...links, expect: "scheduler", signal, clock, random: () => ids.random() } as const;
       comm = await host.despiteRestarts(() => network.connect(host.schedulerAddress, options), signal);
       const keys = states.map(({ key }) => key);
-      await comm.write({ op: "feed", setup: { progress: keys }, interval: intervalMs / 1000, reply: false });
+      const setup = { progress: keys, ...!failFast && { fail_fast: false } };
+      await comm.write({ op: "feed", setup, interval: intervalMs / 1000, reply: false });
       // Stop waiting for the first report if the client releases the tasks. The scheduler sends no report
       // until it knows all the keys, so the wait would never end.
       const given = new AbortController();
@@ -101,10 +104,10 @@ export async function* follow(
       count(-1);
     }
   }
-  using pause = new ProgressSleep(host, states);
+  using pause = new ProgressSleep(host, states, failFast);
   const named = Map.groupBy(states, ({ key }) => taskName(keyText(key)));
   for (;;) {
-    const report = checked(host, ownReport(named));
+    const report = checked(host, ownReport(named, failFast));
     yield report;
     if (report.status !== "running") return undefined;
     await pause.sleep(clock, intervalMs, signal);
@@ -135,7 +138,7 @@ async function givenUp(
 
 /** Parses a `feed` message (`scheduler/extensions/diagnostics/progress.ts`). */
 function parseReport(message: unknown): ProgressReport {
-  const { all, remaining, status, key, failures } = isRecord(message) ? message : {};
+  const { all, remaining, status, key, failures, errors } = isRecord(message) ? message : {};
   const left = isRecord(remaining) ? remaining : {};
   const byName: Record<string, TaskCounts> = Object.create(null);
   for (const [name, count] of Object.entries(isRecord(all) ? all : {})) {
@@ -144,26 +147,33 @@ function parseReport(message: unknown): ProgressReport {
   const report = status === "error"
     ? reportOf(byName, status, keyFromWire(key))
     : reportOf(byName, status === "finished" ? status : "running");
-  return typeof failures === "number" ? { ...report, failedAttempts: failures } : report;
+  return {
+    ...report,
+    ...typeof failures === "number" && { failedAttempts: failures },
+    ...typeof errors === "number" && { failedTasks: errors },
+  };
 }
 
 /**
  * Computes progress from the client's own state, which covers the requested tasks but not their dependencies.
  */
-function ownReport(named: ReadonlyMap<string, readonly KeyState[]>): ProgressReport {
+function ownReport(named: ReadonlyMap<string, readonly KeyState[]>, failFast: boolean): ProgressReport {
   const byName: Record<string, TaskCounts> = Object.create(null);
-  let [isRunning, failed] = [false, undefined as Key | undefined];
+  const failed: Key[] = [];
+  let isRunning = false;
   for (const [name, states] of named) {
     let done = 0;
     for (const state of states) {
       if (state.status === "finished") done++;
-      else if (state.ended) failed ??= state.key;
+      else if (state.ended) failed.push(state.key);
       else isRunning = true;
     }
     byName[name] = { all: states.length, done };
   }
-  if (failed !== undefined) return reportOf(byName, "error", failed);
-  return reportOf(byName, isRunning ? "running" : "finished");
+  if (failed.length === 0) return reportOf(byName, isRunning ? "running" : "finished");
+  if (failFast) return reportOf(byName, "error", failed[0]);
+  const report = isRunning ? reportOf(byName, "running") : reportOf(byName, "error", failed[0]);
+  return { ...report, failedTasks: failed.length };
 }
 
 /** Notifies watchers when tasks end. */
@@ -174,19 +184,19 @@ interface EndWatch {
   unwatch(state: KeyState, watcher: () => void): void;
 }
 
-/** The sleep between two progress reports. It ends early when all tasks finish, or one fails. */
+/** The sleep between two progress reports. It ends early when the last report is due. */
 class ProgressSleep implements Disposable {
   readonly #host: EndWatch;
   readonly #watchers = new Map<KeyState, () => void>();
   #due = new AbortController();
 
-  constructor(host: EndWatch, states: readonly KeyState[]) {
+  constructor(host: EndWatch, states: readonly KeyState[], failFast: boolean) {
     this.#host = host;
     for (const state of states) {
       if (state.ended || this.#watchers.has(state)) continue;
       const watcher = () => {
         this.#watchers.delete(state);
-        if (this.#watchers.size === 0 || state.status !== "finished") this.#due.abort();
+        if (this.#watchers.size === 0 || (failFast && state.status !== "finished")) this.#due.abort();
       };
       this.#watchers.set(state, watcher);
       host.watch(state, watcher);

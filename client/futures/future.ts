@@ -86,7 +86,7 @@ export interface FutureOwner {
   /** Yields the progress of tasks and their dependencies; see `progressOf`. */
   follow(
     states: readonly KeyState[],
-    intervalMs: number,
+    how: { readonly intervalMs: number; readonly failFast: boolean },
     options: DeadlineOptions,
   ): AsyncIterable<ProgressReport>;
 }

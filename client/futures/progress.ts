@@ -24,18 +24,24 @@ export interface ProgressOptions extends WaitOptions {
    * `"5s"` for the plain lines that are written if stderr is not a terminal.
    */
   interval?: number | string;
+  /** Whether to stop at the first task that fails for good, instead of when all have ended. Default: true. */
+  failFast?: boolean;
   /** Whether to redraw bars in place, instead of writing lines. Default: whether stderr is a terminal. */
   terminal?: boolean;
 }
 
-const STEP_OPTIONS: Validators<Omit<ProgressOptions, "terminal">> = { ...WAIT_OPTIONS, interval: TIMEOUT };
+const STEP_OPTIONS: Validators<Omit<ProgressOptions, "terminal">> = {
+  ...WAIT_OPTIONS,
+  interval: TIMEOUT,
+  failFast: BOOLEAN,
+};
 const OPTIONS: Validators<ProgressOptions> = { ...STEP_OPTIONS, terminal: BOOLEAN };
 
 /**
  * Shows the progress of `futures` and their dependencies on stderr: one bar per function or `key` option,
  * then the elapsed time, the rate, the time left and the failed attempts. The time left assumes that the
- * remaining tasks finish at the rate of the last 30 seconds. Resolves when all are done or one has failed for
- * good; it does not throw the task's error. Source:
+ * remaining tasks finish at the rate of the last 30 seconds. Resolves when all are done or, unless `failFast`
+ * is false, one has failed for good; it does not throw the task's error. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.progress
  *
  * ```ts
@@ -59,8 +65,11 @@ export async function progress(
   if (first === undefined) return;
   const { terminal = isatty(STDERR), interval = terminal ? "100ms" : "5s", ...wait } = options;
   const { clock } = ownerOf(first).platform;
-  const bars = new ProgressBars(terminal, clock);
-  for await (const report of progressOf(all, { ...wait, interval })) bars.draw(report);
+  using bars = new ProgressBars(terminal, clock);
+  for await (const report of progressOf(all, { ...wait, interval })) {
+    bars.draw(report);
+    if (report.status === "error" && options.failFast === undefined) bars.noteStop();
+  }
 }
 
 /**
@@ -105,10 +114,10 @@ async function* changes(
 ): AsyncGenerator<ProgressReport, undefined> {
   const [first] = futures;
   if (first === undefined) return undefined;
-  const intervalMs = timeoutMs(options.interval ?? "100ms");
+  const how = { intervalMs: timeoutMs(options.interval ?? "100ms"), failFast: options.failFast ?? true };
   let last = "";
   try {
-    for await (const report of ownerOf(first).follow(statesOf(futures), intervalMs, options)) {
+    for await (const report of ownerOf(first).follow(statesOf(futures), how, options)) {
       const text = JSON.stringify(report);
       if (text === last) continue;
       last = text;

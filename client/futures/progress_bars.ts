@@ -6,7 +6,7 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import { printable } from "../../internal/escape_for_display.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { printOutput, StatusLines } from "../../runtime/config/status_lines.ts";
 import type { ProgressReport, TaskCounts } from "./progress_report.ts";
 import { rateText, Throughput } from "../../internal/throughput.ts";
 import { durationText } from "../../internal/units.ts";
@@ -17,8 +17,6 @@ const BAR = 40;
 const NAME_MAX = 30;
 /** Maximum number of bars; further functions share the last bar. */
 const BARS_MAX = 15;
-/** Returns the escape sequence that moves the cursor up by `lines`, and clears everything below. */
-const clear = (lines: number): string => lines === 0 ? "" : `\x1b[${lines}F\x1b[J`;
 
 /** Draws progress reports on stderr. */
 export class ProgressBars {
@@ -26,8 +24,7 @@ export class ProgressBars {
   readonly #clock: Clock;
   readonly #began: number;
   readonly #throughput = new Throughput();
-  /** Number of lines that the next drawing overwrites. */
-  #drawn = 0;
+  readonly #lines = new StatusLines();
 
   /** Creates the display. The elapsed time that it shows is measured from now. */
   constructor(isTerminal: boolean, clock: Clock) {
@@ -47,12 +44,22 @@ export class ProgressBars {
     }
     const width = Math.max(...rows.map(([name]) => name.length));
     const lines = [...rows.map(([name, counts]) => `${name.padEnd(width)}  ${barOf(counts)}`), summary];
-    write(`${clear(this.#drawn)}${lines.join("\n")}\n`);
-    this.#drawn = lines.length;
+    this.#lines.show(lines);
+  }
+
+  /** Says that the display ends although tasks may remain. */
+  noteStop(): void {
+    this.#lines[Symbol.dispose]();
+    write("Stopped at the first failure. progress(futures, { failFast: false }) follows a job to its end.\n");
+  }
+
+  /** Leaves the last report on the screen. */
+  [Symbol.dispose](): void {
+    this.#lines[Symbol.dispose]();
   }
 
   /** Returns the elapsed time, the rate, the time left and the failures, as far as they are known. */
-  #summaryOf({ all, done, status, failed, failedAttempts = 0 }: ProgressReport): string {
+  #summaryOf({ all, done, status, failed, failedTasks = 0, failedAttempts = 0 }: ProgressReport): string {
     const seconds = (this.#clock.now() - this.#began) / 1000;
     this.#throughput.add(seconds, done);
     const { perSecond } = this.#throughput;
@@ -62,7 +69,8 @@ export class ProgressBars {
       perSecond !== undefined && rateText(perSecond),
       left !== undefined && `${durationText(left)} left`,
       failedAttempts > 0 && `${failedAttempts} failed attempt${failedAttempts === 1 ? "" : "s"}`,
-      failed !== undefined && `"${printable(failed)}" failed`,
+      failedTasks > 0 && `${failedTasks} task${failedTasks === 1 ? "" : "s"} failed`,
+      failed !== undefined && failedTasks === 0 && `"${printable(failed)}" failed`,
     ].filter(Boolean).join(", ");
   }
 }
@@ -89,5 +97,5 @@ function rowsOf(byName: ProgressReport["byName"]): (readonly [name: string, coun
 }
 
 function write(text: string): void {
-  runtime.print("stderr", new TextEncoder().encode(text));
+  printOutput("stderr", new TextEncoder().encode(text));
 }

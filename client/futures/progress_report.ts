@@ -19,14 +19,18 @@ export interface TaskCounts {
 export interface ProgressReport extends TaskCounts {
   /** The counts by the `key` option of the tasks, or else by the name of their function. */
   readonly byName: Readonly<Record<string, TaskCounts>>;
-  /** `"error"` if a task failed or was cancelled; no further reports follow then. */
+  /**
+   * `"error"` if a task failed or was cancelled. Only the last report has another status than `"running"`.
+   */
   readonly status: "running" | "finished" | "error";
   /**
    * Number of runs that failed, including those that were retried. Absent if there are none, and whenever
    * dependencies are not counted (see {@linkcode progressOf}).
    */
   readonly failedAttempts?: number;
-  /** Key of the task that failed. */
+  /** With `failFast: false`: number of the given Futures that failed or were cancelled. Absent if none. */
+  readonly failedTasks?: number;
+  /** In the last report: key of the first task that failed. */
   readonly failed?: Key;
 }
 

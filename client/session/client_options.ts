@@ -6,7 +6,10 @@
 
 import { CONFIG, type ConfigOption } from "../../runtime/config/config.ts";
 import { BOOLEAN, PATH, RECORD, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
-import type { Validators } from "../../internal/options/options.ts";
+import { wrongArgument } from "../../internal/errors.ts";
+import { OF_LOCAL_CLUSTERS } from "../../internal/options/option_homes.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
+import type { LocalClusterOptions } from "../../launcher/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { NAME, PLACE } from "../../protocol/messages/types/name_validators.ts";
 import type { Security } from "../../security/security.ts";
@@ -60,6 +63,40 @@ export const CLIENT_OPTIONS: Validators<ClientOptions> = {
   dashboard: BOOLEAN,
   config: CONFIG,
 };
+
+/** Options of the local cluster that {@linkcode Client.connect} starts if it has no address. */
+export type OwnClusterOptions = Omit<LocalClusterOptions, keyof ClientOptions>;
+
+/** The options of a cluster are validated later, because their modules are loaded on demand. */
+const CONNECT_OPTIONS = {
+  ...CLIENT_OPTIONS,
+  ...Object.fromEntries(OF_LOCAL_CLUSTERS.map((name) => [name, { wanted: "", accepts: () => true }])),
+};
+
+/** Validates the options of `Client.connect`, and returns those of the client and those of its cluster. */
+export function splitConnectOptions(given: ClientOptions): readonly [ClientOptions, OwnClusterOptions] {
+  checkOptions("Client.connect", given, CONNECT_OPTIONS);
+  const defined = Object.entries(given).filter(([, value]) => value !== undefined);
+  const { client = [], cluster = [] } = Object.groupBy(
+    defined,
+    ([name]) => OF_LOCAL_CLUSTERS.includes(name) ? "cluster" : "client",
+  );
+  return [Object.fromEntries(client), Object.fromEntries(cluster)];
+}
+
+/** @throws {TypeError} If an option is invalid, or the client connects to a `scheduler` and starts none. */
+export async function checkClusterOptions(
+  options: OwnClusterOptions,
+  scheduler: string | undefined,
+): Promise<void> {
+  checkOptions("Client.connect", options, (await import("../../launcher/options.ts")).LOCAL_CLUSTER_OPTIONS);
+  if (scheduler === undefined) return;
+  const [name] = Object.keys(options);
+  throw wrongArgument(
+    `"${name}" of Client.connect is for the LocalCluster that it starts without an address, but this client ` +
+      `connects to "${scheduler}". Set up that cluster's workers instead; see "dask worker --help"`,
+  );
+}
 
 /** Validator for the scheduler's address. Its error message shows the right way to connect. */
 export const SCHEDULER: Validator = {

@@ -495,14 +495,14 @@ export class Session implements FutureOwner {
   /** Yields the progress of tasks and their dependencies; see `progressOf`. */
   async *follow(
     states: readonly KeyState[],
-    intervalMs: number,
+    how: { readonly intervalMs: number; readonly failFast: boolean },
     options: DeadlineOptions,
   ): AsyncGenerator<ProgressReport, undefined> {
     this.unawaited.markAwaited(states);
     this.checkOpen();
     using deadline = this.deadline(options, describeTasks(states));
     const links = this.#connection.isPython ? undefined : this.#parts.links;
-    yield* follow(this, states, { links, intervalMs, signal: deadline.signal });
+    yield* follow(this, states, { ...how, links, signal: deadline.signal });
   }
 
   /** Has lost results brought back to workers. Their tasks count as lost until then. */

@@ -6,6 +6,7 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
+import { OF_TASKS } from "../../internal/options/option_homes.ts";
 import { described } from "../../internal/options/options.ts";
 
 const FOR_CONSTANTS = "To give all calls the same value, use closure({ value }, (x) => f(x, value))";
@@ -24,7 +25,8 @@ export function checkIterables(what: string, iterables: readonly unknown[]): boo
     if (has(value, Symbol.iterator) && typeof value !== "string") return;
     if (has(value, Symbol.asyncIterator)) isAsync = true;
     else {
-      const which = iterables.length === 1 ? "" : `, for parameter ${i + 1}. ${FOR_CONSTANTS}`;
+      const cure = optionsAdvice(value) ?? FOR_CONSTANTS;
+      const which = iterables.length === 1 ? "" : `, for parameter ${i + 1}. ${cure}`;
       const characters = typeof value === "string" ? ". For its characters, pass [...text]" : "";
       throw wrongArgument(
         `${what} takes iterables, such as arrays, not ${described(value)}${which}${characters}`,
@@ -33,6 +35,14 @@ export function checkIterables(what: string, iterables: readonly unknown[]): boo
   });
   checkLengths(what, iterables.map(lengthOf));
   return isAsync;
+}
+
+/** Returns where the options belong, if `value` seems to be options of tasks. */
+function optionsAdvice(value: unknown): string | undefined {
+  const names = typeof value === "object" && value !== null ? Object.keys(value) : [];
+  const isOptions = names.length > 0 &&
+    names.every((name) => [...OF_TASKS, "timeout", "signal"].includes(name));
+  return isOptions ? `Options belong in client.with({ ${names.join(", ")} }).map(…)` : undefined;
 }
 
 /**

@@ -9,6 +9,7 @@ import { outOfRange, wrongArgument } from "../errors.ts";
 import { classNameOf } from "../short_names.ts";
 import type { Validator } from "./validators.ts";
 import { nearest } from "./nearest_name.ts";
+import { homeOf } from "./option_homes.ts";
 
 /** A validator for each option of `T`. The compiler requires one per option, also for union types. */
 export type Validators<T> = { readonly [Name in NamesOf<T>]: Validator };
@@ -101,8 +102,10 @@ function notOptions(what: string, options: unknown, known: readonly string[]): T
 
 function unknownOption(what: string, name: string, known: readonly string[]): TypeError {
   const close = nearest(name, known);
+  const home = homeOf(name);
   const hint = close === undefined ? ` (known: ${known.join(", ")})` : `; did you mean "${close}"?`;
-  return wrongArgument(`${what} has no option "${name}"${hint}`);
+  const elsewhere = home === undefined ? "" : `${close === undefined ? "." : " If not,"} ${home}`;
+  return wrongArgument(`${what} has no option "${name}"${hint}${elsewhere}`);
 }
 
 /** Describes the first invalid item of a list or plain object; undefined if no item is invalid. */

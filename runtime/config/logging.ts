@@ -6,8 +6,8 @@
  */
 
 import { printable, printableLines } from "../../internal/escape_for_display.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
 import { exportLine } from "../telemetry/log_lines.ts";
+import { printOutput } from "./status_lines.ts";
 
 /** Levels of Python's `logging`, from most to least verbose. */
 export type LogLevel = "debug" | "info" | "warning" | "error" | "critical";
@@ -146,7 +146,7 @@ function writeLine(name: string, level: LogLevel, original: string, fields?: Log
   if (recent.length > recentMax) recent.shift();
   const printed = isJson ? jsonLine(now, name, level, text, fields) : line;
   try {
-    if (!exportLine(level, printed)) runtime.print("stderr", encoder.encode(`${printed}\n`));
+    if (!exportLine(level, printed)) printOutput("stderr", encoder.encode(`${printed}\n`));
   } catch {
     // Ignore the error: a closed stderr must not crash a scheduler, worker or client.
   }

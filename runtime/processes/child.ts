@@ -9,7 +9,8 @@ import { TextLineStream } from "@std/streams/text-line-stream";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { type FirstLine, fromLine, toLine } from "./messages.ts";
-import { type ChildEnd, spawn, type Spawned } from "./spawn.ts";
+import { printOutput } from "../config/status_lines.ts";
+import { type ChildEnd, type ChildSignal, spawn, type Spawned } from "./spawn.ts";
 
 /** A line that a process wrote. */
 export interface OutputLine {
@@ -111,7 +112,7 @@ export class Child implements AsyncDisposable {
   }
 
   /** Sends a signal. Does nothing if the process has ended. */
-  kill(signal: Deno.Signal = "SIGKILL"): void {
+  kill(signal: ChildSignal = "SIGKILL"): void {
     if (!this.#hasEnded) this.#process.kill(signal);
   }
 
@@ -179,7 +180,7 @@ export class Child implements AsyncDisposable {
 /** Prints a child's output line on the same stream of this process. */
 export function passOn({ text, stream }: OutputLine): void {
   try {
-    runtime.print(stream, encoder.encode(`${text}\n`));
+    printOutput(stream, encoder.encode(`${text}\n`));
   } catch {
     // The stream is closed.
   }

@@ -82,12 +82,12 @@ async function open(source: OpenedSource, comm: Comm, signal: AbortSignal, host:
 }
 
 async function openProgress(
-  { keys, complete, by }: OpenedSource & { readonly kind: "progress" },
+  { keys, complete, by, toTheEnd = false }: OpenedSource & { readonly kind: "progress" },
   comm: Comm,
   signal: AbortSignal,
   host: FeedHost,
 ): Promise<Source> {
-  const id = await host.request({ op: "progress_begin", keys, complete, by }, signal) as number;
+  const id = await host.request({ op: "progress_begin", keys, complete, by, toTheEnd }, signal) as number;
   let last: ProgressReport | undefined;
   return {
     next: async () => {

@@ -147,3 +147,51 @@ Deno.test("progress groups tasks by their key option, and shows the rate, the ti
   );
   assertMatch(log.lines.at(-1) ?? "", /^set-1 20 of 20, set-2 2 of 2 {2}[\d.]+ s, \S+, 1 failed attempt$/);
 });
+
+const failAt2 = (i: number) => {
+  if (i === 2) throw new Error("bad file");
+  return i;
+};
+
+Deno.test("progressOf with failFast: false follows a job to its end, and counts the failures", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const { client } = cluster;
+  // Of more than 50,000 the scheduler is not asked.
+  for (const copies of [1, 2501]) {
+    const results = client.map(square, client.map(failAt2, Array(20).keys()));
+    const futures = Array(copies).fill(results).flat();
+    for (const _ of ["while they run", "afterwards"]) {
+      const last = (await Array.fromAsync(progressOf(futures, { failFast: false }))).at(-1);
+      assertEquals([last?.status, last?.failedTasks], ["error", copies]);
+      assertEquals(last?.byName["square"], { all: 20 * copies, done: 19 * copies });
+    }
+  }
+});
+
+Deno.test("progress says that it stops at a failure", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  using log = new LogWatch();
+  await progress(cluster.client.map(failAt2, Array(20).keys()));
+  assertMatch(log.lines.join("\n"), /^Stopped at the first failure.*failFast: false/m);
+});
+
+Deno.test("Log lines appear above the bars of progress, and none is erased", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  using log = new LogWatch();
+  const printing = cluster.client.map(async (i: number) => {
+    await (await workerClient()).event("go").wait();
+    // deno-lint-ignore no-console
+    console.log(`row ${i}`);
+  }, [1, 2, 3]);
+  const shown = progress(printing, { terminal: true, interval: "10ms" });
+  await log.line(/0 of 3/);
+  await cluster.client.event("go").set();
+  await Promise.all([shown, log.line(/row \d/, 3)]);
+  const screen: string[] = [];
+  for (const line of log.lines) {
+    const [, erased = 0, text = ""] = /^(?:.\[(\d+)F.\[J)?(.*)$/.exec(line) ?? [];
+    screen.splice(screen.length - Number(erased), Infinity, text);
+  }
+  assertEquals(screen.filter((line) => /row \d$/.test(line)).length, 3);
+  assertEquals(screen.filter((line) => line.includes(" of 3")), [`lambda  [${"#".repeat(40)}] 3 of 3`]);
+});

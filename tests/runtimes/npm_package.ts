@@ -3,7 +3,7 @@
  * `deno task test runtimes`.
  */
 
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
@@ -154,20 +154,44 @@ Deno.test("The dask command of the npm package starts a cluster with a sandbox, 
   }
 });
 
-Deno.test("TypeScript finds the types of the npm package", async () => {
+Deno.test("The types of the npm package pass tsc --strict, and a wrong argument gets a short error", async () => {
+  await mustRun(fromGit, "npm", "install", "--no-audit", "--no-fund", "@types/node@24.10.1");
   const file = `${fromGit}/typed.ts`;
+  const entries = Object.keys((await readManifest()).exports).map((name) =>
+    `@dask/distributed${name.slice(1)}`
+  );
   await Deno.writeTextFile(
     file,
-    `import { Client } from "@dask/distributed";
-    export const text: string = await (await Client.connect()).submit((x: number) => x + 1, 1).result();`,
+    `${entries.map((entry, i) => `export * as entry${i} from "${entry}";`).join("\n")}
+    import { Client } from "@dask/distributed";
+    const client = await Client.connect(undefined, { nWorkers: 1 });
+    const gross = (net: number) => net * 1.2;
+    export const text: string = await client.submit(gross, 10).result();
+    client.submit(gross, "10");`,
   );
   const program = ts.createProgram([file], {
     strict: true,
-    target: ts.ScriptTarget.ESNext,
+    target: ts.ScriptTarget.ES2024,
     module: ts.ModuleKind.NodeNext,
-    lib: ["lib.esnext.d.ts"],
+    typeRoots: [`${fromGit}/node_modules/@types`],
   });
-  const [found, ...others] = program.getSemanticDiagnostics(program.getSourceFile(file));
-  assert(others.length === 0);
-  assertEquals(found?.messageText, "Type 'number' is not assignable to type 'string'.");
+  const errors = ts.getPreEmitDiagnostics(program).map(({ messageText }) =>
+    ts.flattenDiagnosticMessageText(messageText, "\n")
+  );
+  assertEquals(errors, [
+    "Type 'number' is not assignable to type 'string'.",
+    "No overload matches this call.\n  The last overload gave the following error.\n" +
+    "    Argument of type 'string' is not assignable to parameter of type 'number | Future<number>'.",
+  ]);
+});
+
+Deno.test("Client.connect on Node takes the options of a LocalCluster", async () => {
+  await Deno.writeTextFile(
+    `${fromGit}/sized.js`,
+    `import { Client } from "@dask/distributed";
+    await using client = await Client.connect(undefined, { nWorkers: 2, tasksPerThread: 3 });
+    console.log(Object.values(await client.nthreads()).join());`,
+  );
+  const { stdout, stderr } = await runToEnd({ command: [node, "sized.js"], cwd: fromGit, env });
+  assertEquals(stdout, "3,3\n", stderr);
 });

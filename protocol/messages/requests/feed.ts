@@ -33,6 +33,8 @@ export type FeedSource =
     /** Whether to count tasks that had already finished. */
     readonly complete: boolean;
     readonly by: Grouping | null;
+    /** Whether the feed goes on after a failure, until all of `keys` have ended. Default: false. */
+    readonly toTheEnd?: boolean;
   }
   /** The task runs that finished since the last message. */
   | { readonly kind: "events" }
@@ -97,7 +99,13 @@ export function parseFeed(message: RawMessage): Feed {
 /** Parses the form that this package's clients send: a plain map instead of a pickle (`docs/wire.md`). */
 function ownProgress(setup: RawMessage): FeedSource {
   const keys = checkKeys({ op: "feed", ...setup }, "progress");
-  return { kind: "progress", keys, complete: true, by: "prefix" };
+  return {
+    kind: "progress",
+    keys,
+    complete: true,
+    by: "prefix",
+    ...setup["fail_fast"] === false && { toTheEnd: true },
+  };
 }
 
 function pickledSource(pickle: Uint8Array): FeedSource {

@@ -25,6 +25,8 @@ export interface ProgressReport {
   readonly remaining: number | Readonly<Record<string, number>>;
   /** Not in Dask: number of failed runs, including those that were retried. Absent if there are none. */
   readonly failures?: number;
+  /** Not in Dask: number of the named tasks that failed or were cancelled, if the bar goes on after those. */
+  readonly errors?: number;
   /** The outcome; null while tasks remain. */
   readonly status: "finished" | "error" | null;
   /** Key of the task that failed or was cancelled, if `status` is `"error"`. */
@@ -32,6 +34,9 @@ export interface ProgressReport {
   /** The error of the task `key`; null if that task was cancelled. */
   readonly exception?: ErrorPayload | null;
 }
+
+/** How a progress bar ends. */
+type End = Pick<ProgressReport, "status" | "key" | "exception">;
 
 /** Tasks of one progress bar. */
 interface Watch {
@@ -50,7 +55,11 @@ interface Watch {
   readonly failures: Map<TaskState, number>;
   /** Sum of `failures`. */
   failureCount: number;
-  end: Pick<ProgressReport, "status" | "key" | "exception"> | null;
+  /** If the bar goes on after failures: the named tasks that have not ended. Otherwise null. */
+  readonly open: Set<TaskState> | null;
+  /** The failures of named tasks so far, if the bar goes on after them. */
+  readonly errors: End[];
+  end: End | null;
   /** Id of the request that waits for the outcome. */
   waiter: number | null;
 }
@@ -85,7 +94,7 @@ export class Progress implements Extension {
 
   /** Starts tracking once the scheduler knows all keys. The first `from` keys were already checked. */
   #begin(m: SchedulerMachine, request: BeginProgress, ask: number, from = 0): unknown {
-    const { keys, complete, by } = request;
+    const { keys } = request;
     const unknown = keys.findIndex((key, i) => i >= from && !m.tasks.has(key));
     if (unknown >= 0) {
       const go = () => this.#begin(m, request, ask, unknown);
@@ -95,7 +104,7 @@ export class Progress implements Extension {
     // If a task was forgotten while the request waited for other keys, check all keys again.
     if (tasks.length < keys.length) return this.#begin(m, request, ask);
     const id = this.#count++;
-    this.#watches.set(id, begin(m, tasks, complete, by));
+    this.#watches.set(id, begin(m, tasks, request));
     return id;
   }
 
@@ -112,12 +121,8 @@ export class Progress implements Extension {
   }
 }
 
-function begin(
-  m: SchedulerMachine,
-  tasks: readonly TaskState[],
-  complete: boolean,
-  by: Grouping | null,
-): Watch {
+function begin(m: SchedulerMachine, tasks: readonly TaskState[], request: BeginProgress): Watch {
+  const { complete, by, toTheEnd = false } = request;
   const { found, failed } = needed(tasks, complete);
   const open = complete ? needed(tasks, false) : { found: new Set(found), failed };
   const left = open.found;
@@ -142,6 +147,8 @@ function begin(
     remaining,
     failures: new Map(),
     failureCount: 0,
+    open: toTheEnd ? new Set(tasks.filter((ts) => left.has(ts))) : null,
+    errors: [],
     end: null,
     waiter: null,
   };
@@ -149,7 +156,7 @@ function begin(
     m.watch(ts);
     countFailures(watch, ts);
   }
-  if (first !== undefined) note(m, watch, first);
+  if (first !== undefined) { for (const ts of toTheEnd ? open.failed : [first]) note(m, watch, ts); }
   else if (left.size === 0) end(m, watch, { status: "finished" });
   return watch;
 }
@@ -190,25 +197,38 @@ function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
     if (!watch.left.has(ts) && !watch.wanted.has(ts)) return;
     const culprit = m.tasks.get(ts.failure?.culprit ?? ts.key) ?? ts;
     const { key } = watch.groups.has(culprit) && !watch.left.has(culprit) ? culprit : ts;
-    end(m, watch, { status: "error", key, exception: ts.failure?.exception ?? null });
+    noteEnd(m, watch, ts, { status: "error", key, exception: ts.failure?.exception ?? null });
   } else if (ts.state === State.MEMORY) {
     const group = watch.groups.get(ts) ?? "";
     if (watch.left.delete(ts)) watch.remaining[group] = (watch.remaining[group] ?? 0) - 1;
     if (watch.left.size === 0) end(m, watch, { status: "finished" });
+    else noteEnd(m, watch, ts, undefined);
   } else if (ts.state === State.FORGOTTEN && watch.left.has(ts)) {
-    end(m, watch, { status: "error", key: ts.key, exception: null });
+    noteEnd(m, watch, ts, { status: "error", key: ts.key, exception: null });
   }
 }
 
-function end(m: SchedulerMachine, watch: Watch, how: NonNullable<Watch["end"]>): void {
+/** Handles a task that has ended, and ends the bar if that was what it waited for. */
+function noteEnd(m: SchedulerMachine, watch: Watch, ts: TaskState, error: End | undefined): void {
+  const { open, errors } = watch;
+  if (open === null) return error && end(m, watch, error);
+  if (open.delete(ts) && error !== undefined) errors.push(error);
+  if (open.size === 0) end(m, watch, errors[0] ?? { status: "finished" });
+}
+
+function end(m: SchedulerMachine, watch: Watch, how: End): void {
   if (watch.end !== null) return;
   watch.end = how;
   if (watch.waiter !== null) resumeRequest(m, watch.waiter, () => null);
   for (const ts of watch.groups.keys()) m.unwatch(ts);
 }
 
-function reportOf({ by, groups, left, all, remaining, failureCount, end }: Watch): ProgressReport {
-  const state = { ...failureCount > 0 && { failures: failureCount }, ...end ?? { status: null } };
+function reportOf({ by, groups, left, all, remaining, failureCount, errors, end }: Watch): ProgressReport {
+  const state = {
+    ...failureCount > 0 && { failures: failureCount },
+    ...errors.length > 0 && { errors: errors.length },
+    ...end ?? { status: null },
+  };
   if (by === null) return { all: groups.size, remaining: left.size, ...state };
   return { all, remaining: Object.assign(Object.create(null), remaining), ...state };
 }

@@ -31,6 +31,7 @@ import { TaskDetails } from "../model/task_options_and_failures.ts";
 import { State, type TaskState, withDependents } from "../model/task_state.ts";
 import type { Place } from "../model/fair_share.ts";
 import { discardResult, stopDeferring } from "../transitions/lost_results.ts";
+import { warnOfConcurrency } from "./concurrency_warning.ts";
 import { limitSpecOf } from "../model/limiters.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
@@ -50,6 +51,7 @@ export function updateGraph(m: SchedulerMachine, cs: ClientState, message: Updat
   for (const ts of tasks.created) wantTask(m, cs, ts);
   for (const ts of tasks.known) wantTask(m, cs, ts);
   startTasks(m, cs, tasks);
+  warnOfConcurrency(m, cs, message);
 }
 
 /** Records that a client wants the result of a task. */

@@ -63,6 +63,8 @@ export class ClientState {
   readonly refusedKeys: Map<Key, string> = new Map();
   /** Functions for which the client was warned that its options are ignored; null stands for Python tasks. */
   readonly warnedOfOptions: Set<FunctionHash | null> = new Set();
+  /** Whether the client was warned that its `concurrency` is more than the cluster's slots. */
+  isWarnedOfConcurrency = false;
   /** Whether the client has read-only access. */
   mayOnlyLook = false;
   /** Whether this is an internal client that only keeps tasks alive, as for a dataset. It emits no events. */

@@ -24,6 +24,8 @@ export interface BeginProgress {
   readonly complete: boolean;
   /** How to group the tasks; null for no grouping. */
   readonly by: Grouping | null;
+  /** Whether to go on after a failure, until all of `keys` have ended. Default: false. */
+  readonly toTheEnd?: boolean;
 }
 
 /** Reads the progress counts, or stops tracking them. */

@@ -5,7 +5,7 @@
  */
 
 import { timeOrigin } from "../../../internal/async/clock.ts";
-import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { printOutput } from "../../../runtime/config/status_lines.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
 import type { ExecutionOutcome, ExecutionRequest, LineLevel, ProcessUsage, StopReason } from "../executor.ts";
@@ -638,7 +638,7 @@ export class TaskProcess {
 
 function writeAll(bytes: Uint8Array): void {
   try {
-    runtime.print("stderr", bytes);
+    printOutput("stderr", bytes);
   } catch {
     // Ignore the error: a closed stderr must not crash the worker.
   }
