@@ -114,6 +114,8 @@ export interface Runtime {
    * public API for it.
    */
   readonly compile?: (text: string) => string;
+  /** Returns the JavaScript of a TypeScript module, for analysis. Throws if it can't be compiled. */
+  stripTypes(text: string): string;
   /** Opens a TCP connection. `signal` aborts the attempt. */
   connect(to: SocketAddress, signal?: AbortSignal): Promise<TcpConn>;
   /** Whether threads are allowed. */
@@ -135,6 +137,11 @@ export type ProgramSignal = "SIGINT" | "SIGTERM" | "SIGBREAK" | "SIGHUP";
 
 /** Error codes for paths that don't lead to a regular file. */
 const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
+
+function transform(text: string): string {
+  // Deno has these options, but `@types/node` 26, which a program's npm packages may bring, lacks them.
+  return modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true } as object);
+}
 
 const DENO: Runtime = {
   name: "Deno",
@@ -183,8 +190,8 @@ const DENO: Runtime = {
     return { isFile, isDirectory, size, stamp: `${mtime?.getTime()} ${size} ${ino} ${dev}` };
   },
   lookSync: (path) => Deno.statSync(path),
-  // Deno has these options, but `@types/node` 26, which a program's npm packages may bring, lacks them.
-  compile: (text) => modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true } as object),
+  compile: transform,
+  stripTypes: transform,
   connect: ({ hostname, port }, signal) =>
     Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),
   mayStartThreads: () => true,
@@ -225,6 +232,31 @@ function nodeMay(permission: Permission): boolean {
   if (!("path" in permission)) return true;
   const path = permission.path instanceof URL ? fileURLToPath(permission.path) : permission.path;
   return nodePermissions()?.has(`fs.${permission.name}`, path) ?? true;
+}
+
+function stripOnNode(text: string): string {
+  const { emitWarning } = process;
+  process.emitWarning = () => {}; // Node would tell the user that this function is experimental
+  try {
+    return modules.stripTypeScriptTypes(text);
+  } catch { // enums, and other syntax that a loader such as tsx compiles
+    return transform(text);
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+}
+
+/** The part of the global `Bun` that compiles TypeScript. */
+interface BunCompiler {
+  readonly Transpiler: new (options: object) => { transformSync(text: string): string };
+}
+
+function stripOnBun(text: string): string {
+  const { Transpiler } = Reflect.get(globalThis, "Bun") as BunCompiler;
+  const options = { loader: "ts", target: "bun", trimUnusedImports: true };
+  const code = new Transpiler(options).transformSync(text);
+  if (/^import .* from "bun:wrap";$/m.test(code)) throw new SyntaxError("Decorators are not supported");
+  return code;
 }
 
 const NODE: Runtime = {
@@ -287,6 +319,7 @@ const NODE: Runtime = {
     const stats = fs().statSync(path);
     return { isFile: stats.isFile(), isDirectory: stats.isDirectory() };
   },
+  stripTypes: "Bun" in globalThis ? stripOnBun : stripOnNode,
   connect: connectNode,
   mayStartThreads: () => nodePermissions()?.has("worker") ?? true,
   startThread(module, onError, onAnswer) {

@@ -8,18 +8,19 @@
  * @module
  */
 
-import { parse } from "acorn";
-import { createRequire } from "node:module";
+import Module, { createRequire } from "node:module";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { tryResolveHere } from "../../internal/modules/import_module.ts";
 import { readText } from "../../internal/modules/local_files.ts";
+import { compiledModule, isTypeScript } from "../../internal/modules/source_maps.ts";
 import { asNode, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
 import { callingFiles, occurrencesOf } from "./call_sites.ts";
 import { graphOfImport, type ModuleBody, moduleBody } from "./module_body.ts";
+import { syntaxOf } from "./module_syntax.ts";
 import { resolveInProgram } from "./program_imports.ts";
 
 /** The result of {@linkcode findExport}. */
@@ -40,6 +41,10 @@ interface LoadedModule {
   readonly names: readonly string[] | undefined;
 }
 
+type Exports = Readonly<Record<string, unknown>>;
+
+/** The exports of each module that was searched, by the URL of its file. */
+const exportsByFile = new Map<string, Exports>();
 /** The imports of each file that was searched, by its URL. */
 const importsByFile = new Map<string, readonly LoadedModule[]>();
 /** The URLs of the modules whose files were found to be those that the program has loaded. */
@@ -110,15 +115,34 @@ function referenceTo(url: string, name: string): ExportSearch {
 /**
  * Returns the exports of a loaded module; undefined if they can't be read synchronously or without a prompt.
  */
-function exportsOf(url: string): Readonly<Record<string, unknown>> | undefined {
+function exportsOf(url: string): Exports | undefined {
   if (url.startsWith("node:")) return process.getBuiltinModule(url) as Record<string, unknown> | undefined;
   // Require a package by its file, because its name may lead `require` to a build that is not loaded.
   const file = url.startsWith("npm:") ? tryResolveHere(url) : url;
   // `require` can't address a module whose URL has a query, and would load another instance of it.
   if (file === undefined || !/^file:[^?#]*$/.test(file) || file.endsWith(".json")) return undefined;
-  return runtime.may({ name: "read", path: new URL(file) })
-    ? createRequire(file)(fileURLToPath(file))
-    : undefined;
+  if (!runtime.may({ name: "read", path: new URL(file) })) return undefined;
+  if (!exportsByFile.has(file)) exportsByFile.set(file, required(file));
+  return exportsByFile.get(file);
+}
+
+/** A CommonJS module, with the private method that `require` calls once it has the code. */
+interface Compilable {
+  readonly exports: Exports;
+  _compile(code: string, path: string, format: "module"): void;
+}
+
+/**
+ * Requires a file. Deno's `require` would compile TypeScript again, and overwrite the entry in its cache that
+ * `deno test --coverage` needs. So it is given the code, which it does not use if the module is loaded.
+ */
+function required(file: string): Exports {
+  const path = fileURLToPath(file);
+  const code = isTypeScript(file) ? compiledModule(readText(file) ?? "", file) : undefined;
+  if (code === undefined || !/^export\b/m.test(code)) return createRequire(file)(path);
+  const module = new Module(path) as unknown as Compilable;
+  module._compile(code, process.getBuiltinModule("node:fs").realpathSync(path), "module");
+  return module.exports;
 }
 
 /** Whether a local file was written while this program has been running. */
@@ -166,11 +190,5 @@ function importedName({ imported }: SyntaxNode): string {
 
 function parseFile(url: string): SyntaxNode | undefined {
   const text = readText(url);
-  if (text === undefined) return undefined;
-  try {
-    const code = /\.[cm]?ts$/.test(new URL(url).pathname) ? runtime.compile?.(text) ?? text : text;
-    return asNode(parse(code, { ecmaVersion: "latest", sourceType: "module" }));
-  } catch { // JSX, or TypeScript on a runtime that has no compiler
-    return undefined;
-  }
+  return text === undefined ? undefined : syntaxOf(url, text);
 }

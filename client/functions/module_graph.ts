@@ -5,8 +5,6 @@
  * @module
  */
 
-import { parse } from "acorn";
-import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
@@ -15,8 +13,10 @@ import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { resolveHere } from "../../internal/modules/import_module.ts";
 import { readBytes, readText, stringFromUtf8, type Unread } from "../../internal/modules/local_files.ts";
 import { isRequiredPath } from "../../internal/modules/require_specifiers.ts";
+import { compiledModule, isTypeScript } from "../../internal/modules/source_maps.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { syntaxOf } from "./module_syntax.ts";
 import { adviceFor, exactPackage } from "./package_versions.ts";
 import { absolute, readScopes, remapped } from "./import_map.ts";
 import { guessRequired, requiredIn } from "./require_calls.ts";
@@ -24,10 +24,6 @@ import { isFromWeb, type WebPins, webPins } from "./http_modules.ts";
 
 const logger = getLogger("distributed.client");
 
-/** The file name that Node and Deno give to source whose types they strip. */
-const COMPILED = "file:///stripTypeScriptTypes.ts";
-/** The marker before the inline source map, at the end of the compiled code. */
-const SOURCE_MAP = "\n//# sourceMappingURL=data:application/json;base64,";
 /** Maximum number of files in a module graph. */
 const FILES_MAX = 10_000;
 const ANY_IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*["'`]([^"'`$\n]+)["'`]/g;
@@ -43,8 +39,10 @@ export interface ModuleGraph {
   readonly imports: Readonly<Record<string, string>>;
   /** By file URL: the specifiers and paths that resolve differently in that file. */
   readonly scopes?: Readonly<Record<string, Readonly<Record<string, string>>>>;
-  /** By file URL: its source as JavaScript or JSON, for workers that don't have the file. */
+  /** By file URL: its source, for workers that don't have the file. */
   readonly texts?: Readonly<Record<string, string>>;
+  /** Present if the `texts` of TypeScript files are not compiled. */
+  readonly typescript?: true;
   /** The lock file's entries for remote (HTTP) modules, if one is imported. */
   readonly web?: WebPins;
   /** URLs of the imported files that this program can't read, and whose versions are therefore unknown. */
@@ -157,6 +155,7 @@ export function readModuleGraph(
     imports,
     ...Object.keys(scopes).length > 0 && { scopes },
     ...texts && { texts },
+    ...texts && runtime.compile === undefined && { typescript: true },
     ...pins.length > 0 && { web: joined(pins) },
     ...unknown.size > 0 && { unread: [...unknown] },
   };
@@ -204,28 +203,20 @@ export function* localTexts(
   }
 }
 
-/** Returns source that workers can load without compiling. */
+/** Returns the source to upload. Only Deno compiles TypeScript as workers do, so others send it unchanged. */
 function runnable(url: string, text: string): string {
-  const { pathname } = new URL(url);
-  if (/\.(?:json|m?js)$/.test(pathname)) return text;
-  try {
-    const code = /\.m?ts$/.test(pathname) ? runtime.compile?.(text) : undefined;
-    if (code !== undefined) return withSource(code, url);
-  } catch (cause) {
-    const reason = messageOf(cause).replaceAll(COMPILED, url);
-    throw wrongArgument(`Cannot upload "${url}": ${reason}`, { cause });
+  if (/\.(?:json|m?js)$/.test(new URL(url).pathname)) return text;
+  if (!isTypeScript(url)) {
+    throw wrongArgument(`Cannot upload "${url}": only ES modules without JSX, and JSON, can be sent`);
   }
-  throw wrongArgument(
-    `Cannot upload "${url}": only JavaScript and JSON can be sent, and TypeScript if the client runs on Deno`,
-  );
-}
-
-/** Sets the file's URL in a module's source map, so that stack traces show it. */
-function withSource(code: string, url: string): string {
-  const begin = code.lastIndexOf(SOURCE_MAP) + SOURCE_MAP.length;
-  const facts = JSON.parse(Buffer.from(code.slice(begin), "base64").toString());
-  const own = Buffer.from(JSON.stringify({ ...facts, sources: [url] })).toString("base64");
-  return code.slice(0, begin) + own;
+  try {
+    const code = compiledModule(text, url);
+    if (code !== undefined) return code;
+    if (syntaxOf(url, text) === undefined) throw new SyntaxError("it has decorators, or a syntax error");
+    return text;
+  } catch (cause) {
+    throw wrongArgument(`Cannot upload "${url}": ${messageOf(cause)}`, { cause });
+  }
 }
 
 /**
@@ -235,24 +226,21 @@ function withSource(code: string, url: string): string {
 function importsOf(text: string, url: string): Imports {
   const names = new Set<string>();
   if (url.endsWith(".json")) return { names, required: [], areSure: true };
-  try {
-    const isTypeScript = /\.[cm]?ts$/.test(new URL(url).pathname);
-    const code = (isTypeScript ? runtime.compile?.(text) : undefined) ?? text;
-    const program = asNode(parse(code, { ecmaVersion: "latest", sourceType: "module" }));
-    const nodes = program === undefined ? [] : nodesIn(program);
-    for (const node of nodes) {
-      const name = textOf(asNode(node["source"]));
-      if (name !== undefined) names.add(name);
-      else if (node.type === "ImportExpression") warnOfComputed(url);
-    }
-    const { sure, likely } = requiredIn(nodes);
-    if (sure.some((node) => textOf(node) === undefined)) warnOfComputed(url);
-    return { names, required: [...sure, ...likely].flatMap((node) => textOf(node) ?? []), areSure: true };
-  } catch {
-    // Parsing failed, so guess the imports. The file has JSX, or a syntax error that the worker will report.
+  const program = syntaxOf(url, text);
+  if (program === undefined) {
+    // Guess the imports. The file has JSX, or a syntax error that the worker will report.
     for (const [, name] of text.matchAll(ANY_IMPORT)) if (name !== undefined) names.add(name);
     return { names, required: guessRequired(text), areSure: false };
   }
+  const nodes = nodesIn(program);
+  for (const node of nodes) {
+    const name = textOf(asNode(node["source"]));
+    if (name !== undefined) names.add(name);
+    else if (node.type === "ImportExpression") warnOfComputed(url);
+  }
+  const { sure, likely } = requiredIn(nodes);
+  if (sure.some((node) => textOf(node) === undefined)) warnOfComputed(url);
+  return { names, required: [...sure, ...likely].flatMap((node) => textOf(node) ?? []), areSure: true };
 }
 
 /** Yields the local files that a CommonJS module requires. The specifiers may lack an extension. */

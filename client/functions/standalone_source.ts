@@ -14,7 +14,7 @@ import { findSharing } from "../../internal/syntax/sharing_allow_list.ts";
 import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
 import type { StopPoints } from "../../protocol/messages/types/cancellation_points.ts";
 import type { Sharing } from "../../protocol/messages/types/input_access_mode.ts";
-import { findStopPoints } from "./cancellation_points.ts";
+import { findStopPoints } from "../../protocol/find_stop_points.ts";
 import { type BareImport, findBareImports } from "./dynamic_imports.ts";
 import { NAME_KEEPER, withoutKeptNames } from "./esbuild_keep_names.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";

@@ -62,6 +62,26 @@ export function resolveVariables(fn: SyntaxNode): ReadonlyMap<SyntaxNode, string
   return variables;
 }
 
+/** The variables that the identifiers of a module refer to. An identifier that is a global is in neither. */
+export interface ModuleVariables {
+  /** The identifiers of top-level variables and imports. */
+  readonly topLevel: ReadonlySet<SyntaxNode>;
+  /** For each identifier of an inner variable, a string that identifies the variable. */
+  readonly locals: ReadonlyMap<SyntaxNode, string>;
+}
+
+/** Resolves the identifiers of a module. */
+export function resolveModuleVariables(program: SyntaxNode): ModuleVariables {
+  const [topLevel, locals] = [new Set<SyntaxNode>(), new Map<SyntaxNode, string>()];
+  const numbers = new Map<Scope, number>();
+  new Analysis((name, scope) => {
+    if (scope.parent === undefined) return void topLevel.add(name);
+    if (!numbers.has(scope)) numbers.set(scope, numbers.size);
+    locals.set(name, `${name["name"]} ${numbers.get(scope)}`);
+  }).module(program);
+  return { topLevel, locals };
+}
+
 class Scope {
   readonly names = new Set<string>();
   readonly parent: Scope | undefined;

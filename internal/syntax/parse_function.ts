@@ -4,7 +4,7 @@
  * @module
  */
 
-import { parseExpressionAt } from "acorn";
+import { parse, parseExpressionAt } from "acorn";
 import { asNode, type SyntaxNode } from "./ast_helpers.ts";
 
 /** A parsed function or class. */
@@ -64,4 +64,13 @@ function methodOf(text: string): SyntaxNode | undefined {
 /** Parses the expression after the opening parenthesis of `text`. Trailing source is ignored. */
 function expressionOf(text: string): SyntaxNode | undefined {
   return asNode(parseExpressionAt(text, 1, { ecmaVersion: "latest", sourceType: "module" }));
+}
+
+/** Parses the JavaScript of an ES module; undefined if it is not valid. */
+export function parseModule(code: string): SyntaxNode | undefined {
+  try {
+    return asNode(parse(code, { ecmaVersion: "latest", sourceType: "module" }));
+  } catch {
+    return undefined;
+  }
 }

@@ -18,6 +18,8 @@ import { hideWorkerGlobals } from "./program_globals.ts";
 import { startTaskLoop } from "./setup.ts";
 import { ThreadGovernor } from "./memory/thread_governor.ts";
 import { ThreadChannel } from "../channel/thread_channel.ts";
+import { MODULE_CHECKS, SHARED_MODULE_CHECKS } from "./functions/cancellation_checks.ts";
+import { checkModulesWith } from "./modules/module_checks.ts";
 import { noteProgram } from "./modules/lock_file_imports.ts";
 import { movedWith, type ThreadCommand, type ThreadData, type ThreadReport } from "../channel/messages.ts";
 import { shared, transferList } from "../channel/batch_format.ts";
@@ -133,6 +135,8 @@ function waitingForStop<A extends unknown[], R>(end: (...args: A) => R): (...arg
 
 Deno.exit = waitingForStop(Deno.exit);
 globalThis.close = waitingForStop(close);
+
+if (settings.loopChecks) checkModulesWith(settings.tasksPerThread > 1 ? SHARED_MODULE_CHECKS : MODULE_CHECKS);
 
 const slots = new Slots(memory);
 const { handle, end } = startTaskLoop({

@@ -16,15 +16,17 @@ export type CheckSnippets = Readonly<Record<StopPoint, string>>;
 
 /** Names of the globals that checks use, chosen not to clash with user code. */
 const [FLAG, ERROR, LOOK] = ["dask_stop_flag", "dask_stop_error", "dask_stop_look"] as const;
+/** Those that only the checks in modules use. */
+const [STATE, MAY] = ["dask_stop_state", "dask_stop_may"] as const;
 /** Precedes inserted brackets, so that {@linkcode withoutChecks} can tell them from the user's. */
 const MARK = "/*dask_stop*/";
 
-function textsWith(check: string): CheckSnippets {
+function textsWith(check: string, look = `${LOOK}()`): CheckSnippets {
   return {
     [StopPoint.inBlock]: check,
     [StopPoint.beforeStatement]: `${MARK}{${check}`,
     [StopPoint.afterStatement]: `${MARK}}`,
-    [StopPoint.beforeExpression]: `${MARK}((${FLAG}[1]|${FLAG}[2])!==0&&${LOOK}(),`,
+    [StopPoint.beforeExpression]: `${MARK}((${FLAG}[1]|${FLAG}[2])!==0&&${look},`,
     [StopPoint.afterExpression]: `${MARK})`,
   };
 }
@@ -35,16 +37,39 @@ export const CHECKS: CheckSnippets = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}()
 /** Checks for threads with concurrent tasks: a loop first finds out whether its own task must stop. */
 export const SHARED_CHECKS: CheckSnippets = textsWith(`if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK}();`);
 
+const LOOK_IF_ALLOWED = `${MAY}()&&${LOOK}()`;
+
+/** Like {@linkcode CHECKS}, for modules; see {@linkcode noteModuleState}. */
+export const MODULE_CHECKS: CheckSnippets = textsWith(
+  `if(${FLAG}[0]<0&&(${STATE}[0]===0||${FLAG}[1]<0))throw ${ERROR}();`,
+  LOOK_IF_ALLOWED,
+);
+
+/** Like {@linkcode SHARED_CHECKS}, for modules. */
+export const SHARED_MODULE_CHECKS: CheckSnippets = textsWith(
+  `if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK_IF_ALLOWED};`,
+  LOOK_IF_ALLOWED,
+);
+
 /** All inserted snippets, longest first, as some contain others. */
-const INSERTED = [...new Set([CHECKS, SHARED_CHECKS].flatMap((texts) => Object.values(texts)))]
-  .sort((a, b) => b.length - a.length);
+const INSERTED = [
+  ...new Set([CHECKS, SHARED_CHECKS, MODULE_CHECKS, SHARED_MODULE_CHECKS].flatMap(Object.values)),
+].sort((a, b) => b.length - a.length);
+
+/** Nonzero once this thread has loaded a module that may keep state. */
+const moduleState = new Int32Array(1);
+
+/** From now on, the checks in modules throw only if the whole thread must stop. */
+export function noteModuleState(): void {
+  moduleState[0] = 1;
+}
 
 /** The values behind the globals that stop checks use. */
 export interface StopChecks {
   /**
    * The control words of `Slots.stops`. Index 0 is negative while the running loop must stop. Index 1 is
-   * nonzero while any task must stop. Index 2 is set periodically to force a function call: V8 stops a thread
-   * with a full heap only at a call, and some loops make none.
+   * nonzero while any task must stop, and negative if the whole thread must. Index 2 is set periodically to
+   * force a function call: V8 stops a thread with a full heap only at a call, and some loops make none.
    */
   readonly flag: Int32Array;
   /** Returns the error that stops the running task. */
@@ -55,7 +80,12 @@ export interface StopChecks {
 
 /** Defines the globals that stop checks use in this thread. */
 export function announceChecks({ flag, error, look }: StopChecks): void {
-  for (const [name, value] of [[FLAG, flag], [ERROR, error], [LOOK, look]] as const) {
+  const may = () => {
+    flag[2] = 0; // this is the call that was asked for
+    return moduleState[0] === 0 || (flag[1] as number) < 0;
+  };
+  const globals = { [FLAG]: flag, [ERROR]: error, [LOOK]: look, [STATE]: moduleState, [MAY]: may };
+  for (const [name, value] of Object.entries(globals)) {
     Object.defineProperty(globalThis, name, { value, configurable: true });
   }
 }

@@ -50,7 +50,7 @@ export function allChecks(imports: readonly Pick<Imported, "check">[]): Imported
 }
 
 function versionsOf(body: Readonly<Record<string, unknown>>, what: string): ModuleVersions | undefined {
-  const { files, imports, scopes, texts, web } = body;
+  const { files, imports, scopes, texts, typescript, web } = body;
   const hasVersions = isRecord(files) && isRecord(imports);
   if (web !== undefined && !(hasVersions && isWebPins(web))) {
     throw new FunctionLoadError(
@@ -63,7 +63,7 @@ function versionsOf(body: Readonly<Record<string, unknown>>, what: string): Modu
       files,
       imports,
       ...isRecord(scopes) && { scopes },
-      ...isRecord(texts) && { texts },
+      ...isRecord(texts) && { texts, typescript: typescript === true },
       ...web !== undefined && { web },
     } as ModuleVersions
     : undefined;

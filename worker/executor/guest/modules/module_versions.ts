@@ -10,10 +10,14 @@ import { createHash } from "node:crypto";
 import type { ResolveHookSync } from "node:module";
 import { messageOf } from "../../../../internal/errors.ts";
 import { importModule } from "../../../../internal/modules/import_module.ts";
+import { readText } from "../../../../internal/modules/local_files.ts";
+import { compiledModule, isTypeScript } from "../../../../internal/modules/source_maps.ts";
+import { noteModuleState } from "../functions/cancellation_checks.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { setImportHooks } from "./import_hooks.ts";
 import { trackImport, trackRequire } from "./import_tracking.ts";
 import { findLockedName, lockedName } from "./lock_file_imports.ts";
+import { prepareModuleChecks, withModuleChecks } from "./module_checks.ts";
 import { noteResolved } from "./import_errors.ts";
 import { requireByVersion, type VersionedFile } from "./versioned_require.ts";
 import { pinnedName } from "./remote_package_pins.ts";
@@ -30,15 +34,23 @@ export interface ModuleVersions {
   readonly scopes?: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** Source of each file, if the client uploaded it. */
   readonly texts?: Readonly<Record<string, string>>;
+  /** Whether the `texts` of TypeScript files are not compiled. */
+  readonly typescript?: boolean;
   /** The lock file's entries, which remote modules must match. */
   readonly web?: WebPins;
+}
+
+interface Upload {
+  readonly text: string;
+  /** Whether `text` must be compiled. */
+  readonly isTypeScript: boolean;
 }
 
 interface Known {
   readonly url: string;
   readonly content: string;
   /** The module's source, if any client has uploaded it. */
-  readonly text: string | undefined;
+  readonly upload: Upload | undefined;
   readonly versions: ModuleVersions;
 }
 
@@ -56,7 +68,8 @@ const UNPREPARED = /^Loading unprepared module: (\S+), imported from: /;
 export async function versionedUrl(url: string, versions: ModuleVersions): Promise<string> {
   const versioned = withVersion(url, versions);
   const met = known.get(versioned);
-  if (met !== undefined && (met.text !== undefined || versions.texts === undefined)) return versioned;
+  if (met !== undefined && (met.upload !== undefined || versions.texts === undefined)) return versioned;
+  await prepareModuleChecks();
   setHooks();
   // Hooks are synchronous and can't fetch packages, so fetch them in advance.
   for (const target of [versions.imports, ...Object.values(versions.scopes ?? {})].flatMap(Object.values)) {
@@ -67,8 +80,11 @@ export async function versionedUrl(url: string, versions: ModuleVersions): Promi
   }
   for (const [file, [, content]] of Object.entries(versions.files)) {
     const name = withVersion(file, versions);
-    const text = versions.texts?.[file] ?? known.get(name)?.text; // an earlier submission may still import it
-    known.set(name, { url: file, content, text, versions });
+    const text = versions.texts?.[file];
+    const upload = text === undefined
+      ? known.get(name)?.upload // an earlier submission may still import it
+      : { text, isTypeScript: versions.typescript === true && isTypeScript(file) };
+    known.set(name, { url: file, content, upload, versions });
     versionedFiles.add(file);
   }
   return versioned;
@@ -128,11 +144,17 @@ export function setHooks(): void {
     load: (url, context, next) => {
       if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
       const module = known.get(url);
-      if (module?.text !== undefined) {
-        const format = new URL(module.url).pathname.endsWith(".json") ? "json" : "module";
-        return { format, source: module.text, shortCircuit: true };
+      if (module?.upload !== undefined) {
+        return { ...loadUpload(module.url, module.upload), shortCircuit: true };
       }
-      if (module !== undefined) checkContent(module);
+      if (module !== undefined) {
+        checkContent(module);
+        const source = context.importAttributes?.["type"] === undefined
+          ? compiledFile(module.url)
+          : undefined;
+        if (source !== undefined) return { format: "module", source, shortCircuit: true };
+        noteModuleState();
+      }
       return isWasmFile(url)
         ? { format: "module", source: wasmModule(url), shortCircuit: true }
         : next(url, context);
@@ -142,7 +164,7 @@ export function setHooks(): void {
 
 const resolveVersion: ResolveHookSync = (name, context, next) => {
   // Resolve an uploaded module here, because Deno would drop the version from a URL in `node_modules`.
-  if (known.get(name)?.text !== undefined) return { url: name, shortCircuit: true };
+  if (known.get(name)?.upload !== undefined) return { url: name, shortCircuit: true };
   const { parentURL = "" } = context;
   const parent = known.get(parentURL);
   if (parent === undefined) {
@@ -163,6 +185,28 @@ const resolveVersion: ResolveHookSync = (name, context, next) => {
   noteImport(parentURL, wanted, url);
   return { ...found, url };
 };
+
+function loadUpload(url: string, { text, isTypeScript }: Upload): { format: string; source: string } {
+  const isJson = new URL(url).pathname.endsWith(".json");
+  const code = (isTypeScript ? compiledModule(text, url) : undefined) ?? text;
+  const checked = isJson ? undefined : withModuleChecks(code, url);
+  if (checked === undefined) noteModuleState();
+  return { format: isJson ? "json" : "module", source: checked ?? code };
+}
+
+/**
+ * Returns the code of an ES module in TypeScript, with stop checks; undefined for a file that Deno must load.
+ * Deno would overwrite the file's entry in its cache of compiled code, so that a test which also imports the
+ * module would lose its coverage.
+ */
+function compiledFile(url: string): string | undefined {
+  try {
+    const code = isTypeScript(url) ? compiledModule(readText(url) ?? "", url) : undefined;
+    return code !== undefined && /^export\b/m.test(code) ? withModuleChecks(code, url) : undefined;
+  } catch { // Deno reports the error
+    return undefined;
+  }
+}
 
 /** Applies the client's import map to a specifier that a module imports. */
 function mappedName(name: string, { url, versions: { imports, scopes } }: Known): string {

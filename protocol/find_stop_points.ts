@@ -1,5 +1,6 @@
 /**
- * Finds the stop points of a function: the positions at which the worker inserts cancellation checks.
+ * Finds the stop points of a function or module: the positions at which the worker inserts cancellation
+ * checks.
  *
  * There is a stop point in each loop iteration and at each call of an inner function, so the function's own
  * code can't run for long without passing one. The length argument of `new Array(n)` is a stop point too.
@@ -9,8 +10,8 @@
  * @module
  */
 
-import { StopPoint, type StopPoints } from "../../protocol/messages/types/cancellation_points.ts";
-import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { StopPoint, type StopPoints } from "./messages/types/cancellation_points.ts";
+import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../internal/syntax/ast_helpers.ts";
 
 const LOOPS: ReadonlySet<string> = new Set([
   "DoWhileStatement",
@@ -27,7 +28,7 @@ const FUNCTIONS: ReadonlySet<string> = new Set([
 ]);
 
 /** Types of nodes that may end without a semicolon. */
-const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$/;
+const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$|^ExportDefault/;
 
 /**
  * Returns the stop points of a function.
@@ -41,6 +42,17 @@ export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
   if (callsItself(fn)) visit(fn, found);
   else if (nodesIn(fn).some(hasStopPoint)) childrenOf(fn).forEach((child) => visit(child, found));
   else return [];
+  return flattened(found, shift);
+}
+
+/** Returns the stop points of a module. */
+export function findModuleStopPoints(program: SyntaxNode): StopPoints {
+  const found: (readonly [offset: number, kind: StopPoint])[] = [];
+  visit(program, found);
+  return flattened(found, 0);
+}
+
+function flattened(found: (readonly [offset: number, kind: StopPoint])[], shift: number): StopPoints {
   return found.sort(([a], [b]) => a - b).flatMap(([offset, kind]) => [offset - shift, kind]);
 }
 

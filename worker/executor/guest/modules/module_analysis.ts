@@ -1,0 +1,51 @@
+/**
+ * Finds where a module can be stopped, and whether stopping it could damage state that later tasks use.
+ *
+ * @module
+ */
+
+import { writesOf } from "../../../../internal/syntax/assignment_targets.ts";
+import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../../../internal/syntax/ast_helpers.ts";
+import { resolveModuleVariables } from "../../../../internal/syntax/free_variables.ts";
+import { parseModule } from "../../../../internal/syntax/parse_function.ts";
+import { findModuleStopPoints } from "../../../../protocol/find_stop_points.ts";
+import type { StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
+
+/** The result of {@linkcode analyseModule}. */
+export interface ModuleAnalysis {
+  readonly stops: StopPoints;
+  /**
+   * False if the module has only functions, classes and primitive constants, and runs no code as it loads.
+   */
+  readonly mayKeepState: boolean;
+}
+
+/** Analyses the JavaScript of a module; undefined if it can't be parsed, which its import will report. */
+export function analyseModule(code: string): ModuleAnalysis | undefined {
+  const program = parseModule(code);
+  return program && {
+    stops: findModuleStopPoints(program),
+    mayKeepState: !isInert(program) || writesOutside(program),
+  };
+}
+
+const INERT = /^(?:Import|ExportAll|ExportSpecifier|Empty|Literal|TemplateElement|\w*Identifier)|Function/;
+const INERT_IF_ITS_PARTS_ARE =
+  /^(?:Program|Export|Variable|Class|MethodDefinition|TemplateLiteral|Unary|Binary|Member|Meta)/;
+
+/** Whether evaluating a node runs no code, and creates no object but functions and classes. */
+function isInert(node: SyntaxNode): boolean {
+  if (node.type === "ImportExpression") return false;
+  if (node.type === "PropertyDefinition") return node["static"] !== true;
+  return INERT.test(node.type) || (INERT_IF_ITS_PARTS_ARE.test(node.type) && childrenOf(node).every(isInert));
+}
+
+/** Whether a function assigns to a variable of the module or a global, or to a property of one. */
+function writesOutside(program: SyntaxNode): boolean {
+  const { locals } = resolveModuleVariables(program);
+  return nodesIn(program).filter(({ type }) => /^(?:Assignment|Update)Expression$|^For(?:In|Of)/.test(type))
+    .flatMap(writesOf).some(({ target }) => {
+      while (target.type === "MemberExpression") target = asNode(target["object"]) as SyntaxNode;
+      return target.type === "Identifier" && !locals.has(target);
+    });
+}
