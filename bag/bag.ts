@@ -5,8 +5,7 @@
  * @module
  */
 
-import type { AnyFunction } from "../client/functions/function_source.ts";
-import { valueBody } from "../client/functions/function_values.ts";
+import { type AnyFunction, fixedValue } from "../client/functions/function_source.ts";
 import { type Submitter, withoutOptions } from "../client/submitter.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
@@ -385,12 +384,11 @@ const BAG: Validator = {
 
 /**
  * Checks a user's function now, while the user's file is on the stack: an imported function is found through
- * that file's imports. The result is remembered for the job.
+ * that file's imports. Its outer variables are read now, too.
  */
 function sendable(what: string, name: string, fn: AnyFunction): UserFunction {
   checkArgument(what, name, fn, FUNCTION);
-  valueBody(fn, sendable);
-  return fn as UserFunction;
+  return fixedValue(fn, sendable) as UserFunction;
 }
 
 function foldOf(what: string, fold: AnyFunction, initial: unknown, combine: AnyFunction): Fold {

@@ -7,7 +7,8 @@
  */
 
 import { bodyHash } from "../client/functions/body_hash.ts";
-import { type AnyFunction, ownBody, placeholderFor } from "../client/functions/function_source.ts";
+import { type AnyFunction, ownBody } from "../client/functions/function_source.ts";
+import { placeholderFor } from "../client/functions/known_bodies.ts";
 import { closure } from "../client/submit/closure.ts";
 import { type Delayed, delayed, type Later } from "../client/submit/delayed.ts";
 import type { TaskOptions } from "../client/submit/task_options.ts";

@@ -18,7 +18,7 @@ import { connectNode, type SocketAddress, type TcpConn } from "./node_socket_ada
 export type Permission =
   | { readonly name: "read" | "write"; readonly path: string | URL }
   | { readonly name: "env"; readonly variable?: string }
-  | { readonly name: "sys"; readonly kind: "homedir" }
+  | { readonly name: "sys"; readonly kind: "homedir" | "inspector" }
   | { readonly name: "net"; readonly host: string };
 
 /**
@@ -161,7 +161,8 @@ const DENO: Runtime = {
     return () => Deno.removeSignalListener(signal, listener);
   },
   onceLoaded: (callback) => globalThis.addEventListener("load", callback, { once: true }),
-  may: (permission) => Deno.permissions.querySync(permission).state === "granted",
+  may: (permission) =>
+    Deno.permissions.querySync(permission as Deno.PermissionDescriptor).state === "granted",
   notAllowed: (message) => new Deno.errors.NotCapable(message),
   faultOf(error) {
     if (error instanceof Deno.errors.NotFound) return "absent";
@@ -229,6 +230,9 @@ function nodePermissions(): { has(scope: string, path?: string): boolean } | und
 }
 
 function nodeMay(permission: Permission): boolean {
+  if ("kind" in permission && permission.kind === "inspector") {
+    return nodePermissions()?.has("inspector") ?? true;
+  }
   if (!("path" in permission)) return true;
   const path = permission.path instanceof URL ? fileURLToPath(permission.path) : permission.path;
   return nodePermissions()?.has(`fs.${permission.name}`, path) ?? true;

@@ -256,10 +256,20 @@ export function* occurrencesOf(text: string, files: readonly string[]): Generato
   }
 }
 
+/** Whether a URL is an entry point of this package, of which each worker has its own copy. */
+export function isOwnEntry(url: string): boolean {
+  return url.startsWith(PACKAGE.href) && !url.includes("/", PACKAGE.href.length);
+}
+
+/** Whether a URL is a module of this package that a program may import or be called by. */
+export function isOwnFile(url: string): boolean {
+  return isOwnEntry(url) || OWN.some((folder) => url.startsWith(folder));
+}
+
 /**
  * Resolves a specifier by the program's import map. The specifiers come from user modules, not from this one.
  */
-function resolveOrSkip(name: string): string {
+export function resolveOrSkip(name: string): string {
   return tryResolveHere(name) ?? `unknown:${name}`;
 }
 
@@ -267,7 +277,7 @@ function resolveOrSkip(name: string): string {
  * Returns the longest identifiers of a function. A file that lacks one of them can't contain the function,
  * which saves compiling it (milliseconds per file).
  */
-function wordsOf(text: string): string[] {
+export function wordsOf(text: string): string[] {
   const words = new Set(text.match(/(?<![\\\w$])[A-Za-z_$][\w$]{2,}/g));
   return [...words].sort((a, b) => b.length - a.length).slice(0, 8);
 }
@@ -286,7 +296,8 @@ function findIn(file: string, source: string, text: string, words: readonly stri
   }
 }
 
-function* startsIn(code: string, text: string): Generator<number> {
+/** Yields the offsets at which `text` occurs in `code`. */
+export function* startsIn(code: string, text: string): Generator<number> {
   for (let at = code.indexOf(text); at >= 0; at = code.indexOf(text, at + 1)) yield at;
 }
 

@@ -5,9 +5,8 @@
  * @module
  */
 
-import { PACKAGE } from "../../internal/modules/package_files.ts";
 import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
-import { occurrencesOf } from "./call_sites.ts";
+import { isOwnEntry, occurrencesOf } from "./call_sites.ts";
 import { graphOfImport } from "./module_body.ts";
 import { resolveInProgram } from "./program_imports.ts";
 
@@ -51,9 +50,4 @@ export function resolveImports(imports: readonly BareImport[], text: string, cal
     if (url === undefined || isOwnEntry(url)) return [];
     return [[start, end, { url, ...graphOfImport(url) }]];
   });
-}
-
-/** Whether a URL is an entry point of this package, of which each worker has its own copy. */
-function isOwnEntry(url: string): boolean {
-  return url.startsWith(PACKAGE.href) && !url.includes("/", PACKAGE.href.length);
 }

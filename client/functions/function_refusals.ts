@@ -5,6 +5,7 @@
  */
 
 import { DISTRIBUTED } from "../../internal/errors.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { currentCall } from "./call_sites.ts";
 import { noteOnMinified } from "./injected_identifiers.ts";
 
@@ -28,11 +29,11 @@ export const LINE_SHOWN = 80;
  * import { Client, FunctionSourceError } from "jsr:@dask/distributed";
  *
  * await using client = await Client.connect();
- * const factor = 3;
+ * let total = 0;
  * try {
- *   client.submit((x: number) => x * factor, 14);
+ *   client.submit((x: number) => total += x, 14);
  * } catch (error) {
- *   if (error instanceof FunctionSourceError) console.log(error.variable, error.line); // factor 1
+ *   if (error instanceof FunctionSourceError) console.log(error.variable, error.line); // total 1
  * }
  * ```
  */
@@ -118,20 +119,31 @@ export function refuseBound(name: string, place: SourcePlace): FunctionSourceErr
   );
 }
 
+/** Why the outer variables of a function could not be read. */
+type Lack = "permission" | "inspector";
+
+const LACKS: Readonly<Record<Lack, string>> = {
+  permission: runtime.name === "Deno"
+    ? ". With --allow-sys, outer variables are sent automatically"
+    : ". With --allow-inspector, outer variables are sent automatically",
+  inspector: ". This runtime can't read outer variables; Node can, and so can Deno with --allow-sys",
+};
+
 /** The outer variables that each error of {@linkcode refuseFree} is about. */
 const freeNames = new WeakMap<FunctionSourceError, readonly string[]>();
 
 /** Returns the error for a function that uses outer variables. `refusal_advice.ts` completes it. */
-export function refuseFree(name: string, places: readonly SourcePlace[]): FunctionSourceError {
+export function refuseFree(name: string, places: readonly SourcePlace[], lack?: Lack): FunctionSourceError {
   const names = places.map((place) => place.name);
   const list = new Intl.ListFormat("en").format(names.map((name) => `"${name}"`));
+  const flag = lack === undefined ? "" : LACKS[lack];
   const own =
     `. If that is the function itself, write "function ${name}(…) {…}": only a named function can call itself`;
   const error = refusal(
     `Cannot send function "${name}" to a worker: it uses ${list}, which ${
       names.length === 1 ? "is" : "are"
     } ` +
-      `declared outside of it${names.includes(name) ? own : ""}${noteOnMinified(names)}`,
+      `declared outside of it${names.includes(name) ? own : ""}${noteOnMinified(names)}${flag}`,
     places[0],
   );
   freeNames.set(error, names);

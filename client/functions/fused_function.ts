@@ -8,7 +8,8 @@
 import { shortName } from "../../internal/short_names.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
-import { type NamedFunctionBody, registerBody } from "./function_source.ts";
+import type { NamedFunctionBody } from "./function_source.ts";
+import { registerBody } from "./known_bodies.ts";
 
 /** Maximum number of characters of a step's name. Two such names fit within the limit of `shortName`. */
 const PART_LENGTH_MAX = 20;

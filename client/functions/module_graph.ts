@@ -186,10 +186,13 @@ function joined(pins: readonly WebPins[]): WebPins {
 /**
  * Yields the URL and source of the modules in `first`, and of the local modules that they may import. Nothing
  * is parsed, so anything that looks like an import is followed too.
+ *
+ * @param isFollowed Whether to read an imported file. Default: always.
  */
 export function* localTexts(
   first: readonly string[],
   resolve: (name: string) => string,
+  isFollowed: (url: string) => boolean = () => true,
 ): Generator<readonly [url: string, text: string]> {
   const urls = new Set(first);
   for (const at of urls) {
@@ -198,7 +201,7 @@ export function* localTexts(
     yield [at, text];
     for (const [, name = ""] of text.matchAll(ANY_IMPORT)) {
       const target = resolveFrom(at, name, {}, resolve);
-      if (target !== undefined) urls.add(target);
+      if (target !== undefined && isFollowed(target)) urls.add(target);
     }
   }
 }

@@ -1,12 +1,18 @@
 /**
  * Pins package versions, so that all workers import the same one. If a specifier has a range, such as
- * `npm:acorn@^8`, the program's lock file gives the version that the client uses.
+ * `npm:acorn@^8`, the version is that in the program's lock file, or else the one that it has loaded.
  *
  * @module
  */
 
+import { tryResolveHere } from "../../internal/modules/import_module.ts";
 import { locksFor } from "../../internal/modules/lock_file.ts";
-import { isRange, lockedPackage, packageName } from "../../internal/modules/package_versions.ts";
+import {
+  isRange,
+  loadedPackage,
+  lockedPackage,
+  packageName,
+} from "../../internal/modules/package_versions.ts";
 
 /**
  * Returns a package specifier with its exact version, and other specifiers unchanged. Returns undefined if
@@ -16,7 +22,8 @@ import { isRange, lockedPackage, packageName } from "../../internal/modules/pack
  */
 export function exactPackage(specifier: string, importer?: string): string | undefined {
   if (!isRange(specifier)) return specifier;
-  return locksFor(importer).map(({ specifiers }) => lockedPackage(specifier, specifiers)).find(Boolean);
+  return locksFor(importer).map(({ specifiers }) => lockedPackage(specifier, specifiers)).find(Boolean) ??
+    loadedPackage(specifier, tryResolveHere(specifier) ?? "");
 }
 
 /** Returns advice for a package whose version is not pinned. */

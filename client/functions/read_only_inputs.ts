@@ -8,8 +8,8 @@ import { wrongArgument } from "../../internal/errors.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";
 import { withFields } from "./body_hash.ts";
 import { shareSite } from "./call_sites.ts";
-import { aliasClosure } from "./function_values.ts";
-import { type NamedFunctionBody, ownBody, registerBody } from "./function_source.ts";
+import { type NamedFunctionBody, ownBody } from "./function_source.ts";
+import { closures, registerBody } from "./known_bodies.ts";
 
 /**
  * Maps each serialized function to its variant with the read-only mark. It is cached because user code may
@@ -18,8 +18,9 @@ import { type NamedFunctionBody, ownBody, registerBody } from "./function_source
 const promised = new WeakMap<NamedFunctionBody, NamedFunctionBody>();
 
 /**
- * Returns `fn`, marked with the promise that it does not mutate the values of the Futures it receives. Use it
- * where many tasks take one large value, such as a model or a table.
+ * Returns `fn`, marked with the promise that it does not mutate the values of the Futures it receives, nor
+ * the data that it captures automatically. Use it where many tasks take one large value, such as a model or a
+ * table.
  *
  * Normally each task gets its own copy of such a value, unless its function is on the allow-list of plain
  * reads (`docs/tuning.md`), which async functions never are. With this mark, the tasks of one thread
@@ -50,8 +51,9 @@ export function readOnly<F extends (...args: never[]) => unknown>(fn: F): F {
   // The proxy behaves like `fn`, but is a distinct object, so the read-only mark does not apply to `fn`
   // itself.
   const marked = new Proxy(fn, {});
-  const isClosure = aliasClosure(marked, fn); // the body of a closure changes with its values
-  registerBody(marked, isClosure ? () => withPromise(ownBody(fn, readOnly)) : withPromise(plain));
+  closures.set(marked, { fn });
+  const hasValues = plain.code !== undefined; // then the body changes with them
+  registerBody(marked, hasValues ? () => withPromise(ownBody(fn, readOnly)) : withPromise(plain));
   return marked;
 }
 

@@ -82,6 +82,18 @@ export function asValueOfClosure(error: FunctionSourceError, task: string): Func
   ]);
 }
 
+/**
+ * Returns the error for a function that uses a refused function or value through its outer variables.
+ *
+ * @param task The name of the function that was submitted.
+ */
+export function asCaptured(error: FunctionSourceError, task: string): FunctionSourceError {
+  const { reason = [error.message] } = adviceByError.get(error) ?? {};
+  const completed = withAdvice(error, reason, [importAdvice(`"${task}"`, task)]);
+  adviceByError.set(completed, { reason, closure: undefined, remote: undefined });
+  return completed;
+}
+
 /** Returns the message of an error, without the advice that {@linkcode withLinesToWrite} has added. */
 export function withoutAdvice(error: Error): string {
   return adviceByError.get(error)?.reason.join("\n") ?? error.message;

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { FUNCTION, text } from "../../internal/options/validators.ts";
@@ -22,11 +23,13 @@ import {
   type Codec,
 } from "../../protocol/values/clone/value_types.ts";
 import { callingFiles } from "./call_sites.ts";
+import { registeredBodies } from "./closure_body.ts";
 import { noteHome } from "./exported_functions.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
-import { type AnyFunction, isSubstituted, sendClassesBy, textOf } from "./function_source.ts";
-import { valueBody } from "./function_values.ts";
+import { sendClassesBy } from "./function_source.ts";
+import { isSubstituted } from "./known_bodies.ts";
 import { withoutAdvice } from "./refusal_advice.ts";
+import { type AnyFunction, textOf } from "./source_body.ts";
 
 /** Options of {@linkcode registerClass}. */
 export interface RegisterClassOptions<C extends abstract new (...args: never[]) => object, Data> {
@@ -56,7 +59,7 @@ const registered = new Map<string, readonly AnyFunction[]>();
  * it once in the program; workers need no set-up, and in a task it does nothing.
  *
  * ```ts
- * import { Client, closure, registerClass } from "jsr:@dask/distributed";
+ * import { Client, registerClass } from "jsr:@dask/distributed";
  *
  * class Interval {
  *   constructor(readonly low: number, readonly high: number) {}
@@ -67,11 +70,11 @@ const registered = new Map<string, readonly AnyFunction[]>();
  * registerClass(Interval);
  *
  * await using client = await Client.connect();
- * const widen = closure({ Interval }, (a: Interval) => new Interval(a.low - a.width, a.high));
+ * const widen = (a: Interval) => new Interval(a.low - a.width, a.high);
  * console.log((await client.submit(widen, new Interval(2, 5)).result()).width); // 6
  * ```
  *
- * The class is sent with the tasks, so it must be an export of an imported module, or be self-contained. A
+ * The class is sent with the tasks, as a function is, with the outer variables that it uses. A
  * subclass needs its own registration. A class whose state is not in its own properties, as with `#private`
  * fields, needs `encode` and `decode`:
  * `registerClass(Money, { encode: (money) => money.cents, decode: (cents, Money) => new Money(cents) })`.
@@ -99,8 +102,8 @@ export function registerClass<C extends abstract new (...args: never[]) => objec
   noteHome(fn, callingFiles());
   registered.set(name, [fn, ...codec === undefined ? [] : [codec.encode, codec.decode]]);
   // Serialize the classes at the next submit, because a module that registers its own class is still running.
-  let field: Uint8Array | undefined;
-  sendClassesBy(() => field ??= encodeMsgpack(Array.from(registered, rowOf)));
+  field = undefined;
+  sendClassesBy(currentField);
 }
 
 function whyNotRegistered(Class: AnyFunction, name: string, hasCodec: boolean): string | undefined {
@@ -128,17 +131,32 @@ function hiddenStateOf(Class: AnyFunction): string | undefined {
   return undefined;
 }
 
-/** Returns a row of the field `classes` (`docs/wire.md`). */
-function rowOf([name, functions]: readonly [string, readonly AnyFunction[]]): unknown[] {
+/** The latest field `classes` (`docs/wire.md`), and whether it has values of outer variables. */
+let field: { readonly bytes: Uint8Array; readonly hasValues: boolean } | undefined;
+
+function currentField(): Uint8Array { // hot: per task
+  if (field?.hasValues === false) return field.bytes;
+  const { bodyOf, hasValues } = serialized([...registered]);
+  const bytes = encodeMsgpack(
+    Array.from(registered, ([name, functions]) => [name, ...functions.map(bodyOf)]),
+  );
+  if (field === undefined || Buffer.compare(field.bytes, bytes) !== 0) field = { bytes, hasValues };
+  return field.bytes;
+}
+
+function serialized(
+  rows: readonly (readonly [string, readonly AnyFunction[]])[],
+): ReturnType<typeof registeredBodies> {
   try {
-    const bodies = functions.map((fn) => valueBody(fn, registerClass));
-    if (bodies.every(({ inputs }) => inputs === undefined)) return [name, ...bodies.map(({ body }) => body)];
-    throw wrongArgument('"encode" and "decode" can\'t use Futures or actors');
+    return registeredBodies(rows.flatMap(([, functions]) => functions), registerClass);
   } catch (cause) {
+    if (rows.length > 1) serialized(rows.slice(0, -1)); // throws if an earlier class is the cause
     const why = cause instanceof Error ? withoutAdvice(cause) : messageOf(cause);
     throw new FunctionSourceError(
-      `Cannot send the registered class "${name}" to workers. Export it from a module, and import it in the ` +
-        `file that registers it; "encode" and "decode" may be closures.\n${why}`,
+      `Cannot send the registered class "${
+        rows.at(-1)?.[0]
+      }" to workers. Export it from a module, and import ` +
+        `it in the file that registers it; "encode" and "decode" may be closures.\n${why}`,
       undefined,
       { cause },
     );

@@ -9,7 +9,7 @@ import { BOOLEAN } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { moduleBody } from "./module_body.ts";
 import { adviceFor, exactPackage } from "./package_versions.ts";
-import { registerBody } from "./function_source.ts";
+import { registerBody } from "./known_bodies.ts";
 import { type ModuleGraph, readModuleGraph } from "./module_graph.ts";
 
 /** Schemes that a worker can import from. */

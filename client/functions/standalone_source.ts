@@ -9,6 +9,7 @@ import { findOuterAssignment, findSelfAssignment } from "../../internal/syntax/a
 import type { SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 import { findDependencies, type NameUse } from "../../internal/syntax/free_variables.ts";
 import { findOwnProperties, type PropertyTest } from "../../internal/syntax/function_properties.ts";
+import { findOuterUses, type OuterUses } from "../../internal/syntax/outer_uses.ts";
 import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
 import { findSharing } from "../../internal/syntax/sharing_allow_list.ts";
 import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
@@ -18,16 +19,11 @@ import { findStopPoints } from "../../protocol/find_stop_points.ts";
 import { type BareImport, findBareImports } from "./dynamic_imports.ts";
 import { NAME_KEEPER, withoutKeptNames } from "./esbuild_keep_names.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
-import {
-  placeIn,
-  refusal,
-  refuse,
-  refuseBound,
-  refuseFree,
-  refuseNative,
-  shown,
-} from "./function_refusals.ts";
+import { placeIn, refusal, refuse, refuseBound, refuseNative, shown } from "./function_refusals.ts";
 import { adviceForCompiled, isCompiledImport, withWrittenImports } from "./injected_identifiers.ts";
+
+/** Globals that programs don't shadow. */
+const CONSTANTS: ReadonlySet<string> = new Set(["undefined", "NaN", "Infinity", "globalThis"]);
 
 /** What the client must know about a function's source, beyond what it sends. */
 export interface SourceFacts {
@@ -35,13 +31,26 @@ export interface SourceFacts {
   readonly usesProperty?: PropertyTest | undefined;
   /** A description of code in the function that behaves differently in strict mode, if there is any. */
   readonly strictDifference?: string | undefined;
-  /**
-   * Undeclared names that the function uses only after `typeof`. They may be variables of the enclosing
-   * scope.
-   */
-  readonly testedNames?: readonly string[] | undefined;
-  /** The given outer variables that the function uses, sorted. */
+  /** The outer variables that the function uses, and that are not sent. Offsets are in its own source. */
+  readonly unknown?: readonly NameUse[] | undefined;
+  /** Names that are globals unless an outer variable has them, such as `parseFloat`, or `x` in `typeof x`. */
+  readonly ambiguous?: readonly NameUse[] | undefined;
+  /** The outer variables that are sent, sorted. */
   readonly captured?: readonly string[] | undefined;
+  /** What the function does with the variables that were found in its scopes, if there are any. */
+  readonly uses?: OuterUses | undefined;
+  /** Which inputs the function's tasks can share without copying, if its helpers allow that too. */
+  readonly sharing?: Sharing | undefined;
+}
+
+/** What is sent with a function. */
+export interface Surroundings {
+  /** Outer variables that were given to `closure`. Default: none. */
+  readonly given?: readonly string[];
+  /** Outer variables that were found in the function's scopes. Default: none. */
+  readonly found?: readonly string[];
+  /** Whether other code calls the function, which then may be a generator or have `this`. Default: false. */
+  readonly isValue?: boolean;
 }
 
 /** The analysis of a function that can be sent. */
@@ -53,18 +62,21 @@ export interface Standalone extends SourceFacts {
   readonly stops: StopPoints;
   /** The bare specifiers that the function imports. */
   readonly imports: readonly BareImport[];
-  /** Which inputs the function's tasks can share without copying. */
-  readonly sharing: Sharing;
 }
 
 /**
  * Analyses the source of a function.
  *
- * @param given Outer variables whose values are sent with the function.
- * @throws {FunctionSourceError} If the function uses other outer variables, or is of a kind that can't be
- * sent.
+ * @param wrapper Number of characters at the start of `source` that the user did not write.
+ * @throws {FunctionSourceError} If the function is of a kind that can't be sent.
  */
-export function standaloneSource(name: string, source: string, given: readonly string[] = []): Standalone {
+export function standaloneSource(
+  name: string,
+  source: string,
+  around: Surroundings,
+  wrapper = 0,
+): Standalone {
+  const { given = [], found = [], isValue = false } = around;
   if (/\{\s*\[native code\]\s*\}$/.test(source)) throw refuseNative(name);
   if (!source.isWellFormed()) {
     throw refuse(
@@ -74,7 +86,7 @@ export function standaloneSource(name: string, source: string, given: readonly s
     );
   }
   const { node, offset } = parseSendable(name, source);
-  if (node["generator"] === true) {
+  if (node["generator"] === true && !isValue) {
     throw refuse(
       name,
       "it is a generator, whose values can't be streamed from another process",
@@ -84,11 +96,11 @@ export function standaloneSource(name: string, source: string, given: readonly s
   const { bound, free, tested } = findDependencies(node);
   if (free.some((use) => use.name === NAME_KEEPER)) {
     const text = withoutKeptNames(source, node, offset);
-    if (text !== source) return standaloneSource(name, text, given);
+    if (text !== source) return standaloneSource(name, text, around, wrapper);
   }
   if (free.some((use) => isCompiledImport(use.name))) {
     const text = withWrittenImports(source, node, offset, free);
-    if (text !== source) return standaloneSource(name, text, given);
+    if (text !== source) return standaloneSource(name, text, around, wrapper);
   }
   const placeOf = ({ name, start }: NameUse) => placeIn(source, name, start - offset);
   // Report compiler-injected names before any use of `this`, because the compiler may have injected `this`
@@ -101,14 +113,20 @@ export function standaloneSource(name: string, source: string, given: readonly s
       placeOf(use),
     );
   }
-  const [use] = bound;
+  const hasThis = isValue && node.type !== "ArrowFunctionExpression";
+  const use = bound.find(({ name }) => !(hasThis && name === "this"));
   if (use !== undefined) throw refuseBound(name, placeOf(use));
   const used = new Set([...free, ...tested].map((use) => use.name));
-  const captured = given.filter((name) => used.has(name) && !TASK_NAMES.has(name)).sort();
-  const isUnknown = ({ name }: NameUse) =>
-    !THREAD_GLOBALS.has(name) && !TASK_NAMES.has(name) && !captured.includes(name);
-  const unknown = free.filter(isUnknown);
-  if (unknown.length > 0) throw refuseFree(name, unknown.map(placeOf));
+  const captured = [...given.filter((name) => used.has(name) && !TASK_NAMES.has(name)), ...found].sort();
+  const isGlobal = ({ name }: NameUse) => THREAD_GLOBALS.has(name) || TASK_NAMES.has(name);
+  const inText = <Use extends { readonly start: number }>(use: Use) => ({
+    ...use,
+    start: use.start - offset - wrapper,
+  });
+  const unsent = ({ name }: NameUse) => !captured.includes(name) && !CONSTANTS.has(name);
+  const unknown = free.filter((use) => !isGlobal(use));
+  const ambiguous = [...free.filter(isGlobal), ...tested]
+    .filter(({ name }) => !unknown.some((use) => use.name === name));
   const assigned = findSelfAssignment(node);
   if (assigned !== undefined) {
     const place = placeOf({ name: String(assigned["name"]), start: assigned.start });
@@ -122,12 +140,15 @@ export function standaloneSource(name: string, source: string, given: readonly s
   }
   const written = findOuterAssignment(node, captured);
   if (written !== undefined) {
-    throw refuse(
-      name,
-      `it assigns to "${written["name"]}", but each task has its own copy of that variable`,
-      "return the new value instead",
+    throw refusal(
+      `Cannot send function "${name}" to a worker: it assigns to "${
+        written["name"]
+      }", but each task has its ` +
+        "own copy of that variable; return the new value instead",
+      placeOf({ name: String(written["name"]), start: written.start }),
     );
   }
+  const uses = found.length === 0 ? undefined : findOuterUses(node, found);
   const [sent, shift] = node.type === "ArrowFunctionExpression" || offset === 1
     ? [source, offset]
     : asExpression(source, node, offset);
@@ -136,8 +157,10 @@ export function standaloneSource(name: string, source: string, given: readonly s
     captured,
     stops: findStopPoints(node, shift),
     imports: findBareImports(node, shift),
-    sharing: findSharing(node),
-    testedNames: tested.filter(isUnknown).map((use) => use.name),
+    sharing: findSharing(node, captured),
+    unknown: unknown.filter(unsent).map(inText),
+    ambiguous: ambiguous.filter(unsent).map(inText),
+    uses: uses && { ...uses, changes: uses.changes.map(inText) },
     usesProperty: findOwnProperties(node),
     strictDifference: node.type === "FunctionExpression" ? findStrictDifference(node) : undefined,
   };
@@ -149,7 +172,9 @@ export function standaloneSource(name: string, source: string, given: readonly s
  * method can't refer to itself by name.
  */
 function asExpression(source: string, method: SyntaxNode, offset: number): [text: string, shift: number] {
-  const begin = `${method["async"] === true ? "async " : ""}function`;
+  const begin = `${method["async"] === true ? "async " : ""}function${
+    method["generator"] === true ? "*" : ""
+  }`;
   return [begin + source.slice(method.start - offset), method.start - begin.length];
 }
 

@@ -9,7 +9,7 @@ import { STRING } from "../../internal/options/validators.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "../functions/body_hash.ts";
-import { placeholderFor } from "../functions/function_source.ts";
+import { placeholderFor } from "../functions/known_bodies.ts";
 import { type SubmitHost, TaskSubmitter } from "./submit.ts";
 import { absoluteFolder, CACHE_FOLDER } from "../cache/location.ts";
 

@@ -1,9 +1,5 @@
 /**
- * Functions that are sent together with the values of their outer variables.
- *
- * The values are part of the function's body, so a `map` sends them once, and they are part of each task's
- * key. Functions among them become links to bodies of their own. Futures and actors become links to one more
- * argument of each task, so that the scheduler sees them as dependencies.
+ * Names the outer variables of a function, for programs that can't read them automatically.
  *
  * @module
  */
@@ -11,29 +7,19 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import { checkArgument } from "../../internal/options/options.ts";
 import { FUNCTION } from "../../internal/options/validators.ts";
-import { isActor } from "../../protocol/messages/requests/actor_handles.ts";
-import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
-import { encodeClone } from "../../protocol/values/clone/encode.ts";
-import { isFuture } from "../futures/future.ts";
-import { bodyHash } from "../functions/body_hash.ts";
-import { FunctionSourceError } from "../functions/function_refusals.ts";
-import {
-  type AnyFunction,
-  isClass,
-  isSubstituted,
-  type NamedFunctionBody,
-  registerBody,
-  sourceBody,
-  textOf,
-} from "../functions/function_source.ts";
-import { checkNested, type Closure, closures, valueBody } from "../functions/function_values.ts";
-import { asValueOfClosure, withLinesToWrite } from "../functions/refusal_advice.ts";
+import { closureBody } from "../functions/closure_body.ts";
+import { Capture, planOfClosure } from "../functions/function_plans.ts";
+import { closures, isSubstituted, registerBody } from "../functions/known_bodies.ts";
+import type { AnyFunction } from "../functions/source_body.ts";
 
 /**
  * Returns `fn`, marked so that it is sent to workers together with the outer variables in `values`. Write the
  * variables in shorthand, so that each has the same name and type in both places. The result can also be
  * called locally, and be a value of another closure.
+ *
+ * This is needed on Bun, and on Deno without `--allow-sys`; otherwise outer variables are sent automatically.
+ * Unlike those, the values given here may be changed by a task, in its own copy.
  *
  * ```ts
  * import { Client, closure } from "jsr:@dask/distributed";
@@ -59,8 +45,8 @@ import { asValueOfClosure, withLinesToWrite } from "../functions/refusal_advice.
  *
  * @param values The outer variables, by name. Those that `fn` does not use are not sent.
  * @param fn A function, or a class for `Client.actor`.
- * @throws {FunctionSourceError} If `fn` uses other outer variables or assigns to one, or if a function among
- * the values can't be sent.
+ * @throws {FunctionSourceError} If `fn` assigns to an outer variable, or uses another one that can't be sent,
+ * or if a function among the values can't be sent.
  * @throws {SerializationError} If a value can't be serialized.
  */
 export function closure<F extends ((...args: never[]) => unknown) | (new (...args: never[]) => unknown)>(
@@ -75,66 +61,15 @@ export function closure<F extends ((...args: never[]) => unknown) | (new (...arg
   }
   const given = fn as AnyFunction;
   if (isSubstituted(given)) return fn; // already complete, like a function of a remote module
-  const code = codeOf(given, Object.keys(values));
   const marked = new Proxy(given, {}); // a distinct object, because `fn` may also be given other values
-  const variables = (code.captured ?? []).map((name) => [name, values[name] === fn ? marked : values[name]]);
-  const own = { fn: given, code, captures: variables.length > 0 ? Object.fromEntries(variables) : undefined };
+  const variables = Object.entries(values).map(([name, value]) => [name, value === fn ? marked : value]);
+  const own = { fn: given, values: Object.fromEntries(variables) };
   closures.set(marked, own);
-  let last = bodyOf(marked, own); // reports errors at this call, and finds exports from this file
-  registerBody(marked, () => {
-    const now = bodyOf(marked, own);
-    return isSame(now, last) ? last : last = now;
-  });
-  return marked as F;
-}
-
-function codeOf(fn: AnyFunction, given: readonly string[]): NamedFunctionBody {
-  try {
-    return sourceBody(fn, { entry: closure, given, asClass: isClass(fn) ? "maker" : undefined });
-  } catch (error) {
-    if (!(error instanceof FunctionSourceError)) throw error;
-    throw withLinesToWrite(error, { name: fn.name, text: textOf(fn), given });
-  }
-}
-
-/** Serializes a closure with the current contents of its values. */
-function bodyOf(root: AnyFunction, { code, captures }: Closure): NamedFunctionBody {
-  if (captures === undefined) return code;
-  const links: (NamedFunctionBody | "future" | "actor")[] = [];
-  const inputs: object[] = [];
-  const linkOf = (object: object) => {
-    const index = links.length;
-    if (typeof object !== "function") {
-      const kind = isFuture(object) ? "future" : isActor(object) ? "actor" : undefined;
-      if (kind === undefined) return undefined;
-      links.push(kind);
-      inputs.push(object);
-      return { index };
-    }
-    const inner = closures.get(object);
-    try {
-      if (inner?.captures === undefined) {
-        links.push(valueBody(inner?.fn ?? object as AnyFunction, closure));
-        return { index };
-      }
-      if (object !== root) checkNested(inner.fn);
-    } catch (error) {
-      throw error instanceof FunctionSourceError ? asValueOfClosure(error, root.name) : error;
-    }
-    links.push(inner.code);
-    return { index, captures: inner.captures };
+  const bodyOf = () => {
+    const capture = new Capture(closure);
+    return closureBody(marked, planOfClosure(own, capture), capture);
   };
-  const { body: data, buffers } = encodeClone(root, "closure", { linkOf });
-  const { name } = code;
-  const body = encodeMsgpack({
-    kind: "closure",
-    name,
-    links: links.map((link) => typeof link === "string" ? link : link.body),
-    values: [data, ...buffers],
-  });
-  return { hash: bodyHash(body), body, name, code, inputs: inputs.length > 0 ? inputs : undefined };
-}
-
-function isSame(one: NamedFunctionBody, other: NamedFunctionBody): boolean {
-  return one.hash === other.hash && (one.inputs ?? []).every((input, i) => input === other.inputs?.[i]);
+  bodyOf(); // reports errors at this call, and finds exports from this file
+  registerBody(marked, bodyOf);
+  return marked as F;
 }

@@ -12,7 +12,8 @@ import { checkArgument, checkOptions, type Validators } from "../../internal/opt
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { adviseAgainstSending } from "../../protocol/values/clone/error_hints.ts";
-import { argumentsFor, functionBody, placeholderFor, refuseAsTask } from "../functions/function_source.ts";
+import { argumentsFor, functionBody } from "../functions/function_source.ts";
+import { placeholderFor, refuseAsTask } from "../functions/known_bodies.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { handleNumbers, IN_ARGUMENTS, isFlat } from "./arguments.ts";
@@ -226,11 +227,13 @@ export function delayed<P extends readonly unknown[], R>(
       '"cache" of delayed can only be false, because a graph has one cache: use client.with({ cache }).compute()',
     );
   }
-  const { name } = functionBody(fn as (...args: never[]) => unknown);
+  const first = functionBody(fn as (...args: never[]) => unknown);
+  // Outer variables are read now. Only the values of an explicit closure are read at each call.
+  const source = first.isAutomatic === true ? placeholderFor(first) : fn as (...args: never[]) => unknown;
   const own = mergeOptions({}, options); // one object for all calls, so that they share a message
   return refuseAsTask((...given) => {
-    const body = functionBody(fn as (...args: never[]) => unknown); // a closure's values may have changed
-    return newDelayed(name, callOf(placeholderFor(body), argumentsFor(body, given), own));
+    const body = functionBody(source);
+    return newDelayed(first.name, callOf(placeholderFor(body), argumentsFor(body, given), own));
   }, ALREADY_DELAYED);
 }
 

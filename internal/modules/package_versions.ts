@@ -69,6 +69,15 @@ export function isAt(exact: string, url: string): boolean {
     .some((folder) => url.includes(`${folder}/`) || url.includes(`${folder}_`));
 }
 
+/** Replaces the range in a specifier by the version that `url` is in; undefined if the URL has none. */
+export function loadedPackage(specifier: string, url: string): string | undefined {
+  const [, scheme, name, , path = ""] = PACKAGE.exec(specifier) ?? [];
+  return url.matchAll(/(?<=[/@])\d+\.\d+\.\d+[^/_]*/g).map(([version]) =>
+    `${scheme}:${name}@${version}${path}`
+  )
+    .find((exact) => isAt(exact, url));
+}
+
 /** Normalizes a range for comparison. Deno rewrites ranges in the lock file, such as `^8` to `8`. */
 function rangeOf(wanted: string): string {
   const text = wanted.replace(/(?:\.[x*])+$/, "");

@@ -41,14 +41,11 @@ export function outerNamesOf(statement: SyntaxNode): ReadonlyMap<string, NameUse
   return analysis.free;
 }
 
-/**
- * Returns the source offsets of the operands of `typeof` that are not declared anywhere in their scope, up to
- * the top level of the module `program`.
- */
-export function globalsTestedIn(program: SyntaxNode): ReadonlySet<number> {
+/** Returns the source offsets of the identifiers that no scope of the module `program` declares. */
+export function globalsUsedIn(program: SyntaxNode): ReadonlySet<number> {
   const analysis = new Analysis();
   analysis.module(program);
-  return new Set(analysis.tested.map(({ start }) => start));
+  return new Set([...analysis.freeStarts, ...analysis.tested.map(({ start }) => start)]);
 }
 
 /** Maps each identifier in a function, except globals, to a string that identifies its variable. */
@@ -107,6 +104,8 @@ const FUNCTIONS: ReadonlySet<string> = new Set([
 
 class Analysis {
   readonly free = new Map<string, NameUse>();
+  /** The offsets of all uses of the names in `free`. */
+  readonly freeStarts: number[] = [];
   readonly tested: NameUse[] = [];
   readonly bound: NameUse[] = [];
   readonly #onVariable: ((name: SyntaxNode, scope: Scope) => void) | undefined;
@@ -210,8 +209,9 @@ class Analysis {
   #use(node: SyntaxNode, scope: Scope): void {
     const name = String(node["name"]);
     const declaring = scope.find(name);
-    if (declaring !== undefined) this.#onVariable?.(node, declaring);
-    else if (!this.free.has(name)) this.free.set(name, { name, start: node.start });
+    if (declaring !== undefined) return this.#onVariable?.(node, declaring);
+    this.freeStarts.push(node.start);
+    if (!this.free.has(name)) this.free.set(name, { name, start: node.start });
   }
 
   #unary(node: SyntaxNode, scope: Scope): void {

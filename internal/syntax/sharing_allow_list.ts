@@ -10,6 +10,9 @@
  * 4. It never gives a property the name of a listed method, and sets no prototype. So such a name always
  *    means the built-in. An implicit call, as of `valueOf`, gets nothing but the function's own object.
  *
+ * It may also read outer variables that are sent with it, and call them, if every function that is sent with
+ * it qualifies too. The caller checks that.
+ *
  * Such a function can change nothing that it is given, and nothing of it remains after the call. The worker
  * checks that no task has changed or extended the built-in classes
  * (`worker/executor/guest/inputs/shared_inputs.ts`).
@@ -20,7 +23,7 @@
  * @module
  */
 
-import { findDependencies, resolveVariables } from "./free_variables.ts";
+import { findDependencies, type NameUse, resolveVariables } from "./free_variables.ts";
 import { asNode, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.ts";
 import { type Write, writesOf } from "./assignment_targets.ts";
 
@@ -81,14 +84,15 @@ const GLOBALS = words("Infinity Math NaN Object undefined")
 /**
  * Returns what the tasks of a function can share: nothing, decoded inputs, or also the memory of stored
  * typed arrays. See `Sharing` in `protocol/messages/types/input_access_mode.ts`.
+ *
+ * @param outer The outer variables that are sent with the function.
  */
-export function findSharing(fn: SyntaxNode): "none" | "values" | "memory" {
+export function findSharing(fn: SyntaxNode, outer: readonly string[] = []): "none" | "values" | "memory" {
   const nodes = nodesIn(fn);
-  if (!nodes.every(isListedSyntax) || !findDependencies(fn).free.every(({ name }) => GLOBALS.has(name))) {
-    return "none";
-  }
+  const isListed = ({ name }: NameUse) => GLOBALS.has(name) || outer.includes(name);
+  if (!nodes.every(isListedSyntax) || !findDependencies(fn).free.every(isListed)) return "none";
   const writes = nodes.flatMap(writesOf);
-  const rules = new Rules(fn, writes);
+  const rules = new Rules(fn, writes, outer);
   if (!nodes.every((node) => rules.allows(node)) || !writes.every((write) => rules.allowsWrite(write))) {
     return "none";
   }
@@ -114,8 +118,10 @@ class Rules {
   readonly #writes: ReadonlyMap<string | undefined, readonly Write[]>;
   /** Variables that only ever hold numeric values. */
   readonly #numeric = new Set<string | undefined>();
+  readonly #outer: readonly unknown[];
 
-  constructor(fn: SyntaxNode, writes: readonly Write[]) {
+  constructor(fn: SyntaxNode, writes: readonly Write[], outer: readonly string[]) {
+    this.#outer = outer;
     this.#variables = resolveVariables(fn);
     const ofVariables = writes.filter(({ target }) => this.#variables.has(target));
     this.#writes = Map.groupBy(ofVariables, ({ target }) => this.#variables.get(target));
@@ -202,7 +208,11 @@ class Rules {
   }
 
   #isOwnFunction(node: SyntaxNode | undefined): boolean {
-    return this.#always(node, (value) => value?.type.includes("Function") === true);
+    return this.#always(node, (value) => value?.type.includes("Function") === true || this.#isOuter(value));
+  }
+
+  #isOuter(node: SyntaxNode | undefined): boolean {
+    return node?.type === "Identifier" && !this.#variables.has(node) && this.#outer.includes(node["name"]);
   }
 
   #isOwnContainer(node: SyntaxNode | undefined): boolean {
@@ -265,7 +275,7 @@ class Rules {
   #globalName(node: SyntaxNode | undefined): string {
     const member = node?.type === "MemberExpression" ? node : undefined;
     const root = member === undefined ? node : asNode(member["object"]);
-    if (root?.type !== "Identifier" || this.#variables.has(root)) return "";
+    if (root?.type !== "Identifier" || this.#variables.has(root) || this.#isOuter(root)) return "";
     return member === undefined ? String(root["name"]) : `${root["name"]}.${nameOf(member)}`;
   }
 }

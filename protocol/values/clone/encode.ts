@@ -228,6 +228,9 @@ class CloneWriter {
   #newObject(object: object, id: number): Layout { // hot: per object
     const link = this.#options.linkOf?.(object);
     if (link !== undefined) {
+      if ("why" in link) {
+        throw this.#refused(link.why, this.#parents[id] ?? -1, this.#steps[id], link.whatToDo);
+      }
       this.#begin(CloneKind.Link, link.index);
       return { captures: link.captures };
     }

@@ -125,6 +125,18 @@ export type AddressOf = (object: object) => ActorAddress | undefined;
 /** Creates the handle for an actor in a decoded value. */
 export type ActorAt = (address: ActorAddress) => object;
 
+/** An object that a closure sends outside of its data, with the variables that it captures. */
+export interface Link {
+  readonly index: number;
+  readonly captures?: object | undefined;
+}
+
+/** Why an object must not be among the values of a closure, and what to do instead. */
+export interface Rejection {
+  readonly why: string;
+  readonly whatToDo: string;
+}
+
 /** What an encoder may write. Without its option, an actor or a link is rejected. */
 export interface EncodeOptions {
   /** Whether the types of `value_types.ts` are rejected, which not every reader knows. Default: false. */
@@ -132,7 +144,7 @@ export interface EncodeOptions {
   /** Recognizes actor handles. */
   readonly addressOf?: AddressOf | undefined;
   /** Recognizes the functions and objects that a closure sends outside of its data. Called once for each. */
-  readonly linkOf?: (object: object) => { readonly index: number; readonly captures?: object } | undefined;
+  readonly linkOf?: (object: object) => Link | Rejection | undefined;
 }
 
 /** What a decoder may read besides data. Default for each: such objects are rejected. */

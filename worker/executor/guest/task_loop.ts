@@ -26,7 +26,8 @@ import { type Batch, Job, TaskInfo } from "./task/thread_task_state.ts";
 import { encodeResult } from "./encode_result.ts";
 import { ParkedResult } from "./memory/parked_result.ts";
 import { MEASURE_MS } from "./memory/thread_governor.ts";
-import { callImportedBy, classesOf } from "./functions/load_function.ts";
+import { shareCapturedBy } from "./functions/closure_function.ts";
+import { callImportedBy, classesOf, inputUseOfFunction } from "./functions/load_function.ts";
 import { LoadedFunctions } from "./functions/function_cache.ts";
 import { explainImportError } from "./modules/import_errors.ts";
 import { explainPermissionError } from "./guards/missing_permission.ts";
@@ -173,6 +174,10 @@ export class TaskLoop<Large> {
     this.#checks = { flag, error: () => this.#stopError(this.#checks.error), look: () => this.#checkStop() };
     announceChecks(this.#checks);
     callImportedBy(callLater);
+    shareCapturedBy((values) => {
+      const job = this.caller();
+      return job && parts.inputs.captured(job, inputUseOfFunction(functionOf(job)), values);
+    });
   }
 
   /** Slot of the task that the calling code belongs to; -1 if there is none, or it has ended. */

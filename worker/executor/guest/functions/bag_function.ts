@@ -1,6 +1,7 @@
 /**
- * Imports the functions that bodies of kind `bag` refer to. They come from the worker's own copy of this
- * package, so client and worker may have it at different paths, and a worker without Bags never loads them.
+ * Imports the functions that bodies of kind `bag` and `own` refer to. They come from the worker's own copy of
+ * this package, so client and worker may have it at different paths, and a worker without Bags never loads
+ * them.
  *
  * @module
  */
@@ -41,4 +42,17 @@ export async function importBagFunction(body: Readonly<Record<string, unknown>>)
   const fn = exports[String(name)];
   if (typeof fn === "function") return { fn: fn as Imported["fn"] };
   throw new FunctionLoadError(`Cannot run a Bag on this worker: ${TASKS} does not export "${String(name)}"`);
+}
+
+/**
+ * Imports an export of one of this package's entry points, which a function has captured.
+ *
+ * @throws {FunctionLoadError} If there is no such export.
+ */
+export async function importOwnExport(body: Readonly<Record<string, unknown>>): Promise<Imported> {
+  const [entry, name] = [String(body["entry"]), String(body["export"])];
+  const exports = /^\w+$/.test(entry) ? await importModule(packageModule(`${entry}.ts`)) : {};
+  const found = name === "*" ? exports : exports[name];
+  if (found !== undefined) return { fn: found as Imported["fn"] };
+  throw new FunctionLoadError(`Cannot load "${name}": @dask/distributed ${VERSION} has no such export`);
 }

@@ -1,36 +1,80 @@
 /**
  * Runs functions that were sent with the values of their outer variables (`docs/wire.md`, "Function bodies").
- * Each task gets its own copy of the values, as it does of its arguments.
+ * Each task gets its own copy of the values, unless it may share them as it would share an input. A task that
+ * has changed a value that the client captured automatically fails, because its program would expect to see
+ * the change.
  *
  * @module
  */
 
+import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
+import { sum } from "../../../../internal/sum.ts";
 import { decodeClone } from "../../../../protocol/values/clone/decode.ts";
-import { allChecks, type Imported } from "./import_function.ts";
+import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
+import { fingerprintOf } from "./fingerprint.ts";
+import { allChecks, type Imported, isClass } from "./import_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
 
-/** A function among the values of a closure. */
+type Fields = Readonly<Record<string, unknown>>;
+
+/** A function among the values of a closure, or any value of a package. */
 export interface Part extends Imported {
-  /** Whether `fn` creates the function: it declares the outer variables, and returns a {@linkcode Scope}. */
-  readonly isScope?: boolean;
+  /**
+   * If present, `fn` creates the function: it declares the outer variables, and returns a {@linkcode Scope}.
+   */
+  readonly scope?: {
+    readonly name: string;
+    /** Whether the scope's function returns a class that lacks its parent and its static fields. */
+    readonly isClass: boolean;
+    /** The variables whose values a task must not change. */
+    readonly watched: readonly string[];
+  };
+  /** Present if the function is a closure itself. */
+  readonly closure?: Closure;
+  /** Present if the function belongs to the registered classes, and those have outer variables. */
+  readonly group?: Group;
 }
 
 /** A new instance of a function with outer variables, and the setter of these variables. */
-type Scope = readonly [set: (variables: unknown) => void, fn: object];
+type Scope = readonly [set: (variables: unknown) => void, fn: Imported["fn"]];
 
 /** A function, or the kind of an input that the task gets with its arguments. */
 type Link = Part | "future" | "actor";
 
+/** Large captured values that a task asks for. */
+export interface CapturedValues {
+  /** Identifies the closure in this thread. It is negative, unlike the numbers of inputs. */
+  readonly number: number;
+  /** The variable with the most data. */
+  readonly variable: string;
+  /** Whether `readOnly` also covers these values. It does not cover those that were given to `closure`. */
+  readonly isAutomatic: boolean;
+  /** Returns a new copy. */
+  readonly decode: () => unknown;
+}
+
+/** What `decode` has returned, now or for an earlier task, and whether the task is sure not to change it. */
+type Granted = readonly [value: unknown, isTrusted: boolean];
+
+let share = (_: CapturedValues): Granted | undefined => undefined;
+let closuresLoaded = 0;
+
+/** Sets the function that gives the running task its large captured values. Default: it gets a copy. */
+export function shareCapturedBy(get: typeof share): void {
+  share = get;
+}
+
 /**
- * Loads the functions of a closure, and returns the function that tasks call.
+ * Loads the functions of a closure.
  *
  * @param loadPart Loads a function from its body.
  * @throws {FunctionLoadError} If the body is damaged, or one of the functions can't be loaded.
  */
 export async function loadClosure(
-  { links: given, values }: Readonly<Record<string, unknown>>,
+  fields: Fields,
   loadPart: (body: Uint8Array) => Promise<Part>,
-): Promise<Imported> {
+): Promise<Part & { readonly closure: Closure }> {
+  const { links: given, values } = fields;
   const isLink = (link: unknown) => link instanceof Uint8Array || link === "future" || link === "actor";
   const [body, ...buffers] = Array.isArray(values) ? values : [];
   if (!Array.isArray(given) || !given.every(isLink) || ![body, ...buffers].every(isBytes)) {
@@ -38,43 +82,194 @@ export async function loadClosure(
   }
   const links: Link[] = [];
   for (const link of given) links.push(isBytes(link) ? await loadPart(link) : link);
-  const hasInputs = links.some((link) => typeof link === "string");
-  return {
-    fn: (...args) => instantiate(links, hasInputs ? args.pop() as unknown[] : [], body, buffers)(...args),
-    check: allChecks(links.filter((link) => typeof link !== "string")),
+  const closure = new Closure(links, body, buffers);
+  const decode = () => new Instance(closure, []).fill();
+  const isLarge = closure.inputs === 0 && sum([body, ...buffers], ({ length }) => length) >= REUSED_BYTES_MIN;
+  const variable = String(fields["largest"]);
+  const captured = { number: -++closuresLoaded, variable, isAutomatic: fields["automatic"] === true, decode };
+  const fn = (...args: unknown[]) => { // hot: per task
+    const [shared, isTrusted] = (isLarge ? share(captured) : undefined) ?? [];
+    const instance = shared as Instance | undefined ??
+      new Instance(closure, closure.inputs > 0 ? args.pop() as unknown[] : []).fill();
+    const root = instance.root as Imported["fn"];
+    const result = closure.isClass && isClass(root) ? new root(...args) : root(...args);
+    return isTrusted === true ? result : verified(result, instance);
   };
+  return { fn, closure, check: allChecks(links.filter((link) => typeof link !== "string")) };
+}
+
+/** Returns the result of a task, or a promise of it, once `values` are known to be unchanged. */
+function verified(result: unknown, values: Instance): unknown { // hot: per task
+  if (isPromiseLike(result)) return Promise.resolve(result).then((value) => (values.verify(), value));
+  values.verify();
+  return result;
 }
 
 function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array;
 }
 
-/** Decodes the values, and returns the closure's function with its variables set. */
-function instantiate(
-  links: readonly Link[],
-  inputs: readonly unknown[],
-  body: Uint8Array,
-  buffers: readonly Uint8Array[],
-): Imported["fn"] {
-  const setters = new Map<object, Scope[0]>();
-  let next = 0;
-  const objects = links.map((link): object => {
-    if (link === "future") return finishedFuture(inputs[next++]);
-    if (link === "actor") return inputs[next++] as object;
-    if (link.isScope !== true) return link.fn;
-    const [set, fn] = link.fn() as Scope;
-    setters.set(fn, set);
-    return fn;
-  });
-  const captured = new Map<object, unknown>();
-  const fn = decodeClone(body, buffers.map((buffer) => buffer.slice()), {
-    links: {
-      at: (index) => objects[index] ?? missingLink(index),
-      capture: (fn, variables) => captured.set(fn, variables),
-    },
-  });
-  for (const [fn, set] of setters) set(captured.get(fn));
-  return fn as Imported["fn"];
+/** A loaded closure, of which each task makes an {@linkcode Instance}. */
+export class Closure {
+  readonly links: readonly Link[];
+  readonly body: Uint8Array;
+  readonly buffers: readonly Uint8Array[];
+  /** Number of Futures and actors, including those of inner closures. */
+  readonly inputs: number;
+  /** Whether its function is a class. */
+  readonly isClass: boolean;
+  /** The fingerprint of each watched value before any task; undefined until the values are first decoded. */
+  prints: readonly unknown[][] | undefined = undefined;
+
+  constructor(links: readonly Link[], body: Uint8Array, buffers: readonly Uint8Array[]) {
+    this.links = links;
+    this.body = body;
+    this.buffers = buffers;
+    this.inputs = sum(links, (link) => typeof link === "string" ? 1 : link.closure?.inputs ?? 0);
+    this.isClass = typeof links[0] === "object" && links[0].scope?.isClass === true;
+  }
+}
+
+/** A value that a task must not change. */
+interface Watched {
+  /** Describes it for an error. */
+  readonly what: string;
+  readonly read: () => unknown;
+}
+
+/** The functions of a closure, with one copy of their values. */
+class Instance {
+  /** The decoded value: the closure's function. */
+  root: unknown = undefined;
+  /** The variables of each function. They are public so that their memory can be measured. */
+  readonly variables = new Map<object, Fields>();
+  readonly #closure: Closure;
+  /** What each link stands for. */
+  readonly #objects: object[];
+  readonly #setters: (Scope[0] | undefined)[] = [];
+  readonly #inner: Instance[] = [];
+  #watched: Watched[] = [];
+
+  /** Creates the functions, without their values. Takes what it needs from the start of `inputs`. */
+  constructor(closure: Closure, inputs: unknown[]) {
+    this.#closure = closure;
+    this.#objects = closure.links.map((link, index): object => {
+      if (link === "future") return finishedFuture(inputs.shift());
+      if (link === "actor") return inputs.shift() as object;
+      if (link.closure !== undefined) {
+        const inner = new Instance(link.closure, inputs).fill();
+        this.#inner.push(inner);
+        return inner.root as object;
+      }
+      link.group?.prepare();
+      if (link.scope === undefined) return link.fn;
+      const [set, made] = link.fn() as Scope;
+      this.#setters[index] = set;
+      const fn = link.scope.isClass ? made() as Imported["fn"] : made;
+      return index === 0 && !link.scope.isClass ? fn : named(fn, link.scope.name);
+    });
+  }
+
+  /** Returns what a link stands for. */
+  at(index: number): object {
+    return this.#objects[index] ?? missingLink(index);
+  }
+
+  /** Decodes the values, and gives them to the functions. */
+  fill(): this {
+    const { links, body, buffers } = this.#closure;
+    this.root = decodeClone(body, buffers.map((buffer) => buffer.slice()), {
+      links: {
+        at: (index) => this.at(index),
+        capture: (fn, variables) => this.variables.set(fn, variables as Fields),
+      },
+    });
+    this.#watched = [];
+    links.forEach((link, index) => {
+      if (typeof link === "string" || link.scope === undefined) return;
+      const { name, isClass, watched } = link.scope;
+      const fn = this.at(index);
+      const variables = this.variables.get(fn) ?? {};
+      this.#setters[index]?.(variables);
+      if (isClass) {
+        completeClass(fn as Imported["fn"], variables);
+        this.#watched.push({ what: `a static field of "${name}"`, read: () => ({ ...fn }) });
+      }
+      for (const variable of watched) {
+        const value = variables[variable];
+        if (typeof value !== "object" || value === null) continue;
+        this.#watched.push({ what: `the outer variable "${variable}" of "${name}"`, read: () => value });
+      }
+    });
+    this.#closure.prints ??= this.#watched.map(({ read }) => fingerprintOf(read(), this.#objects));
+    return this;
+  }
+
+  /** Throws a `TypeError` if a watched value has changed. */
+  verify(): void { // hot: per task
+    for (const inner of this.#inner) inner.verify();
+    this.#watched.forEach(({ what, read }, index) => {
+      const [now, before = []] = [fingerprintOf(read(), this.#objects), this.#closure.prints?.[index]];
+      if (now.length === before.length && now.every((part, i) => Object.is(part, before[i]))) return;
+      throw new TypeError(
+        `The task changed ${what}. It has only a copy, so the change would be lost: return the new data ` +
+          "instead, or change a copy that the function makes",
+      );
+    });
+  }
+}
+
+/** The registered classes that have outer variables. All tasks of a thread have the same classes. */
+export class Group {
+  readonly #instance: Instance;
+  #isFilled = false;
+
+  constructor(closure: Closure) {
+    this.#instance = new Instance(closure, []);
+  }
+
+  /** Returns a class or function of the group. It can be used after {@linkcode prepare}. */
+  at(index: number): Imported["fn"] {
+    return this.#instance.at(index) as Imported["fn"];
+  }
+
+  /** Decodes the values if necessary. They may have instances, so the task's classes must be in effect. */
+  prepare(): void { // hot: per task
+    if (!this.#isFilled) this.#instance.fill();
+    this.#isFilled = true;
+  }
+
+  /**
+   * Returns what `task` returns, if it changes no value. After a task that may have, they are decoded anew.
+   */
+  around(task: () => unknown): unknown { // hot: per task
+    this.prepare();
+    const failed = (error: unknown): never => {
+      this.#isFilled = false;
+      throw error;
+    };
+    try {
+      const result = verified(task(), this.#instance);
+      return result instanceof Promise ? result.catch(failed) : result;
+    } catch (error) {
+      return failed(error);
+    }
+  }
+}
+
+/** Gives a bare class its parent and its static fields. */
+function completeClass(type: Imported["fn"], { extends: parent, static: fields }: Fields): void {
+  if (typeof parent === "function") {
+    Object.setPrototypeOf(type, parent);
+    Object.setPrototypeOf(type.prototype, parent.prototype);
+  }
+  for (const key of Object.keys(type)) Reflect.deleteProperty(type, key);
+  Object.defineProperties(type, Object.getOwnPropertyDescriptors(fields ?? {}));
+}
+
+/** Gives an anonymous function the name that it had from its variable. */
+export function named<F extends Imported["fn"]>(fn: F, name: string): F {
+  return fn.name === "" && name !== "lambda" ? Object.defineProperty(fn, "name", { value: name }) : fn;
 }
 
 function missingLink(index: number): never {

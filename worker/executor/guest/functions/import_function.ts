@@ -40,7 +40,12 @@ export function importerOf(body: Readonly<Record<string, unknown>>): () => Promi
     throw new FunctionLoadError(`Cannot load a function: its fields "url" and "export" must be strings`);
   }
   const versions = versionsOf(body, `"${name}" of "${url}"`);
-  return () => importFunction(url, name, versions);
+  return () => importFunction(url, name, versions, body["is_value"] === true);
+}
+
+/** Whether a function was declared with `class`. */
+export function isClass(fn: unknown): fn is new (...args: unknown[]) => unknown {
+  return /^class\b/.test(Function.prototype.toString.call(fn));
 }
 
 /** Combines the checks of several imports into one; undefined if none of them has one. */
@@ -126,6 +131,7 @@ async function importFunction(
   url: string,
   name: string,
   versions: ModuleVersions | undefined,
+  isValue: boolean,
 ): Promise<Imported> {
   let exports: Readonly<Record<string, unknown>>;
   let check: Imported["check"];
@@ -138,8 +144,10 @@ async function importFunction(
   } catch (failure) {
     throw await importError(failure, url, versions);
   }
-  const found = Object.hasOwn(exports, name) ? exports[name] : undefined;
-  if (typeof found === "function") return { fn: found as Imported["fn"], check };
+  const found = isValue && name === "*" ? exports : Object.hasOwn(exports, name) ? exports[name] : undefined;
+  if (typeof found === "function" || (isValue && found !== undefined)) {
+    return { fn: found as Imported["fn"], check };
+  }
   throw new FunctionLoadError(
     `Cannot load "${name}" of "${url}": the module exports ${
       found === undefined ? "nothing of that name" : "no function by that name"

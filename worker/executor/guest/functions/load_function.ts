@@ -31,10 +31,10 @@ import { setHooks } from "../modules/module_versions.ts";
 import { callingProgram, type Program } from "../programs/program.ts";
 import { currentTask } from "../../current_task.ts";
 import { Reschedule } from "../../reschedule.ts";
-import { loadClosure, type Part } from "./closure_function.ts";
+import { Group, loadClosure, named, type Part } from "./closure_function.ts";
 import { findStopCheck, fusedFunction } from "./fused_function.ts";
-import { type Imported, importerOf } from "./import_function.ts";
-import { importBagFunction } from "./bag_function.ts";
+import { type Imported, importerOf, isClass } from "./import_function.ts";
+import { importBagFunction, importOwnExport } from "./bag_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
 import { withSpecifiers } from "./resolved_specifiers.ts";
 import { ProgramClasses } from "./task_classes.ts";
@@ -260,12 +260,10 @@ function preparedLater(prepare: () => Promise<Imported>, body: Fields): TaskFunc
     const fn = ready.get(callingProgram());
     return fn === undefined ? callFirst(args) : fn(...args);
   };
-  inputUses.set(call, { ...inputUseOf(body), sharing: "none" }); // its source was not analysed
+  const use = inputUseOf(body);
+  // Imports are not analysed.
+  inputUses.set(call, body["kind"] === "closure" ? use : { ...use, sharing: "none" });
   return call;
-}
-
-function isClass(fn: unknown): fn is new (...args: unknown[]) => unknown {
-  return /^class\b/.test(Function.prototype.toString.call(fn));
 }
 
 /** Maximum number of entries in `classesByHash`. */
@@ -279,16 +277,42 @@ async function loadPart(body: Uint8Array, checks: CheckSnippets | undefined): Pr
   if (fields["kind"] === "module") return await importerOf(fields)();
   if (fields["kind"] === "bag") return await importBagFunction(fields);
   if (fields["kind"] === "closure") return await loadClosure(fields, (part) => loadPart(part, checks));
+  if (fields["kind"] === "own") return await importOwnExport(fields);
+  if (fields["kind"] === "member") return await loadMember(fields, checks);
   const hash = hashOf(body);
   const { fields: resolved, check } = await withSpecifiers(fields);
   const known = classesByHash.get(hash);
   if (known !== undefined) return { fn: known, check };
   const fn = loadSource(resolved, checks, hash);
-  if (fields["returns"] !== "class") return { fn, check, isScope: fields["returns"] === "scope" };
+  const { returns, watched } = fields;
+  const name = String(fields["name"]);
+  if (returns === "scope" || returns === "bare class") {
+    const names = Array.isArray(watched) ? watched.map(String) : [];
+    return { fn, check, scope: { name, isClass: returns !== "scope", watched: names } };
+  }
+  if (returns !== "class") return { fn: named(fn, name), check };
   if (classesByHash.size >= CLASSES_MAX) classesByHash.clear();
-  const made = fn() as TaskFunction;
+  const made = named(fn() as TaskFunction, name);
   classesByHash.set(hash, made);
   return { fn: made, check };
+}
+
+/** The groups of recent programs, by the hash of their closure. */
+const groups = new Map<string, Pick<Part, "check"> & { readonly group: Group }>();
+
+async function loadMember({ bodies, index }: Fields, checks: CheckSnippets | undefined): Promise<Part> {
+  const [body] = Array.isArray(bodies) ? bodies : [];
+  if (!(body instanceof Uint8Array)) {
+    throw new FunctionLoadError(`Cannot load a class: its field "bodies" is damaged`);
+  }
+  const hash = hashOf(body);
+  let loaded = groups.get(hash);
+  if (loaded === undefined) {
+    const { closure, check } = await loadClosure(decodeBody(body), (part) => loadPart(part, checks));
+    if (groups.size >= CLASSES_MAX) groups.clear();
+    loaded = groups.getOrInsertComputed(hash, () => ({ group: new Group(closure), check }));
+  }
+  return { ...loaded, fn: loaded.group.at(Number(index)) };
 }
 
 function hashOf(body: Uint8Array): string {

@@ -14,11 +14,11 @@ import {
   type ValueType,
 } from "../../../../protocol/values/clone/value_types.ts";
 import { callingProgram, type Program } from "../programs/program.ts";
-import type { Imported } from "./import_function.ts";
+import type { Group, Part } from "./closure_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
 
 /** Loads a function or class from its body. */
-type LoadPart = (body: Uint8Array) => Promise<Imported>;
+type LoadPart = (body: Uint8Array) => Promise<Part>;
 
 const running = new AsyncLocalStorage<TaskClasses>();
 /** The classes of the latest task that had any. */
@@ -31,6 +31,8 @@ export class ProgramClasses {
   #classes: TaskClasses | undefined = undefined;
   /** The programs that have imported the modules of the classes. Equal programs share this object. */
   readonly #importers = new WeakSet<Program>();
+  /** The values of the classes' outer variables, if they have any. */
+  #group: Group | undefined = undefined;
 
   /** @param field The field `classes` of a function's body. */
   constructor(field: Uint8Array, loadPart: LoadPart) {
@@ -54,7 +56,9 @@ export class ProgramClasses {
       latest = classes;
       onChange?.();
     }
-    return running.run(classes, task);
+    const group = this.#group;
+    if (group === undefined) return running.run(classes, task);
+    return running.run(classes, () => group.around(task));
   }
 
   /** Returns what `encode` returns. It serializes the result of a task that {@linkcode run} has run. */
@@ -69,9 +73,9 @@ export class ProgramClasses {
     }
     const byName = new Map<string, ValueType>();
     for (const [name, ...bodies] of rows) {
-      const [Class, encode, decode] = await Promise.all(
-        bodies.map(async (body) => (await this.#loadPart(body)).fn),
-      );
+      const parts = await Promise.all(bodies.map((body) => this.#loadPart(body)));
+      const [Class, encode, decode] = parts.map(({ fn }) => fn);
+      this.#group ??= parts[0]?.group;
       const codec: Codec | undefined = encode === undefined || decode === undefined
         ? undefined
         : { encode, decode };

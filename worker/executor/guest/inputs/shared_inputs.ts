@@ -22,6 +22,7 @@ import type { Builtins } from "../guards/restore_builtins.ts";
 import { InputCache } from "./input_cache.ts";
 import { measureInput } from "./input_size.ts";
 import type { Job } from "../task/thread_task_state.ts";
+import type { CapturedValues } from "../functions/closure_function.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
 import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
 import { RepeatedDecoding } from "./repeated_decode_warning.ts";
@@ -46,8 +47,10 @@ export interface RepeatedInput {
   readonly hasViews: boolean;
   /** Returns a new value of the input. */
   readonly decode: () => unknown;
-  /** Returns a copy of the stored result. */
-  readonly payload: () => Serialized;
+  /** Returns a copy of the stored result; absent for captured values. */
+  readonly payload?: () => Serialized;
+  /** For captured values: the variable with the most data. */
+  readonly variable?: string;
 }
 
 /** An input in the cache. */
@@ -129,9 +132,21 @@ export class SharedInputs {
     const cached = this.#cache.get(key);
     if (cached === undefined) return this.#decodeAndCache(job, use, input, key);
     if (cached === "uncached" || cached.task === job.task) return this.#decode(job, use, input);
-    if (this.validates) checkUnchanged(job, use, cached.value, input.payload());
+    if (this.validates && input.payload !== undefined) {
+      checkUnchanged(job, use, cached.value, input.payload());
+    }
     cached.task = job.task;
     return cached.value;
+  }
+
+  /**
+   * Returns the captured values of a closure, as {@linkcode get} does for an input, and whether they need no
+   * check after the task. Returns undefined if the task must decode them itself.
+   */
+  captured(job: Job, declared: InputUse, values: CapturedValues): readonly [unknown, boolean] | undefined {
+    const use = this.useFor(declared, false);
+    if (!values.isAutomatic && use.sharing === "none") return undefined;
+    return [this.get(job, use, { ...values, hasViews: false }), sharesValues(use) && !this.validates];
   }
 
   #decodeAndCache(job: Job, use: InputUse, input: RepeatedInput, key: number): unknown {
@@ -154,13 +169,15 @@ export class SharedInputs {
   /**
    * Decodes an input. Warns once if a function's tasks waste much time decoding the same inputs repeatedly.
    */
-  #decode(job: Job, use: InputUse, { number, hasViews, decode }: RepeatedInput): unknown {
+  #decode(job: Job, use: InputUse, { number, hasViews, decode, variable }: RepeatedInput): unknown {
     if (hasViews) return decode(); // creating views is cheap, so it is not timed
     const fn = job.fn as LoadedFunction;
     const start = now();
     const value = decode();
     const repeated = this.#repeated.getOrInsertComputed(fn, () => new RepeatedDecoding());
-    if (repeated.note(job.task, number, now() - start, fn.longest)) this.#warn(warningFor(use), job.slot);
+    if (repeated.note(job.task, number, now() - start, fn.longest)) {
+      this.#warn(warningFor(use, variable), job.slot);
+    }
     return value;
   }
 }
@@ -171,12 +188,13 @@ function keysOfInputs({ task, batch }: Job): (key: number) => boolean {
   return (key) => numbers.has(Math.floor(key / KEYS_PER_PAYLOAD));
 }
 
-function warningFor({ isReadOnly }: InputUse): string {
+function warningFor({ isReadOnly }: InputUse, variable: string | undefined): string {
   const advice = isReadOnly
     ? "These inputs did not stay in the thread's cache: submit tasks that share an input together, or raise " +
       "--memory-limit and --thread-heap"
     : "If the function changes none of its inputs, submit readOnly(fn), so that its tasks can share them";
-  return `Tasks of this function spend much of their time copying the same inputs. ${advice}`;
+  const what = variable === undefined ? "the same inputs" : `the outer variable "${variable}"`;
+  return `Tasks of this function spend much of their time copying ${what}. ${advice}`;
 }
 
 function checkUnchanged({ key }: Job, use: InputUse, value: unknown, payload: Serialized): void {

@@ -1,0 +1,55 @@
+/**
+ * Removes from a class's source what runs when the class is defined: its `extends` clause and its static
+ * initializers. These have already run in the program, and what they used may be gone. The worker defines the
+ * bare class, and then gives it the parent and the static fields that it has in the program.
+ *
+ * @module
+ */
+
+import { writesOf } from "../../internal/syntax/assignment_targets.ts";
+import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
+import { parseFunction } from "../../internal/syntax/parse_function.ts";
+import { THREAD_GLOBALS } from "./executor_global_names.ts";
+import { refuse } from "./function_refusals.ts";
+
+const CURE = "export the class from a module, and import it";
+
+/**
+ * Returns the source of the bare class. Its lines are those of `text`.
+ *
+ * @throws {FunctionSourceError} If the class has state or member names that can't be restored.
+ */
+export function bareClass(name: string, text: string): string {
+  const parsed = parseFunction(text);
+  if (parsed === undefined) return text;
+  const { node, offset } = parsed;
+  const replaced = (source: string, { start, end }: SyntaxNode, by: string) => {
+    const blank = source.slice(start - offset, end - offset).replace(/./g, " ");
+    return source.slice(0, start - offset) + by + blank.replace(RegExp(`^ {0,${by.length}}`), "") +
+      source.slice(end - offset);
+  };
+  let bare = text;
+  for (const member of nodesOf(asNode(node["body"])?.["body"])) {
+    const key = asNode(member["key"]);
+    const [outer] = key === undefined || member["computed"] !== true
+      ? []
+      : outerNamesOf(key).keys().filter((name) => !THREAD_GLOBALS.has(name));
+    if (outer !== undefined) throw refuse(name, `it computes the name of a member from "${outer}"`, CURE);
+    const isField = member.type === "PropertyDefinition" && member["static"] === true;
+    if (isField && key?.type === "PrivateIdentifier") {
+      if (isConstant(member, key, node)) continue;
+      throw refuse(name, `the value of its static field #${key["name"]} can't be read`, CURE);
+    }
+    if (isField || member.type === "StaticBlock") bare = replaced(bare, member, ";");
+  }
+  const parent = asNode(node["superClass"]);
+  return parent === undefined ? bare : replaced(bare, parent, "null");
+}
+
+function isConstant(field: SyntaxNode, key: SyntaxNode, type: SyntaxNode): boolean {
+  return asNode(field["value"])?.type === "Literal" &&
+    !nodesIn(type).flatMap(writesOf).some(({ target }) =>
+      asNode(target["property"])?.["name"] === key["name"]
+    );
+}

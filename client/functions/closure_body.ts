@@ -1,0 +1,249 @@
+/**
+ * Serializes a function together with the values of its outer variables.
+ *
+ * The values are part of the function's body, so a `map` sends them once, and they are part of each task's
+ * key. Functions and packages among them become links to bodies of their own. Futures and actors become links
+ * to one more argument of each task, so that the scheduler sees them as dependencies.
+ *
+ * @module
+ */
+
+import process from "node:process";
+import { wrongArgument } from "../../internal/errors.ts";
+import { isActor } from "../../protocol/messages/requests/actor_handles.ts";
+import { useOfChain } from "../../protocol/messages/types/input_access_mode.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { SerializationError } from "../../protocol/msgpack/serialized.ts";
+import { encodeClone } from "../../protocol/values/clone/encode.ts";
+import type { Link, Rejection } from "../../protocol/values/clone/format.ts";
+import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
+import { isFuture } from "../futures/future.ts";
+import { bodyHash, withFields } from "./body_hash.ts";
+import { shareSite } from "./call_sites.ts";
+import { Capture, type Plan, planOfValue } from "./function_plans.ts";
+import { FunctionSourceError, refusal } from "./function_refusals.ts";
+import { asCaptured, asValueOfClosure } from "./refusal_advice.ts";
+import { type AnyFunction, isClass, type NamedFunctionBody } from "./source_body.ts";
+
+/** Values of fewer bytes are in no warning, so their largest variable is not looked for. */
+const LARGE_BYTES = 1000;
+/**
+ * Number of levels of a value that {@linkcode roughSize} looks at, and of entries that it samples in each.
+ */
+const SAMPLED = 4;
+const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
+
+const ENVIRONMENT: Rejection = {
+  why: "the environment may have secrets, which the scheduler and its journal would see",
+  whatToDo: "read the worker's own with process.env in the function, or copy single values: " +
+    "const region = process.env.REGION",
+};
+const KEY: Rejection = {
+  why: "it has a private key, which the scheduler and its journal would see",
+  whatToDo: "let the task read the key from a file on the worker",
+};
+const WITH_CODEC: Rejection = {
+  why: 'a registered class can\'t use an instance that needs "decode"',
+  whatToDo: "create the instance where it is used",
+};
+
+/** The bodies of the registered classes, and of the classes that those use. All functions must get these. */
+let pinned: ReadonlyMap<object, NamedFunctionBody> = new Map();
+/** The latest body of each function with values. Using it again keeps what was derived from it. */
+const latest = new WeakMap<AnyFunction, NamedFunctionBody>();
+
+/**
+ * Serializes `root` with the current contents of its values.
+ *
+ * @throws {FunctionSourceError} If something that was captured automatically can't be sent, or a function.
+ * @throws {SerializationError} If a value that was given to `closure` can't be serialized.
+ */
+export function closureBody(root: AnyFunction, plan: Plan, capture: Capture): NamedFunctionBody {
+  if (plan.captures === undefined) return plan.code;
+  const made = new Links(capture, pinned, root, plan).bodyOf(root, plan.code.name);
+  const last = latest.get(root);
+  if (last?.hash === made.hash && (made.inputs ?? []).every((input, i) => input === last.inputs?.[i])) {
+    return last;
+  }
+  latest.set(root, made);
+  return made;
+}
+
+/**
+ * Serializes the registered classes and their codecs, and makes later closures refer to these classes. If
+ * they have outer variables, they are the members of one closure, so that they can use each other.
+ *
+ * @param entry The function of this package that was called; the call site is above it on the stack.
+ */
+export function registeredBodies(
+  functions: readonly AnyFunction[],
+  entry: AnyFunction,
+): { readonly bodyOf: (fn: AnyFunction) => Uint8Array; readonly hasValues: boolean } {
+  const links = new Links(new Capture(entry), new Map());
+  const group = links.bodyOf(functions, "classes");
+  if (group.inputs !== undefined) throw wrongArgument('"encode" and "decode" can\'t use Futures or actors');
+  const hasValues = links.captures.length > 0;
+  const bodies = new Map(
+    links.functions().map(([fn, code, index]) => {
+      if (!hasValues) return [fn, code];
+      const body = encodeMsgpack({ kind: "member", name: code.name, bodies: [group.body], index });
+      return [fn, { hash: bodyHash(body), body, name: code.name }];
+    }),
+  );
+  pinned = new Map(bodies.entries().filter(([fn]) => isClass(fn)));
+  return { bodyOf: (fn) => (bodies.get(fn) as NamedFunctionBody).body, hasValues };
+}
+
+/** Collects the links of one closure while its values are encoded. */
+class Links {
+  /** The variables of each function that has some. */
+  readonly captures: Readonly<Record<string, unknown>>[] = [];
+  readonly #links: (readonly [object: object, link: NamedFunctionBody | "future" | "actor"])[] = [];
+  readonly #inputs: object[] = [];
+  readonly #capture: Capture;
+  readonly #pinned: ReadonlyMap<object, NamedFunctionBody>;
+  readonly #root: AnyFunction | undefined;
+  readonly #plan: Plan | undefined;
+
+  /** Without `root` and its `plan`, the values are the registered classes. */
+  constructor(capture: Capture, known: typeof pinned, root?: AnyFunction, plan?: Plan) {
+    this.#capture = capture;
+    this.#pinned = known;
+    this.#root = root;
+    this.#plan = plan;
+  }
+
+  /** Returns each function among the values, with its body and the index of its link. */
+  functions(): (readonly [AnyFunction, NamedFunctionBody, number])[] {
+    return this.#links.flatMap(([fn, link], index) =>
+      typeof fn === "function" && typeof link !== "string" ? [[fn as AnyFunction, link, index] as const] : []
+    );
+  }
+
+  /** Encodes `value`, and returns the body of kind `closure`. */
+  bodyOf(value: object, name: string): NamedFunctionBody {
+    const values = this.#encode(value, name);
+    const links = this.#links.map(([, link]) => link);
+    const { sharing } = useOfChain(links.map((link) => ({
+      sharing: (typeof link === "string" ? undefined : link.sharing) ?? "none",
+      isReadOnly: false,
+    })));
+    const isLarge = values.reduce((sum, { length }) => sum + length, 0) >= LARGE_BYTES;
+    const largest = isLarge ? largestOf(this.captures) : undefined;
+    const { isAutomatic, isExplicit } = this.#capture;
+    const body = encodeMsgpack({
+      kind: "closure",
+      name,
+      links: links.map((link) => typeof link === "string" ? link : link.body),
+      values,
+      shares: sharing === "none" ? undefined : sharing,
+      automatic: isAutomatic && !isExplicit || undefined,
+      largest,
+    });
+    const inputs = this.#inputs.length > 0 ? this.#inputs : undefined;
+    return { hash: bodyHash(body), body, name, code: this.#plan?.code, inputs, isAutomatic, largest };
+  }
+
+  #encode(value: object, name: string): Uint8Array[] {
+    try {
+      const { body, buffers } = encodeClone(value, "closure", { linkOf: (object) => this.#linkOf(object) });
+      return [body, ...buffers];
+    } catch (error) {
+      if (!this.#capture.isAutomatic) {
+        const isNested = error instanceof FunctionSourceError && this.#root !== undefined;
+        throw isNested ? asValueOfClosure(error, this.#root.name) : error;
+      }
+      if (error instanceof SerializationError) throw asCaptured(refuseValue(error, name), name);
+      throw error instanceof FunctionSourceError ? asCaptured(error, name) : error;
+    }
+  }
+
+  #linkOf(object: object): Link | Rejection | undefined { // hot: per object
+    const capture = this.#capture;
+    const secret = capture.isAutomatic ? secretIn(object) : undefined;
+    if (secret !== undefined) return secret;
+    const imported = capture.imports?.get(object);
+    if (imported !== undefined) return this.#add(object, imported);
+    if (typeof object === "function") return this.#addFunction(object as AnyFunction);
+    const kind = isFuture(object) ? "future" : isActor(object) ? "actor" : undefined;
+    if (kind !== undefined) {
+      this.#inputs.push(object);
+      return this.#add(object, kind);
+    }
+    // The classes are not complete while their own values are decoded.
+    const isOfClasses = this.#root === undefined;
+    return isOfClasses && classWithPrototype(Object.getPrototypeOf(object))?.codec ? WITH_CODEC : undefined;
+  }
+
+  #addFunction(fn: AnyFunction): Link | Rejection {
+    const known = fn === this.#root ? undefined : this.#pinned.get(fn);
+    if (known !== undefined) return this.#add(fn, known);
+    const { code, captures } = fn === this.#root ? this.#plan as Plan : planOfValue(fn, this.#capture);
+    this.#inputs.push(...code.inputs ?? []); // of a closure whose values were read earlier
+    if (captures === undefined) return this.#add(fn, isClass(fn) ? this.#distinct(code) : code);
+    this.captures.push(captures);
+    const key = code.uses?.names.find((name) => isPrivateKey(captures[name]));
+    if (key !== undefined) return { why: `its variable "${key}" is a private key`, whatToDo: KEY.whatToDo };
+    return { ...this.#add(fn, code), captures };
+  }
+
+  /** Workers make one class for each hash, so two classes with the same source need different bodies. */
+  #distinct(code: NamedFunctionBody): NamedFunctionBody {
+    const taken = [...this.#pinned.values(), ...this.functions().map(([, body]) => body)];
+    let made = code;
+    for (let copy = 1; taken.some(({ hash }) => hash === made.hash); copy++) {
+      made = withFields(code, { copy });
+    }
+    shareSite(made.hash, code.hash);
+    return made;
+  }
+
+  #add(object: object, link: NamedFunctionBody | "future" | "actor"): Link {
+    return { index: this.#links.push([object, link]) - 1 };
+  }
+}
+
+function secretIn(object: object): Rejection | undefined { // hot: per object
+  if (object === process.env || object === globalThis.Deno?.env) return ENVIRONMENT;
+  if (isFuture(object) || isActor(object)) return undefined;
+  return "tlsClientKey" in object || "tlsWorkerKey" in object || "tlsSchedulerKey" in object
+    ? KEY
+    : undefined;
+}
+
+function isPrivateKey(value: unknown): boolean {
+  return typeof value === "string" && PRIVATE_KEY.test(value);
+}
+
+/**
+ * Returns the error for a captured value. The keys of Maps are left out of its path, because they are data.
+ */
+function refuseValue({ path = "", message }: SerializationError, name: string): FunctionSourceError {
+  const shown = path.replace(/^closure\.?/, "").replace(/\.get\("(?:[^"\\]|\\.)*"\)/g, ".get(…)");
+  const reason = message.slice(message.indexOf('": ') + 3);
+  const [variable] = /^[^.[]+/.exec(shown) ?? [];
+  return refusal(
+    `Cannot send function "${name}" to a worker${
+      shown === "" ? "" : `, because it uses "${shown}"`
+    }: ${reason}`,
+    variable === undefined ? undefined : { name: variable, line: 0, text: "" },
+  );
+}
+
+function largestOf(captures: readonly Readonly<Record<string, unknown>>[]): string | undefined {
+  const sizes = captures.flatMap(Object.entries).map(([name, value]) => ({ name, size: roughSize(value) }));
+  return sizes.sort((a, b) => b.size - a.size)[0]?.name;
+}
+
+/** Estimates the bytes of a value from a few of its entries. */
+function roughSize(value: unknown, depth = SAMPLED): number {
+  if (typeof value === "string") return value.length;
+  if (typeof value !== "object" || value === null || depth === 0) return 8;
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return value.byteLength;
+  const all = value instanceof Map || value instanceof Set || Array.isArray(value)
+    ? value
+    : Object.values(value);
+  const sizes = Array.from(Iterator.from<unknown>(all).take(SAMPLED), (entry) => roughSize(entry, depth - 1));
+  const count = Array.isArray(all) ? all.length : all.size;
+  return sizes.reduce((sum, size) => sum + size * count / sizes.length, 8);
+}

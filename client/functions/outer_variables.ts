@@ -1,0 +1,133 @@
+/**
+ * Reads the outer variables of a function, and checks that a task can use copies of them.
+ *
+ * @module
+ */
+
+import { isModuleNamespaceObject } from "node:util/types";
+import { isChangeOf } from "../../internal/syntax/outer_uses.ts";
+import { readScopes, type Scope, scopesNeed } from "../../internal/v8/function_scopes.ts";
+import { packageImportOf } from "./captured_imports.ts";
+import { TASK_NAMES } from "./executor_global_names.ts";
+import { placeIn, refusal, refuse, refuseFree, shown } from "./function_refusals.ts";
+import { findShadowed } from "./shadowed_names.ts";
+import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
+
+/**
+ * Number of functions with one source whose scopes are read only to see if they shadow a global. A function
+ * literal in a loop is a new object each time, and a reading takes ten times as long as a `submit`. So for
+ * later ones, the earlier readings and the program's files decide whether to look.
+ */
+const READINGS_MAX = 16;
+
+/** What is known about the shadowing of globals by the functions with one source. */
+interface Shadowing {
+  readings: number;
+  /** Whether a reading has found a variable with the name of a global. */
+  wasSeen: boolean;
+  /** The names that the program's files declare around this source; undefined before the search. */
+  declared: readonly string[] | undefined;
+}
+
+const shadowing = new WeakMap<NamedFunctionBody, Shadowing>();
+
+/** The outer variables that a function uses, each with the scope that has it. */
+export type OuterVariables = ReadonlyMap<string, Scope>;
+
+/**
+ * Returns the outer variables of `fn`; undefined if it has none.
+ *
+ * @param draft The analysis of its source.
+ * @throws {FunctionSourceError} If it has some that can't be read.
+ */
+// hot: per function
+export function outerVariablesOf(fn: AnyFunction, draft: NamedFunctionBody): OuterVariables | undefined {
+  const { unknown = [], ambiguous = [] } = draft;
+  if (unknown.length === 0 && ambiguous.length === 0) return undefined;
+  let known = shadowing.get(draft);
+  if (known === undefined) shadowing.set(draft, known = { readings: 0, wasSeen: false, declared: undefined });
+  const mayLook = unknown.length > 0 || known.wasSeen || known.readings++ < READINGS_MAX;
+  if (!mayLook && declaredAround(fn, draft, known).length === 0) return undefined;
+
+  const scopes = readScopes(fn);
+  const variables = new Map<string, Scope>();
+  const missing = [];
+  for (const use of [...unknown, ...ambiguous]) {
+    const { name } = use;
+    const scope = scopes?.find(({ variables }) => Object.hasOwn(variables, name));
+    if (unknown.includes(use)) {
+      if (scope === undefined || name === "arguments") missing.push(use);
+      else variables.set(name, scope);
+    } else if (scopes === undefined) {
+      if (declaredAround(fn, draft, known).includes(name)) missing.push(use);
+    } else if (scope !== undefined) {
+      const isOwn = TASK_NAMES.has(name)
+        ? declaredAround(fn, draft, known).includes(name)
+        : !isTheGlobal(name, valueIn(scope, name, draft));
+      if (isOwn) variables.set(name, scope);
+      known.wasSeen ||= isOwn;
+    }
+  }
+  if (missing.length === 0) return variables.size > 0 ? variables : undefined;
+  const places = missing.map(({ name, start }) => placeIn(textOf(fn), name, start));
+  throw refuseFree(draft.name, places, scopesNeed());
+}
+
+function declaredAround(fn: AnyFunction, draft: NamedFunctionBody, known: Shadowing): readonly string[] {
+  return known.declared ??= findShadowed(textOf(fn), draft.ambiguous ?? []).map(({ name }) => name);
+}
+
+function isTheGlobal(name: string, value: unknown): boolean {
+  return value !== undefined && value === Reflect.get(globalThis, name);
+}
+
+function valueIn({ variables }: Scope, name: string, fn: NamedFunctionBody): unknown {
+  try {
+    return variables[name];
+  } catch {
+    throw refuse(fn.name, `it uses "${name}", which is not initialized yet`, "declare that variable earlier");
+  }
+}
+
+/**
+ * Returns the values of the variables that were found.
+ *
+ * @param code The body of `fn` that declares these variables.
+ * @param imports Gets the values that workers must import, with their bodies.
+ * @throws {FunctionSourceError} If the function visibly changes one of the values.
+ */
+export function valuesOf(
+  fn: AnyFunction,
+  code: NamedFunctionBody,
+  variables: OuterVariables,
+  imports: Map<unknown, NamedFunctionBody>,
+): [name: string, value: unknown][] {
+  const text = textOf(fn);
+  const { changes = [], members } = code.uses ?? {};
+  return Array.from(variables, ([name, scope]) => {
+    const value = valueIn(scope, name, code);
+    const imported = scope.isModule && Object(value) === value
+      ? packageImportOf({ name: code.name, text }, { name, neighbours: Object.keys(scope.variables) })
+      : undefined;
+    if (imported !== undefined) {
+      imports.set(value, imported);
+      return [name, value];
+    }
+    const change = changes.find((change) => change.variable === name && isChangeOf(value, change));
+    if (change !== undefined) {
+      const place = placeIn(text, name, change.start);
+      throw refusal(
+        `Cannot send function "${code.name}" to a worker: it changes ${
+          shown(`"${name}"`, place)
+        }, but each ` +
+          "task has its own copy of that variable; return the new data instead, or change a copy that the " +
+          "function makes. For a cache, export the function from a module that has the variable",
+        place,
+      );
+    }
+    // Of the user's own module, send only what is used. Its functions are imported, and its data is copied.
+    const used = isModuleNamespaceObject(value) ? members?.get(name) : undefined;
+    const exports = value as Readonly<Record<string, unknown>>;
+    return [name, used === undefined ? value : Object.fromEntries(used.map((key) => [key, exports[key]]))];
+  });
+}

@@ -1,0 +1,67 @@
+/**
+ * The source of the program's own files, for what a function's source alone does not show. Each file is read
+ * and parsed at most once, as the program has loaded it once.
+ *
+ * @module
+ */
+
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import type { SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { parseModule } from "../../internal/syntax/parse_function.ts";
+import { callingFiles, isOwnFile, resolveOrSkip, startsIn, wordsOf } from "./call_sites.ts";
+import { localTexts } from "./module_graph.ts";
+import { javaScriptOf } from "./module_syntax.ts";
+
+/** Maximum number of files that are read for one calling file. */
+const FILES_MAX = 1000;
+
+/** A file of the program. */
+export class ProgramFile {
+  readonly url: string;
+  readonly source: string;
+  #code: string | undefined = undefined;
+  #syntax: SyntaxNode | null | undefined = undefined;
+
+  constructor(url: string, source: string) {
+    this.url = url;
+    this.source = source;
+  }
+
+  /** The syntax tree of its JavaScript; undefined if it can't be parsed. */
+  get syntax(): SyntaxNode | undefined {
+    if (this.#syntax === undefined) this.#syntax = parseModule(this.#javaScript) ?? null;
+    return this.#syntax ?? undefined;
+  }
+
+  /** Returns the offsets in {@linkcode syntax} at which the file has a function with this source. */
+  offsetsOf(text: string): number[] {
+    const mayHave = wordsOf(text).every((word) => this.source.includes(word));
+    return mayHave ? [...startsIn(this.#javaScript, text)] : [];
+  }
+
+  get #javaScript(): string {
+    return this.#code ??= javaScriptOf(this.url, this.source) ?? "";
+  }
+}
+
+const files = new Map<string, ProgramFile>();
+/** The files that each file imports, directly or not, and the file itself. */
+const reached = new Map<string, readonly ProgramFile[]>();
+
+/** Returns the calling files, the main module, and the local files that they import, as far as readable. */
+export function programFiles(): ProgramFile[] {
+  return [...new Set([...callingFiles(), runtime.mainModule].flatMap(filesFrom))];
+}
+
+function filesFrom(root: string): readonly ProgramFile[] {
+  let found = reached.get(root);
+  if (found === undefined) {
+    const texts = localTexts([root], resolveOrSkip, (url) => !isOwnFile(url));
+    found = Array.from(texts.take(FILES_MAX), ([url, source]) => {
+      if (!files.has(url)) files.set(url, new ProgramFile(url, source));
+      return files.get(url) as ProgramFile;
+    });
+    reached.set(root, found);
+  }
+  return found;
+}

@@ -1,0 +1,65 @@
+/**
+ * Decides from the program's files whether a name such as `parseFloat`, or `DEBUG` in `typeof DEBUG`, means a
+ * global or a variable of the enclosing scope. The function's own source can't show that.
+ *
+ * @module
+ */
+
+import process from "node:process";
+import type { SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { globalsUsedIn, type NameUse } from "../../internal/syntax/free_variables.ts";
+import { importBindingsOf } from "./captured_imports.ts";
+import { TASK_NAMES } from "./executor_global_names.ts";
+import { type ProgramFile, programFiles } from "./program_files.ts";
+
+/**
+ * Returns those of `uses` that refer to a declaration outside the function, in any place where the program
+ * has this source. If the function is not found, as in a bundle or without read permission, there are none.
+ *
+ * @param uses Names that the function does not declare, with their offsets in `text`.
+ */
+export function findShadowed(text: string, uses: readonly NameUse[]): NameUse[] {
+  const files = programFiles();
+  return uses.filter((use) => files.some((file) => isShadowedIn(file, text, use)));
+}
+
+function isShadowedIn(file: ProgramFile, text: string, { name, start }: NameUse): boolean {
+  if (!mayDeclare(file, name)) return false; // saves compiling and parsing most files
+  return file.offsetsOf(text).some((at) => {
+    const { syntax } = file;
+    return syntax !== undefined && !globalsOf(syntax).has(at + start) && !importsTheGlobal(syntax, name);
+  });
+}
+
+/** For each file: the names that stand where a declaration, a parameter or an import could have them. */
+const candidates = new WeakMap<ProgramFile, ReadonlySet<string>>();
+const AFTER_KEYWORD = /\b(?:as|class|const|enum|function|import|let|namespace|using|var)[\s*]+([\w$]+)/g;
+const IN_LIST = /(?<![\w$]|[^.]\.)([\w$]+)(?=\s*(?:[,)}\]:]|\?\s*[,):]|=(?!=)|\/[*/]))/g;
+
+function mayDeclare(file: ProgramFile, name: string): boolean {
+  if (!/^[\w$]+$/.test(name)) return true;
+  let names = candidates.get(file);
+  if (names === undefined) {
+    const matches = [AFTER_KEYWORD, IN_LIST].flatMap((pattern) => [...file.source.matchAll(pattern)]);
+    candidates.set(file, names = new Set(matches.map(([, name = ""]) => name)));
+  }
+  return names.has(name);
+}
+
+const globals = new WeakMap<SyntaxNode, ReadonlySet<number>>();
+
+function globalsOf(program: SyntaxNode): ReadonlySet<number> {
+  if (!globals.has(program)) globals.set(program, globalsUsedIn(program));
+  return globals.get(program) as ReadonlySet<number>;
+}
+
+/** Whether a file imports under `name` what a task has under that name anyway. */
+function importsTheGlobal(program: SyntaxNode, name: string): boolean {
+  const binding = importBindingsOf(program).get(name);
+  if (binding === undefined) return false;
+  if (TASK_NAMES.has(name)) return binding.export === name;
+  const module: unknown = process.getBuiltinModule(binding.specifier);
+  const isWhole = binding.export === "default" || binding.export === "*";
+  return module !== undefined &&
+    (isWhole ? module : Object(module)[binding.export]) === Reflect.get(globalThis, name);
+}

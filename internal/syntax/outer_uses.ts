@@ -1,0 +1,106 @@
+/**
+ * Finds what a function does with the values of its outer variables: which parts it may change, and which
+ * members it reads.
+ *
+ * @module
+ */
+
+import { writesOf } from "./assignment_targets.ts";
+import { asNode, keyOf, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.ts";
+import { resolveVariables } from "./free_variables.ts";
+
+/** A chain of property accesses on a variable, such as `config.rows[i]`. */
+export interface Chain {
+  /** The identifier at its start. */
+  readonly root: SyntaxNode;
+  /** The names of the properties; empty for one that is computed. */
+  readonly path: readonly string[];
+}
+
+/** Code that changes the value of an outer variable, or may do so. */
+export interface Change {
+  readonly variable: string;
+  /** The path from the variable to the object that is changed. */
+  readonly path: readonly string[];
+  /** The method that is called on the object; undefined for a change of a property. */
+  readonly method: string | undefined;
+  /** Offset in the parsed source. */
+  readonly start: number;
+}
+
+/** What a function does with some of its outer variables. */
+export interface OuterUses {
+  readonly names: readonly string[];
+  readonly changes: readonly Change[];
+  /** For each variable that is only used as `variable.member`: these members. */
+  readonly members: ReadonlyMap<string, readonly string[]>;
+}
+
+const OF_ARRAYS = /^(?:copyWithin|fill|pop|push|reverse|shift|sort|splice|unshift)$/;
+const OF_COLLECTIONS = /^(?:add|clear|delete|getOrInsert(?:Computed)?|set)$/;
+/** Functions that change their first argument. */
+const CHANGING = /^(?:Object|Reflect)\.(?:assign|definePropert|deleteProperty|set)/;
+
+/** Returns the chain that an expression is; undefined if it does not start at a variable. */
+export function chainOf(node: SyntaxNode | undefined): Chain | undefined {
+  const path: string[] = [];
+  while (node?.type === "MemberExpression" || node?.type === "ChainExpression") {
+    const isNamed = node["computed"] !== true || asNode(node["property"])?.type === "Literal";
+    if (node.type === "MemberExpression") path.unshift(isNamed ? keyOf(node) : "");
+    node = asNode(node["object"] ?? node["expression"]);
+  }
+  return node?.type === "Identifier" ? { root: node, path } : undefined;
+}
+
+/** Returns the chains to the properties that `node` itself assigns or deletes. */
+export function propertiesChangedBy(node: SyntaxNode): Chain[] {
+  const callee = chainOf(asNode(node["callee"]));
+  if (callee !== undefined && CHANGING.test([callee.root["name"], ...callee.path].join("."))) {
+    const target = chainOf(nodesOf(node["arguments"])[0]);
+    return target === undefined ? [] : [{ root: target.root, path: [...target.path, ""] }];
+  }
+  const targets = node["operator"] === "delete"
+    ? [asNode(node["argument"])]
+    : writesOf(node).map(({ target }) => target);
+  return targets.flatMap((target) => chainOf(target) ?? []).filter(({ path }) => path.length > 0);
+}
+
+/** Analyses the uses of the outer variables `names` in a function. */
+export function findOuterUses(fn: SyntaxNode, names: readonly string[]): OuterUses {
+  const own = resolveVariables(fn);
+  const isOuter = (node: SyntaxNode) => names.includes(node["name"] as string) && !own.has(node);
+  const changes: Change[] = [];
+  const members = new Map(names.map((name) => [name, [] as string[]]));
+  const explained = new Set<unknown>();
+  for (const node of nodesIn(fn)) { // a member expression comes before its parts
+    const note = ({ root, path }: Chain, method?: string) => {
+      if (!isOuter(root)) return;
+      changes.push({ variable: String(root["name"]), path: path.slice(0, -1), method, start: root.start });
+    };
+    for (const chain of propertiesChangedBy(node)) if (chain.path.at(-1) !== "lastIndex") note(chain);
+    const callee = node.type === "CallExpression" ? chainOf(asNode(node["callee"])) : undefined;
+    if (callee?.path.at(-1)) note(callee, callee.path.at(-1));
+
+    const access = node.type === "MemberExpression" ? chainOf(node) : undefined;
+    if (access?.path.length === 1 && access.path[0] !== "" && isOuter(access.root)) {
+      members.get(String(access.root["name"]))?.push(...access.path);
+      explained.add(access.root);
+    }
+    if (node["computed"] === false) explained.add(node["shorthand"] ? null : node["property"] ?? node["key"]);
+    if (node.type === "Identifier" && isOuter(node) && !explained.has(node)) {
+      members.delete(String(node["name"]));
+    }
+  }
+  return { names, changes, members };
+}
+
+/** Whether a {@linkcode Change} does change `value`, the value of its variable. It calls no getter. */
+export function isChangeOf(value: unknown, { path, method }: Change): boolean {
+  if (method === undefined) return true;
+  if (path.includes("")) return OF_ARRAYS.test(method); // other objects rarely have methods of these names
+  const object = path.reduce((at, key) => Object.getOwnPropertyDescriptor(Object(at), key)?.value, value);
+  if (Array.isArray(object)) return OF_ARRAYS.test(method);
+  if (object instanceof Map || object instanceof Set) return OF_COLLECTIONS.test(method);
+  if (ArrayBuffer.isView(object)) return OF_ARRAYS.test(method) || method.startsWith("set");
+  return object instanceof Date && method.startsWith("set");
+}
