@@ -27,6 +27,8 @@ const FUNCTIONS: ReadonlySet<string> = new Set([
   "FunctionExpression",
 ]);
 
+const CALLS: ReadonlySet<string> = new Set(["CallExpression", "NewExpression", "TaggedTemplateExpression"]);
+
 /** Types of nodes that may end without a semicolon. */
 const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$|^ExportDefault/;
 
@@ -36,24 +38,42 @@ const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$|^Export
  * @param shift Offset in the parsed string at which the sent source starts.
  */
 export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
-  const found: (readonly [offset: number, kind: StopPoint])[] = [];
+  const found = new Found();
   // The task function itself needs a stop point only if it is recursive. Otherwise it is entered just once
   // per task.
   if (callsItself(fn)) visit(fn, found);
   else if (nodesIn(fn).some(hasStopPoint)) childrenOf(fn).forEach((child) => visit(child, found));
   else return [];
-  return flattened(found, shift);
+  return found.flattened(shift);
 }
 
-/** Returns the stop points of a module. */
+/**
+ * Returns the stop points of a module. Modules have many small helpers, in which a check is a large part of
+ * the work. So a function that calls nothing, and therefore can't recurse, has none at its start.
+ */
 export function findModuleStopPoints(program: SyntaxNode): StopPoints {
-  const found: (readonly [offset: number, kind: StopPoint])[] = [];
+  const found = new Found((fn) => nodesIn(fn).some(({ type }) => CALLS.has(type)));
   visit(program, found);
-  return flattened(found, 0);
+  return found.flattened(0);
 }
 
-function flattened(found: (readonly [offset: number, kind: StopPoint])[], shift: number): StopPoints {
-  return found.sort(([a], [b]) => a - b).flatMap(([offset, kind]) => [offset - shift, kind]);
+/** The stop points that were found so far. */
+class Found {
+  readonly #points: (readonly [offset: number, kind: StopPoint])[] = [];
+  /** Whether a function gets a stop point at its start. */
+  readonly isChecked: (fn: SyntaxNode) => boolean;
+
+  constructor(isChecked: (fn: SyntaxNode) => boolean = () => true) {
+    this.isChecked = isChecked;
+  }
+
+  push(point: readonly [offset: number, kind: StopPoint]): void {
+    this.#points.push(point);
+  }
+
+  flattened(shift: number): StopPoints {
+    return this.#points.sort(([a], [b]) => a - b).flatMap(([offset, kind]) => [offset - shift, kind]);
+  }
 }
 
 /**
@@ -71,12 +91,12 @@ function hasStopPoint(node: SyntaxNode, index: number): boolean {
  *
  * @param around End offset of the statement that contains the node.
  */
-function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoint])[], around = -1): void {
+function visit(node: SyntaxNode, found: Found, around = -1): void {
   const end = STATEMENT.test(node.type) ? node.end : around;
   const length = lengthOfNewArray(node);
   if (length !== undefined) found.push([length.start, StopPoint.beforeExpression]);
   const isLoop = LOOPS.has(node.type);
-  const body = isLoop || FUNCTIONS.has(node.type) ? asNode(node["body"]) : undefined;
+  const body = isLoop || FUNCTIONS.has(node.type) && found.isChecked(node) ? asNode(node["body"]) : undefined;
   for (const child of childrenOf(node)) if (child !== body) visit(child, found, end);
   if (length !== undefined) found.push([length.end, StopPoint.afterExpression]);
   if (body === undefined) return;
@@ -94,7 +114,7 @@ function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoi
  */
 function visitOperands(
   body: SyntaxNode,
-  found: (readonly [offset: number, kind: StopPoint])[],
+  found: Found,
   around: number,
 ): void {
   let value = body;

@@ -5,7 +5,7 @@ import {
   announceChecks,
   CHECKS,
   withoutChecks,
-} from "../../worker/executor/guest/functions/cancellation_checks.ts";
+} from "../../worker/executor/guest/guards/cancellation_checks.ts";
 import { functionBody } from "./function_source.ts";
 
 type AnyFunction = (...args: never[]) => unknown;

@@ -18,7 +18,7 @@ import { hideWorkerGlobals } from "./program_globals.ts";
 import { startTaskLoop } from "./setup.ts";
 import { ThreadGovernor } from "./memory/thread_governor.ts";
 import { ThreadChannel } from "../channel/thread_channel.ts";
-import { MODULE_CHECKS, SHARED_MODULE_CHECKS } from "./functions/cancellation_checks.ts";
+import { MODULE_CHECKS, SHARED_MODULE_CHECKS } from "./guards/cancellation_checks.ts";
 import { checkModulesWith } from "./modules/module_checks.ts";
 import { noteProgram } from "./modules/lock_file_imports.ts";
 import { movedWith, type ThreadCommand, type ThreadData, type ThreadReport } from "../channel/messages.ts";

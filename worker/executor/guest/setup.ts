@@ -27,7 +27,7 @@ import { ReplacedGlobals } from "./programs/replaced_globals.ts";
 import { IoPauses } from "./yield_for_io.ts";
 import { SharedInputs } from "./inputs/shared_inputs.ts";
 import type { Slots } from "../channel/shared_task_status.ts";
-import { hideChecks, withoutChecks } from "./functions/cancellation_checks.ts";
+import { hideChecks, withoutChecks } from "./guards/cancellation_checks.ts";
 import { TaskActors } from "./actors/actor_handles.ts";
 import { TaskConnections } from "./proxied_connections.ts";
 import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";

@@ -38,7 +38,7 @@ import { frameView, OutcomeKind, type PackedTask, type PackedTasks } from "../ch
 import { NOBODY, type Slots, SlotState, STOP, StopRequest } from "../channel/shared_task_status.ts";
 import { RunSpans } from "./task/tracing_spans.ts";
 import { Series } from "./task/task_chain_limits.ts";
-import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./functions/cancellation_checks.ts";
+import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./guards/cancellation_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
 import type { TaskSettings } from "../task_settings.ts";
 import { callLater, callWithin } from "./guards/sync_timeout.ts";

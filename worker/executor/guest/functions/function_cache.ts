@@ -12,7 +12,7 @@ import {
   loadFunction,
   type TaskFunction,
 } from "./load_function.ts";
-import type { CheckSnippets } from "./cancellation_checks.ts";
+import type { CheckSnippets } from "../guards/cancellation_checks.ts";
 
 /** Maximum number of released functions that stay cached. */
 const RELEASED_MAX = 32;

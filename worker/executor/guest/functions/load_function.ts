@@ -39,7 +39,7 @@ import { FunctionLoadError } from "./load_error.ts";
 import { withSpecifiers } from "./resolved_specifiers.ts";
 import { ProgramClasses } from "./task_classes.ts";
 import { noteInsertions, PREFIX } from "./stack_positions.ts";
-import { CHECKS, type CheckSnippets, withChecks } from "./cancellation_checks.ts";
+import { CHECKS, type CheckSnippets, withChecks } from "../guards/cancellation_checks.ts";
 
 /** A function that tasks call. */
 export type TaskFunction = (...args: unknown[]) => unknown;

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { functionBody } from "../../../../client/functions/function_source.ts";
 import { loadFunction } from "./load_function.ts";
 import { cleanStack } from "./stack_positions.ts";
-import { announceChecks, CHECKS } from "./cancellation_checks.ts";
+import { announceChecks, CHECKS } from "../guards/cancellation_checks.ts";
 
 type AnyFunction = (...args: never[]) => unknown;
 

@@ -10,7 +10,7 @@
 
 import { withShiftedMap } from "../../../../internal/modules/source_maps.ts";
 import type { StopPoint } from "../../../../protocol/messages/types/cancellation_points.ts";
-import { type CheckSnippets, noteModuleState, withChecks } from "../functions/cancellation_checks.ts";
+import { type CheckSnippets, noteModuleState, withChecks } from "../guards/cancellation_checks.ts";
 
 let snippets: CheckSnippets | undefined;
 let analysis: typeof import("./module_analysis.ts") | undefined;

@@ -12,7 +12,7 @@ import { messageOf } from "../../../../internal/errors.ts";
 import { importModule } from "../../../../internal/modules/import_module.ts";
 import { readText } from "../../../../internal/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../../../internal/modules/source_maps.ts";
-import { noteModuleState } from "../functions/cancellation_checks.ts";
+import { noteModuleState } from "../guards/cancellation_checks.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { setImportHooks } from "./import_hooks.ts";
 import { trackImport, trackRequire } from "./import_tracking.ts";
