@@ -71,6 +71,8 @@ export interface Runtime {
   readonly args: readonly string[];
   /** URL of the entry module; empty if there is none. */
   readonly mainModule: string;
+  /** Whether this is Deno's REPL or Jupyter kernel, which run their input through V8's inspector. */
+  readonly isRepl: boolean;
   /** Exits the process. */
   exit(code: number): never;
   /** Writes all bytes synchronously. */
@@ -151,6 +153,9 @@ const DENO: Runtime = {
   },
   get mainModule() {
     return Deno.mainModule ?? ""; // threads have none
+  },
+  get isRepl() {
+    return /\/\$deno\$(?:repl|jupyter)\.\w+$/.test(this.mainModule);
   },
   exit: (code) => Deno.exit(code),
   print(to, bytes) {
@@ -273,6 +278,7 @@ const NODE: Runtime = {
     const [, path] = process.argv;
     return path === undefined ? "" : pathToFileURL(path).href;
   },
+  isRepl: false,
   exit: (code) => process.exit(code),
   print(to, bytes) {
     const file = to === "stdout" ? 1 : 2;

@@ -1,7 +1,7 @@
 /**
  * Finds the module that exports a function, among the static imports of the calling files.
  *
- * A function matches only if it is the very object that a module exports: equal source proves nothing, since
+ * A function matches if it is the very object that a module exports: equal source alone proves nothing, since
  * two closures of one factory have the same. `submit` is synchronous, so the exports are read with `require`,
  * which returns the module that `import` has already evaluated.
  *
@@ -20,8 +20,11 @@ import { asNode, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_help
 import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
 import { callingFiles, occurrencesOf } from "./call_sites.ts";
 import { graphOfImport, type ModuleBody, moduleBody } from "./module_body.ts";
-import { syntaxOf } from "./module_syntax.ts";
+import { isCode, isVariable, outlineOf } from "./module_outline.ts";
+import { findUnseenState, isReassigned, type UnseenState } from "./module_state.ts";
+import { programFile, programFiles } from "./program_files.ts";
 import { resolveInProgram } from "./program_imports.ts";
+import { replImports } from "./repl_imports.ts";
 
 /** The result of {@linkcode findExport}. */
 export interface ExportSearch {
@@ -31,6 +34,8 @@ export interface ExportSearch {
   readonly body?: ModuleBody;
   /** Otherwise: why a module that may export the function can't be used, if there is one. */
   readonly obstacle?: string | undefined;
+  /** Or: the state that the export reads, and that it would not have if workers imported it. */
+  readonly state?: UnseenState;
 }
 
 /** A module that the program has loaded. */
@@ -76,8 +81,11 @@ export function findExport(fn: object): ExportSearch {
       obstacle ??= found.obstacle;
     }
   }
-  const own = home[0] === undefined ? {} : searchModule(fn, { url: home[0], names: undefined });
-  if (own.isExported === true) return own;
+  const typed = Array.from(replImports, (name) => resolveInProgram(name, runtime.mainModule));
+  for (const url of [home[0], ...typed]) {
+    const found = url === undefined ? {} : searchModule(fn, { url, names: undefined });
+    if (found.isExported === true) return found;
+  }
   return obstacle === undefined ? { obstacle: changed } : { obstacle, isExported: "maybe" };
 }
 
@@ -91,12 +99,33 @@ function searchModule(fn: object, { url, names }: LoadedModule): ExportSearch {
     name = exports &&
       (names ?? [...Object.keys(exports), "default"]).find((name) => isDefault(name) || exports[name] === fn);
   } catch (error) {
-    const [occurrence] = occurrencesOf(Function.prototype.toString.call(fn), [url]);
-    if (occurrence === undefined || occurrence.file === runtime.mainModule) return {};
-    const isAsync = codeOf(error) === "ERR_REQUIRE_ASYNC_MODULE";
-    return { obstacle: isAsync ? `"${url}" or one of its imports has a top-level await` : messageOf(error) };
+    const text = Function.prototype.toString.call(fn);
+    name = exportWithSource(text, { url, names });
+    if (name === undefined) {
+      const [occurrence] = occurrencesOf(text, [url]);
+      if (occurrence === undefined || occurrence.file === runtime.mainModule) return {};
+      const isAsync = codeOf(error) === "ERR_REQUIRE_ASYNC_MODULE";
+      return {
+        obstacle: isAsync ? `"${url}" or one of its imports has a top-level await` : messageOf(error),
+      };
+    }
   }
   return name === undefined ? {} : { isExported: true, ...referenceTo(url, name) };
+}
+
+/**
+ * Finds an export of a module that can't be required, as one with a top-level `await`. Source does identify a
+ * function that is declared at the top level, and that stands nowhere else in the program.
+ */
+function exportWithSource(text: string, { url, names }: LoadedModule): string | undefined {
+  const file = outlineOf(url);
+  const bare = (code: string) => code.replace(/\s+/g, "");
+  const name = (names ?? file?.exportNames())?.find((name) => {
+    const root = file?.exported(name)?.root;
+    return isVariable(root) && isCode(root.value) && !isReassigned(root) &&
+      bare(root.file.code.slice(root.value?.start, root.value?.end)) === bare(text);
+  });
+  return name && programFiles().flatMap((file) => file.offsetsOf(text)).length <= 1 ? name : undefined;
 }
 
 function referenceTo(url: string, name: string): ExportSearch {
@@ -109,7 +138,8 @@ function referenceTo(url: string, name: string): ExportSearch {
   const changed = unchanged.has(url) ? undefined : files.find(hasChanged);
   if (changed !== undefined) return { obstacle: changeOf(changed) };
   unchanged.add(url);
-  return { body: moduleBody(url, name, graph) };
+  const state = findUnseenState(url, name, files);
+  return state === undefined ? { body: moduleBody(url, name, graph) } : { state };
 }
 
 /**
@@ -168,7 +198,7 @@ function importsOf(file: string): readonly LoadedModule[] {
  * import, such as that of a type, and then the module is not loaded.
  */
 function readImports(file: string): LoadedModule[] {
-  const statements = nodesOf(parseFile(file)?.["body"]);
+  const statements = nodesOf(programFile(file)?.syntax?.["body"]);
   const code = statements.filter(({ type }) => type !== "ImportDeclaration")
     .flatMap((statement) =>
       statement.type.startsWith("Export") ? asNode(statement["declaration"]) ?? [] : statement
@@ -186,9 +216,4 @@ function readImports(file: string): LoadedModule[] {
 
 function importedName({ imported }: SyntaxNode): string {
   return String(asNode(imported)?.["name"] ?? asNode(imported)?.["value"] ?? "default");
-}
-
-function parseFile(url: string): SyntaxNode | undefined {
-  const text = readText(url);
-  return text === undefined ? undefined : syntaxOf(url, text);
 }

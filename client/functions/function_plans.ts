@@ -156,8 +156,9 @@ function planOf(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan
     return variables === undefined ? planOfClass(fn, capture) : planWith(fn, variables, options, capture);
   } catch (error) {
     if (!(error instanceof FunctionSourceError)) throw error;
-    const { body, obstacle } = search ?? findExport(fn);
+    const { body, obstacle, state } = search ?? findExport(fn);
     if (body !== undefined) return { code: body };
+    if (state !== undefined) throw refuse(nameOf(fn), state.why, state.whatToDo, error);
     throw withLinesToWrite(error, { name: fn.name, text: textOf(fn), obstacle });
   }
 }
@@ -213,8 +214,9 @@ function planOfClass(fn: AnyFunction, capture: Capture): Plan {
  * Prefers the export even for a self-contained class, so that it is the class that its module's code uses.
  */
 function exportOrClass(fn: AnyFunction, capture: Capture, hasStatics: boolean): Plan {
-  const { body, isExported, obstacle } = searchOnce(fn);
+  const { body, isExported, obstacle, state } = searchOnce(fn);
   if (body !== undefined) return { code: body };
+  if (state !== undefined) throw refuse(nameOf(fn), state.why, state.whatToDo);
   if (isExported !== undefined) {
     throw refuse(nameOf(fn), `its module can't be used: ${obstacle}`, "move it to a module of its own");
   }

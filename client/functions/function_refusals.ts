@@ -126,7 +126,7 @@ const LACKS: Readonly<Record<Lack, string>> = {
   permission: runtime.name === "Deno"
     ? ". With --allow-sys, outer variables are sent automatically"
     : ". With --allow-inspector, outer variables are sent automatically",
-  inspector: ". This runtime can't read outer variables; Node can, and so can Deno with --allow-sys",
+  inspector: `. ${runtime.isRepl ? "The REPL" : runtime.name} can't send outer variables automatically`,
 };
 
 /** The outer variables that each error of {@linkcode refuseFree} is about. */

@@ -26,7 +26,8 @@ const logger = getLogger("distributed.client");
 
 /** Maximum number of files in a module graph. */
 const FILES_MAX = 10_000;
-const ANY_IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*["'`]([^"'`$\n]+)["'`]/g;
+/** Matches what looks like an import, and captures its specifier. */
+export const ANY_IMPORT: RegExp = /(?:\bfrom|\bimport)\s*\(?\s*["'`]([^"'`$\n]+)["'`]/g;
 
 /** A module and its local dependencies, as they appear in a serialized function (`docs/wire.md`). */
 export interface ModuleGraph {

@@ -6,6 +6,7 @@
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { readText } from "../../internal/modules/local_files.ts";
 import type { SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 import { parseModule } from "../../internal/syntax/parse_function.ts";
 import { callingFiles, isOwnFile, resolveOrSkip, startsIn, wordsOf } from "./call_sites.ts";
@@ -29,17 +30,18 @@ export class ProgramFile {
 
   /** The syntax tree of its JavaScript; undefined if it can't be parsed. */
   get syntax(): SyntaxNode | undefined {
-    if (this.#syntax === undefined) this.#syntax = parseModule(this.#javaScript) ?? null;
+    if (this.#syntax === undefined) this.#syntax = parseModule(this.code) ?? null;
     return this.#syntax ?? undefined;
   }
 
   /** Returns the offsets in {@linkcode syntax} at which the file has a function with this source. */
   offsetsOf(text: string): number[] {
     const mayHave = wordsOf(text).every((word) => this.source.includes(word));
-    return mayHave ? [...startsIn(this.#javaScript, text)] : [];
+    return mayHave ? [...startsIn(this.code, text)] : [];
   }
 
-  get #javaScript(): string {
+  /** Its JavaScript; empty if it can't be compiled. */
+  get code(): string {
     return this.#code ??= javaScriptOf(this.url, this.source) ?? "";
   }
 }
@@ -47,6 +49,20 @@ export class ProgramFile {
 const files = new Map<string, ProgramFile>();
 /** The files that each file imports, directly or not, and the file itself. */
 const reached = new Map<string, readonly ProgramFile[]>();
+
+/** Returns a local file; undefined if it can't be read. */
+export function programFile(url: string): ProgramFile | undefined {
+  const source = files.has(url) ? undefined : readText(url);
+  if (source !== undefined) files.set(url, new ProgramFile(url, source));
+  return files.get(url);
+}
+
+/** Has all files read again if one of these has changed. */
+export function forgetIfChanged(urls: readonly string[]): void {
+  if (urls.every((url) => !files.has(url) || files.get(url)?.source === readText(url))) return;
+  files.clear();
+  reached.clear();
+}
 
 /** Returns the calling files, the main module, and the local files that they import, as far as readable. */
 export function programFiles(): ProgramFile[] {

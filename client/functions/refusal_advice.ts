@@ -114,7 +114,9 @@ function withAdvice(
 }
 
 function importAdvice(what: string, name: string): string {
-  return `export ${what} from a file other than the main one, move what it uses there, and import it:\n` +
+  const file = runtime.isRepl ? "a file" : "a file other than the main one";
+  const when = runtime.isRepl ? " after this package (again, if you did so before)" : "";
+  return `export ${what} from ${file}, move what it uses there, and import it${when}:\n` +
     `  import { ${IDENTIFIER.test(name) ? name : "task"} } from "./tasks.ts";`;
 }
 

@@ -12,8 +12,6 @@ import { Buffer } from "node:buffer";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { FUNCTION, text } from "../../internal/options/validators.ts";
-import { asNode, nodesOf } from "../../internal/syntax/ast_helpers.ts";
-import { parseFunction } from "../../internal/syntax/parse_function.ts";
 import { findTaskServices } from "../../internal/task_client_interface.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import {
@@ -27,9 +25,10 @@ import { registeredBodies } from "./closure_body.ts";
 import { noteHome } from "./exported_functions.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
 import { sendClassesBy } from "./function_source.ts";
+import { hiddenStateOf } from "./hidden_state.ts";
 import { isSubstituted } from "./known_bodies.ts";
 import { withoutAdvice } from "./refusal_advice.ts";
-import { type AnyFunction, textOf } from "./source_body.ts";
+import type { AnyFunction } from "./source_body.ts";
 
 /** Options of {@linkcode registerClass}. */
 export interface RegisterClassOptions<C extends abstract new (...args: never[]) => object, Data> {
@@ -76,7 +75,7 @@ const registered = new Map<string, readonly AnyFunction[]>();
  *
  * The class is sent with the tasks, as a function is, with the outer variables that it uses. A
  * subclass needs its own registration. A class whose state is not in its own properties, as with `#private`
- * fields, needs `encode` and `decode`:
+ * fields or a `WeakMap`, needs `encode` and `decode`:
  * `registerClass(Money, { encode: (money) => money.cents, decode: (cents, Money) => new Money(cents) })`.
  *
  * @throws {TypeError} If the class needs `encode` and `decode` but lacks them, or its name is taken. If the
@@ -116,19 +115,6 @@ function whyNotRegistered(Class: AnyFunction, name: string, hasCodec: boolean): 
   if (earlier !== name) return `it is already registered as "${earlier}"`;
   const hidden = hasCodec ? undefined : hiddenStateOf(Class);
   return hidden && `${hidden}, which its own properties don't show; give the options "encode" and "decode"`;
-}
-
-/** Describes state of a class's instances that is not in their properties; undefined if there is none. */
-function hiddenStateOf(Class: AnyFunction): string | undefined {
-  for (let at = Class; at !== Function.prototype && at !== Object; at = Object.getPrototypeOf(at)) {
-    const source = textOf(at);
-    if (/\{\s*\[native code\]\s*\}$/.test(source)) return `it has the internal state of ${at.name}`;
-    if (!/^class\b/.test(source) || !source.includes("#")) continue;
-    const member = nodesOf(asNode(parseFunction(source)?.node["body"])?.["body"])
-      .find((member) => member["static"] !== true && asNode(member["key"])?.type === "PrivateIdentifier");
-    if (member !== undefined) return `it has the private member #${asNode(member["key"])?.["name"]}`;
-  }
-  return undefined;
 }
 
 /** The latest field `classes` (`docs/wire.md`), and whether it has values of outer variables. */

@@ -7,10 +7,13 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
+import { refuse } from "./function_refusals.ts";
 import { moduleBody } from "./module_body.ts";
 import { adviceFor, exactPackage } from "./package_versions.ts";
 import { registerBody } from "./known_bodies.ts";
 import { type ModuleGraph, readModuleGraph } from "./module_graph.ts";
+import { findUnseenState } from "./module_state.ts";
+import { forgetIfChanged } from "./program_files.ts";
 
 /** Schemes that a worker can import from. */
 const SCHEMES: ReadonlySet<string> = new Set(["file:", "https:", "http:", "npm:", "jsr:", "node:", "data:"]);
@@ -111,6 +114,9 @@ function absoluteUrl(url: string | URL): string {
   return exact;
 }
 
+/** For each export: the hash of its latest body that was found to read no state of the program. */
+const checked = new Map<string, string>();
+
 /** Returns a placeholder for an export. Only the module's URL and the export's name are sent. */
 function remoteFunction(
   url: string,
@@ -127,6 +133,15 @@ function remoteFunction(
     );
   };
   Object.defineProperty(fn, "name", { value: body.name });
-  registerBody(fn, body);
+  const id = `${url} ${name}`;
+  registerBody(fn, () => { // hot: per task
+    if (checked.get(id) === body.hash) return body;
+    const files = Object.keys(graph?.files ?? {});
+    forgetIfChanged(files);
+    const state = findUnseenState(url, name, files);
+    if (state !== undefined) throw refuse(body.name, state.why, state.whatToDo);
+    checked.set(id, body.hash);
+    return body;
+  });
   return fn;
 }

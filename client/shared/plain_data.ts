@@ -6,7 +6,7 @@
 
 import { MARK } from "../../protocol/msgpack/canonical_keys.ts";
 import { STRING_BYTES_MAX } from "../../protocol/framing/message.ts";
-import { isBareArray, isMarker } from "../../protocol/msgpack/plain_data.ts";
+import { hasHiddenNames, hiddenNames, isBareArray, isMarker } from "../../protocol/msgpack/plain_data.ts";
 import { SerializationError, shownPath } from "../../protocol/msgpack/serialized.ts";
 import { stepTo } from "../../protocol/values/clone/encode.ts";
 
@@ -90,7 +90,10 @@ function checkNames(object: object, path: Path): void {
   if (marker !== undefined) {
     throw refused([...path, marker], "Dask reserves this property name as a type marker");
   }
-  if (!Array.isArray(object)) return names.forEach((name) => checkText(name, path));
+  if (!Array.isArray(object)) {
+    if (!hasHiddenNames(object, names)) return names.forEach((name) => checkText(name, path));
+    throw refused([...path, ...hiddenNames(object).slice(0, 1)], "it is not enumerable, and would be lost");
+  }
   const last = names.at(-1); // named properties are listed after the elements
   if (last !== undefined && stepTo(last) !== `[${last}]`) {
     throw refused([...path, last], "named properties of an array would be lost");

@@ -8,7 +8,7 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import { isFloatList } from "../../internal/v8/float_arrays.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
-import { isIndex, isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
+import { hiddenNames, hide, isIndex, isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 
 /** Index in an array, name of a property, or index of an entry in a Map. */
@@ -307,9 +307,9 @@ function copyOf(container: object): object {
   }
   if (container instanceof Map) return Object.setPrototypeOf(new Map(container), prototype);
   if (container instanceof Set) return Object.setPrototypeOf(new Set(container), prototype);
-  return prototype === Object.prototype
-    ? { ...container }
-    : Object.setPrototypeOf({ ...container }, prototype);
+  const copy = { ...container };
+  for (const name of hiddenNames(container)) hide(copy, name, Reflect.get(container, name));
+  return prototype === Object.prototype ? copy : Object.setPrototypeOf(copy, prototype);
 }
 
 function replaceParts(copy: object, { parts: { values, names, keys }, replaced }: Node): void {

@@ -43,7 +43,8 @@ let works: boolean | undefined;
 
 /** Returns what this program lacks to read scopes; undefined if it can read them. Never prompts. */
 export function scopesNeed(): "permission" | "inspector" | undefined {
-  if (runtime.name === "Bun") return "inspector";
+  // Deno panics if the inspector is used by code that the inspector runs.
+  if (runtime.name === "Bun" || runtime.isRepl) return "inspector";
   if (!runtime.may({ name: "sys", kind: "inspector" })) return "permission";
   return (works ??= readsCanary()) ? undefined : "inspector";
 }

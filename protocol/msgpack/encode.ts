@@ -13,7 +13,7 @@ import { LONG_STRING_LENGTH, LongStrings } from "./long_strings.ts";
 import { MsgpackError } from "./error.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./numbers.ts";
 import { StringTableWriter } from "./string_table.ts";
-import { isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
+import { hasHiddenNames, isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
 import { type PackedName, type RecordShape, shapeCacheFor } from "./record_shapes.ts";
 import {
   EnumMember,
@@ -355,6 +355,7 @@ export class Encoder implements ValueWriter {
     const record = value as Readonly<Record<string, unknown>>;
     const keys = Object.keys(record);
     let count = keys.length;
+    if (this.#plain && hasHiddenNames(record, keys)) throw NOT_PLAIN;
     if (!this.#plain) { // undefined fields are left out
       for (let i = 0; i < keys.length; i++) if (record[keys[i] as string] === undefined) count--;
     }

@@ -56,6 +56,21 @@ export function isPlainPrototype(prototype: object | null): boolean {
     (Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, "isPrototypeOf"));
 }
 
+/** Whether an object has properties, other than symbols, that are not among its `Object.keys`. */
+export function hasHiddenNames(object: object, keys: readonly string[]): boolean { // hot: per record
+  return Object.getOwnPropertyNames(object).length !== keys.length;
+}
+
+/** Returns the names of the properties that are not enumerable. */
+export function hiddenNames(object: object): string[] {
+  return Object.getOwnPropertyNames(object).filter((name) => !{}.propertyIsEnumerable.call(object, name));
+}
+
+/** Sets an own property that is not enumerable. */
+export function hide(object: object, key: string, value: unknown): void {
+  Object.defineProperty(object, key, { value, writable: true, enumerable: false, configurable: true });
+}
+
 /**
  * Maximum number of names in a shape, which is a list of field names that several records share. The limit
  * bounds how much data a short reference to a shape can expand to.

@@ -21,7 +21,7 @@ import { SerializationError } from "../../msgpack/serialized.ts";
 import { markStored } from "./shared_result_views.ts";
 import { LONG_STRING_LENGTH, LongStrings } from "../../msgpack/long_strings.ts";
 import { expectElements } from "../../msgpack/containers.ts";
-import { define, isIndex, isShape } from "../../msgpack/plain_data.ts";
+import { define, hide, isIndex, isShape } from "../../msgpack/plain_data.ts";
 import { decodeSeries, type SeriesReader } from "../../msgpack/decode.ts";
 import { ownBytes, sharedBytes } from "../../framing/payload_shards.ts";
 import { type RecordShape, shapeCacheFor } from "../../msgpack/record_shapes.ts";
@@ -233,6 +233,8 @@ class CloneReader {
         return sparseArray(indexOf(this.#input.next()));
       case CloneKind.Bare:
         return Object.create(null) as object;
+      case CloneKind.Hidden:
+        return this.#input.next() === true ? Object.create(null) as object : {};
       case CloneKind.Map:
         return new Map<unknown, unknown>();
       case CloneKind.Set:
@@ -304,6 +306,7 @@ class CloneReader {
     else if (kind === CloneKind.Set) this.#members(object as Set<unknown>);
     else if (kind === CloneKind.Error) this.#errorFields(object as Error);
     else if (kind === CloneKind.Instance) this.#properties(object);
+    else if (kind === CloneKind.Hidden) this.#properties(object), this.#properties(object, hide);
     else if (kind === CloneKind.Link) this.#options.links?.capture(object, this.#value());
   }
 
@@ -360,7 +363,7 @@ class CloneReader {
     return shape;
   }
 
-  #properties(object: object): void {
+  #properties(object: object, set = put): void {
     const count = indexOf(this.#input.next());
     let hasElements = false;
     for (let i = 0; i < count; i++) {
@@ -369,7 +372,7 @@ class CloneReader {
         expectElements(object);
         hasElements = true;
       }
-      put(object, name, this.#value());
+      set(object, name, this.#value());
     }
   }
 
@@ -508,11 +511,6 @@ function makeError(name: string, family: unknown): Error {
 function restoreClass(error: Error): void {
   const own = ownErrorClass(error.name, codeOf(error));
   if (own !== undefined) Object.setPrototypeOf(error, own.prototype);
-}
-
-/** Sets a property that is not enumerable, as on builtin errors. */
-function hide(error: Error, key: string, value: unknown): void {
-  Object.defineProperty(error, key, { value, writable: true, enumerable: false, configurable: true });
 }
 
 function fromUtf16(bytes: unknown): string {

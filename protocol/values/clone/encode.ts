@@ -25,6 +25,8 @@ import { LONG_STRING_LENGTH, LongStrings } from "../../msgpack/long_strings.ts";
 import { Encoder } from "../../msgpack/encode.ts";
 import {
   areSameNames,
+  hasHiddenNames,
+  hiddenNames,
   isBareArray,
   isBareDate,
   isIndex,
@@ -245,6 +247,9 @@ class CloneWriter {
     if (prototype === Date.prototype && isBareDate(object)) return this.#newBuiltin(object, "Date", id);
     if (isPlainPrototype(prototype)) {
       this.#checkSymbols(object, id);
+      if (hasHiddenNames(object, Object.keys(object))) {
+        return this.#begin(CloneKind.Hidden, prototype === null);
+      }
       return this.#begin(prototype === null ? CloneKind.Bare : CloneKind.Object);
     }
     if (ArrayBuffer.isView(object)) return this.#newView(object, id);
@@ -418,6 +423,10 @@ class CloneWriter {
     else if (kind === CloneKind.Set) this.#members(object as ReadonlySet<unknown>, id);
     else if (kind === CloneKind.Error) this.#errorFields(object as Error, id);
     else if (kind === CloneKind.Instance) this.#properties(object, Object.keys(object), id);
+    else if (kind === CloneKind.Hidden) {
+      this.#properties(object, Object.keys(object), id);
+      this.#properties(object, hiddenNames(object), id);
+    }
   }
 
   #elements(array: readonly unknown[], { length, hasHoles }: ArrayParts, id: number): void {
@@ -539,6 +548,9 @@ class CloneWriter {
       const object = this.#objects[id] as object;
       path = stepText(object, next) + path;
       if (this.#layouts[id] === CloneKind.Instance) advice ??= codecAdvice(object);
+      if (this.#layouts[id] === CloneKind.Hidden && !isEnumerable(object, next ?? "")) {
+        advice ??= "send { ...object }, which lacks the properties that are not enumerable";
+      }
     }
     advice ??= "send plain data, or what structured clone supports";
     path = this.#root + path;

@@ -100,6 +100,11 @@ export const CloneKind = {
   Instance: 23,
   /** An instance of a registered class with a codec. Details: as for `Platform`. */
   Encoded: 24,
+  /**
+   * A plain object with properties that are not enumerable. Details: whether its prototype is null. Its
+   * contents are the enumerable properties, then the others.
+   */
+  Hidden: 25,
 } as const;
 
 /** One of {@linkcode CloneKind}. */

@@ -17,7 +17,7 @@ import {
 } from "./format.ts";
 import { LongStrings } from "../../msgpack/long_strings.ts";
 import { Encoder } from "../../msgpack/encode.ts";
-import { areSameNames, isBareArray, isBareDate } from "../../msgpack/plain_data.ts";
+import { areSameNames, hasHiddenNames, isBareArray, isBareDate } from "../../msgpack/plain_data.ts";
 import { splitRecords } from "./records.ts";
 import { writeStrings } from "./strings.ts";
 
@@ -164,8 +164,8 @@ class ColumnWriter {
 }
 
 function itemKindOfRecord(record: object, shapes: Shapes): number { // hot: per record
-  if (Object.getOwnPropertySymbols(record).length > 0) throw UNSUITED;
   const names = Object.keys(record);
+  if (Object.getOwnPropertySymbols(record).length > 0 || hasHiddenNames(record, names)) throw UNSUITED;
   let at = 0;
   while (at < shapes.length && !areSameNames(shapes[at] as readonly string[], names)) at++;
   if (at === shapes.length) {

@@ -37,10 +37,11 @@ export function fingerprintOf(value: unknown, links: readonly unknown[]): unknow
 }
 
 function addContents(object: object, add: (part: unknown) => void): void { // hot: per object
+  const isPlain = isPlainPrototype(Object.getPrototypeOf(object));
   if (Array.isArray(object)) {
     if (isBareArray(object)) return object.forEach((element) => add(element));
     add(object.length);
-  } else if (!isPlainPrototype(Object.getPrototypeOf(object))) {
+  } else if (!isPlain) {
     const codec = classWithPrototype(Object.getPrototypeOf(object))?.codec;
     if (codec !== undefined) return add(codec.encode(object as never));
     if (ArrayBuffer.isView(object) || object instanceof ArrayBuffer) return add(checksumOf(object));
@@ -51,7 +52,7 @@ function addContents(object: object, add: (part: unknown) => void): void { // ho
     else if (object instanceof Error) add(object.message), add(object.cause);
     else if (object instanceof RegExp) add(String(object));
   }
-  for (const key of Object.keys(object)) {
+  for (const key of isPlain ? Object.getOwnPropertyNames(object) : Object.keys(object)) {
     add(key);
     add((object as Readonly<Record<string, unknown>>)[key]);
   }

@@ -9,12 +9,12 @@
 import { createHash } from "node:crypto";
 import type { ResolveHookSync } from "node:module";
 import { messageOf } from "../../../../internal/errors.ts";
+import { setImportHooks } from "../../../../internal/modules/import_hooks.ts";
 import { importModule } from "../../../../internal/modules/import_module.ts";
 import { readText } from "../../../../internal/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../../../internal/modules/source_maps.ts";
 import { noteModuleState } from "../guards/cancellation_checks.ts";
 import { fetchModule } from "./fetch_module.ts";
-import { setImportHooks } from "./import_hooks.ts";
 import { trackImport, trackRequire } from "./import_tracking.ts";
 import { findLockedName, lockedName } from "./lock_file_imports.ts";
 import { prepareModuleChecks, withModuleChecks } from "./module_checks.ts";

@@ -6,13 +6,13 @@
  * @module
  */
 
-import * as modules from "node:module"; // Bun has no hooks, and loads this module though it runs no tasks
+import * as modules from "node:module"; // Bun has no hooks, so a named import would fail there
 
 /** Sets the hooks. Called once. */
-export function setImportHooks({ resolve, load }: Required<modules.RegisterHooksOptions>): void {
-  setExceptDuring({ resolve }, modules.Module, "_resolveFilename");
+export function setImportHooks({ resolve, load }: modules.RegisterHooksOptions): void {
+  if (resolve) setExceptDuring({ resolve }, modules.Module, "_resolveFilename");
   // A required file runs during `load`. Its `import()` calls are resolved at once, but loaded later.
-  setExceptDuring({ load }, modules.Module.prototype, "load");
+  if (load) setExceptDuring({ load }, modules.Module.prototype, "load");
 }
 
 /** Registers hooks, and deregisters them for the duration of each call of the method `owner[name]`. */
