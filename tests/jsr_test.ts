@@ -138,8 +138,6 @@ Deno.test("README.md's first program runs from a registry and an empty cache", a
     await using registry = await startRegistry(await checkoutPackages());
     const program = block("ts", "// local.ts");
     await Deno.writeTextFile(`${folder}/local.ts`, program);
-    await Deno.writeTextFile(`${folder}/tasks.ts`, block("ts", "// tasks.ts"));
-    // `deno task test examples` can't check the types of a block that imports another one.
     const command = /^\/\/ local\.ts: (.*)$/m.exec(program)?.[1] ?? "";
     const { code, stdout, stderr } = await runToEnd({
       command: words(command.replace("deno run", "deno run --check")),
@@ -158,14 +156,13 @@ Deno.test("README.md's links to a clone keep the project's own imports, and need
   try {
     const program = block("ts", "// local.ts");
     await Deno.writeTextFile(`${folder}/local.ts`, program);
-    await Deno.writeTextFile(`${folder}/tasks.ts`, block("ts", "// tasks.ts"));
     await Deno.writeTextFile(`${folder}/main.ts`, `import "own";`);
     const [links = ""] = /"links": \[.*?\]/.exec(readme) ?? [];
     const clone = fileURLToPath(new URL("..", import.meta.url)).replace(/[/\\]$/, "");
     const config = `{ "imports": { "own": "./local.ts" }, ${links.replaceAll("CLONE", clone)} }`;
     await Deno.writeTextFile(`${folder}/deno.json`, config);
     // Deno checks a linked package with the project's compiler options, which are laxer than this package's.
-    const command = words(`deno run --check --allow-net --allow-read=${clone},. main.ts`);
+    const command = words(`deno run --check --allow-net --allow-sys --allow-read=${clone},. main.ts`);
     const { code, stdout, stderr } = await runToEnd({ command, cwd: folder });
     const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
     assertEquals([code, stdout], [0, `${printed}\n`], stderr);

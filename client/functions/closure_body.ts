@@ -17,11 +17,11 @@ import { SerializationError } from "../../protocol/msgpack/serialized.ts";
 import { encodeClone } from "../../protocol/values/clone/encode.ts";
 import type { Link, Rejection } from "../../protocol/values/clone/format.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
-import { isFuture } from "../futures/future.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
 import { shareSite } from "./call_sites.ts";
 import { Capture, type Plan, planOfValue } from "./function_plans.ts";
 import { FunctionSourceError, refusal } from "./function_refusals.ts";
+import { isFuture } from "./known_bodies.ts";
 import { asCaptured, asValueOfClosure } from "./refusal_advice.ts";
 import { type AnyFunction, isClass, type NamedFunctionBody } from "./source_body.ts";
 
@@ -179,7 +179,7 @@ class Links {
     const known = fn === this.#root ? undefined : this.#pinned.get(fn);
     if (known !== undefined) return this.#add(fn, known);
     const { code, captures } = fn === this.#root ? this.#plan as Plan : planOfValue(fn, this.#capture);
-    this.#inputs.push(...code.inputs ?? []); // of a closure whose values were read earlier
+    for (const input of code.inputs ?? []) this.#inputs.push(input); // of a closure whose values were read earlier
     if (captures === undefined) return this.#add(fn, isClass(fn) ? this.#distinct(code) : code);
     this.captures.push(captures);
     const key = code.uses?.names.find((name) => isPrivateKey(captures[name]));

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { loadFunction } from "../../worker/executor/guest/functions/load_function.ts";
 import { functionBody, FunctionSourceError, makerOf } from "./function_source.ts";
+import { WITHOUT_SYS } from "../../tests/support/without_sys.ts";
 
 type AnyFunction = (...args: never[]) => unknown;
 
@@ -109,7 +110,7 @@ Deno.test("functionBody ships arrow functions, functions, methods and asynchrono
   assertEquals(await call(Holder.makeLater, 1), 2);
 });
 
-Deno.test("functionBody names a free variable, its line, and what to do", () => {
+Deno.test("functionBody names a free variable, its line, and what to do", WITHOUT_SYS, () => {
   const offset = 1;
   const error = refusal((x: number) => {
     const twice = x * 2;
@@ -120,7 +121,8 @@ Deno.test("functionBody names a free variable, its line, and what to do", () => 
   assertEquals(
     error.message.replace(/\. Submitted at .*/, "").split("\n"),
     [
-      'Cannot send function "lambda" to a worker: it uses "offset", which is declared outside of it',
+      'Cannot send function "lambda" to a worker: it uses "offset", which is declared outside of it. ' +
+      "With --allow-sys, outer variables are sent automatically",
       "Pass the values as arguments, or send them with the function:",
       "  closure({ offset }, …)",
       "Or export it from a file other than the main one, move what it uses there, and import it:",
@@ -130,7 +132,7 @@ Deno.test("functionBody names a free variable, its line, and what to do", () => 
   assert(error instanceof TypeError);
 });
 
-Deno.test("functionBody says how a function can call itself", () => {
+Deno.test("functionBody says how a function can call itself", WITHOUT_SYS, () => {
   const factorial = (n: number): number => n < 2 ? 1 : n * factorial(n - 1);
   const { message } = assertThrows(() => functionBody(factorial), FunctionSourceError);
   assertStringIncludes(message, 'If that is the function itself, write "function factorial(…) {…}"');

@@ -62,3 +62,11 @@ export function registerBody(fn: AnyFunction, made: NamedFunctionBody | (() => N
 export function isSubstituted(fn: AnyFunction): boolean {
   return substituted.has(fn);
 }
+
+/** Whether a value of a closure is a Future. */
+export let isFuture = (_: object): boolean => false;
+
+/** Sets {@linkcode isFuture}. Futures import this folder, so it can't import them. */
+export function findFuturesBy(test: typeof isFuture): void {
+  isFuture = test;
+}

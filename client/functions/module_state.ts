@@ -75,7 +75,9 @@ function accessesFrom(task: Variable): Access[] {
   return found;
 }
 
-/** Returns the uses in the declaration of a variable. Of an object literal, only the property that is read. */
+/**
+ * Returns the uses in the declaration of a variable. Of an object literal, only the property that is read.
+ */
 function usesAt({ root, path: [key = ""], kind }: Access): readonly Use[] {
   const uses = usesOf(root);
   const mayUseOthers = key === "" || uses.some((use) => use.member === key && use.root === "this");
@@ -163,7 +165,9 @@ function partsOf(file: Outline): (readonly Use[])[] {
   return [...file.statements.map((node) => usesIn(file, node)), ...file.variables.values().map(usesOf)];
 }
 
-/** Yields the writes that the program makes, and that workers don't make when they load the files `loaded`. */
+/**
+ * Yields the writes that the program makes, and that workers don't make when they load the files `loaded`.
+ */
 function* changesBy(loaded: ReadonlySet<string>, targets: ReadonlySet<string>): Generator<Change> {
   const roots = [runtime.mainModule, ...callingFiles()];
   const files = importersOf(targets, roots).filter((url) => !loaded.has(url)).flatMap((url) =>
@@ -303,7 +307,9 @@ function findCommandLine(
   return undefined;
 }
 
-/** Returns those of `uses` that may run as their module is loaded, and all in the functions that they call. */
+/**
+ * Returns those of `uses` that may run as their module is loaded, and all in the functions that they call.
+ */
 function atLoad(uses: readonly Use[]): Use[] {
   const found = new Set(uses.filter(({ when }) => when !== "later"));
   for (const { root, path, kind } of found) {

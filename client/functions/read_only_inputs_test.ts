@@ -2,6 +2,7 @@ import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
 import { delayed } from "../submit/delayed.ts";
 import { functionBody, FunctionSourceError } from "./function_source.ts";
 import { readOnly } from "./read_only_inputs.ts";
+import { WITHOUT_SYS } from "../../tests/support/without_sys.ts";
 
 const size = (table: unknown[]) => table.length;
 
@@ -13,7 +14,7 @@ Deno.test("readOnly returns a marked function, and leaves the original unchanged
   assertEquals(hash, functionBody(readOnly(readOnly(size))).hash);
 });
 
-Deno.test("readOnly refuses what can't be submitted", () => {
+Deno.test("readOnly refuses what can't be submitted", WITHOUT_SYS, () => {
   assertThrows(() => readOnly([] as never), TypeError, "needs a function, not Array");
   assertThrows(() => readOnly(() => size([])), FunctionSourceError, '"size"');
 });

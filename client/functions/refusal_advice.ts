@@ -89,7 +89,9 @@ export function asValueOfClosure(error: FunctionSourceError, task: string): Func
  */
 export function asCaptured(error: FunctionSourceError, task: string): FunctionSourceError {
   const { reason = [error.message] } = adviceByError.get(error) ?? {};
-  const completed = withAdvice(error, reason, [importAdvice(`"${task}"`, task)]);
+  const completed = withAdvice(error, reason, [
+    task === "lambda" ? importAdvice("the task's function", "") : importAdvice(`"${task}"`, task),
+  ]);
   adviceByError.set(completed, { reason, closure: undefined, remote: undefined });
   return completed;
 }

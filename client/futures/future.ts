@@ -4,6 +4,7 @@
  * @module
  */
 
+import { findFuturesBy } from "../functions/known_bodies.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
@@ -306,6 +307,7 @@ export class Future<out T> implements Disposable {
     isReleased = (future) => future.#isReleased;
     whenDone = (future, watcher) => future.#whenDone(watcher);
     isFuture = (value) => typeof value === "object" && value !== null && #held in value;
+    findFuturesBy(isFuture);
   }
 
   /** Key of the task, unique in the cluster. A Python tuple key is shown in Python's syntax: `('x', 0)`. */

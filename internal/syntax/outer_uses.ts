@@ -83,7 +83,7 @@ export function findOuterUses(fn: SyntaxNode, names: readonly string[]): OuterUs
 
     const access = node.type === "MemberExpression" ? chainOf(node) : undefined;
     if (access?.path.length === 1 && access.path[0] !== "" && isOuter(access.root)) {
-      members.get(String(access.root["name"]))?.push(...access.path);
+      members.get(String(access.root["name"]))?.push(String(access.path[0]));
       explained.add(access.root);
     }
     if (node["computed"] === false) explained.add(node["shorthand"] ? null : node["property"] ?? node["key"]);

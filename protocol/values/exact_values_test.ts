@@ -175,21 +175,27 @@ for (const [name, [value, path, reason]] of Object.entries(REFUSED)) {
   });
 }
 
-Deno.test("getters are read once, and what can't be enumerated is left out, as by a spread", () => {
+Deno.test("getters are read once, as by a spread", () => {
   let reads = 0;
-  const given = Object.defineProperty(
-    {
-      get a() {
-        return ++reads;
-      },
+  const given = {
+    get a() {
+      return ++reads;
     },
-    "hidden",
-    { value: 1 },
-  );
+  };
   assertEquals(sent(given), { a: 1 });
   assertEquals(sent(new Proxy({ a: 1 }, {})), { a: 1 });
   const frozen = sent(Object.freeze({ a: Object.freeze([1]) }));
   assertEquals([frozen, Object.isFrozen(frozen)], [{ a: [1] }, false]);
+});
+
+Deno.test("properties that are not enumerable arrive as such, also in the rows of a table", () => {
+  const row = (id: number, value: unknown = [id]) => Object.defineProperty({ id }, "hidden", { value });
+  for (const length of [1, 5000]) {
+    const last = (sent(Array.from({ length }, (_, id) => row(id))) as object[]).at(-1) ?? {};
+    assertEquals([Object.keys(last), Reflect.get(last, "hidden")], [["id"], [length - 1]]);
+  }
+  assertEquals(Object.getPrototypeOf(sent(Object.setPrototypeOf(row(1), null))), null);
+  assertThrows(() => sent(row(1, () => 1)), Error, "{ ...object }");
 });
 
 Deno.test("nesting has no limit", () => {

@@ -162,7 +162,8 @@ test("Bag functions may be closures, also with Futures", async (client) => {
     .filter(closure({ limit }, (x) => x > limit))
     .map(closure({ offset }, async (x) => x + await offset.result()));
   assertEquals(await bag.toArray(), [102, 103]);
-  const refusal = assertThrows(() => bag.filter((x) => x > limit), FunctionSourceError, "closure({ limit }");
+  let count = 0;
+  const refusal = assertThrows(() => bag.filter(() => count++ < limit), FunctionSourceError, '"count"');
   assertStringIncludes(refusal.message, import.meta.url);
 });
 

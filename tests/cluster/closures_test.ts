@@ -19,8 +19,9 @@ import {
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import fileName, { double, price, Till, times, triple } from "../support/fixtures/pricing.ts";
+import { WITHOUT_SYS } from "../support/without_sys.ts";
 
-Deno.test("Closures and imported functions run on workers", async (t) => {
+Deno.test("Closures and imported functions run on workers", WITHOUT_SYS, async (t) => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const run = <R>(fn: () => R) => client.submit(fn).result();
@@ -118,7 +119,7 @@ Deno.test("Closures and imported functions run on workers", async (t) => {
   });
 });
 
-Deno.test("closure refuses what would not work as it does locally", () => {
+Deno.test("closure refuses what would not work as it does locally", WITHOUT_SYS, () => {
   let count = 0;
   const other = 1;
   assertThrows(() => closure({ count }, () => count++), FunctionSourceError, 'it assigns to "count"');
@@ -148,9 +149,13 @@ Deno.test("closure refuses a class with properties that its source lacks", () =>
   assertThrows(() => closure({ Mixed }, () => new Mixed()), FunctionSourceError, "it has properties");
 });
 
-Deno.test("The refusal of a function among the values of a closure names the user's file", () => {
-  const other = 1;
-  const helper = () => other;
-  const { message } = assertThrows(() => closure({ helper }, () => helper()), FunctionSourceError);
-  assertStringIncludes(message, `Submitted at ${import.meta.url}:`);
-});
+Deno.test(
+  "The refusal of a function among the values of a closure names the user's file",
+  WITHOUT_SYS,
+  () => {
+    const other = 1;
+    const helper = () => other;
+    const { message } = assertThrows(() => closure({ helper }, () => helper()), FunctionSourceError);
+    assertStringIncludes(message, `Submitted at ${import.meta.url}:`);
+  },
+);

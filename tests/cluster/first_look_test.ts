@@ -24,6 +24,7 @@ import {
   Worker,
 } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
+import { WITHOUT_SYS } from "../support/without_sys.ts";
 
 Deno.test("Deno.inspect shows a readable summary of a Future, a Client, a LocalCluster and the roles", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1 });
@@ -68,7 +69,7 @@ Deno.test("LocalCluster logs nothing about its lifecycle, unless asked to", asyn
   assertMatch(log.lines.join("\n"), /Scheduler at:/);
 });
 
-Deno.test("Every error of this package is a DistributedError with a code", async () => {
+Deno.test("Every error of this package is a DistributedError with a code", WITHOUT_SYS, async () => {
   await using client = await Client.connect(undefined, { security: {} });
   const factor = 2;
   const thrown: readonly (readonly [new (...args: never[]) => Error, string, () => unknown])[] = [
@@ -85,28 +86,33 @@ Deno.test("Every error of this package is a DistributedError with a code", async
   assert(new SecurityError("x") instanceof DistributedError);
 });
 
-Deno.test("FunctionSourceError names the file and the line of the call that submitted", async () => {
-  await using client = await Client.connect(undefined, { security: {} });
-  const factor = 2;
-  const times = (x: number) => x * factor;
-  class Counter {
-    count = factor;
-  }
-  const calls = [
-    () => client.submit(times, 1),
-    () => client.with({ pure: false }).map(times, [1]),
-    () => client.run(times, 1),
-    () => client.submit(Math.abs, 1),
-    () => client.actor(Counter),
-    () => client.submit(closure({ times }, (x: number) => times(x)), 1),
-  ];
-  const first = (await Deno.readTextFile(new URL(import.meta.url))).split("\n").indexOf("  const calls = [") +
-    2;
-  for (const [i, call] of calls.entries()) {
-    const { message } = await assertRejects(() => Promise.try<unknown, []>(call), FunctionSourceError);
-    assertStringIncludes(message, `Submitted at ${import.meta.url}:${first + i}:`);
-  }
-});
+Deno.test(
+  "FunctionSourceError names the file and the line of the call that submitted",
+  WITHOUT_SYS,
+  async () => {
+    await using client = await Client.connect(undefined, { security: {} });
+    const factor = 2;
+    const times = (x: number) => x * factor;
+    class Counter {
+      count = factor;
+    }
+    const calls = [
+      () => client.submit(times, 1),
+      () => client.with({ pure: false }).map(times, [1]),
+      () => client.run(times, 1),
+      () => client.submit(Math.abs, 1),
+      () => client.actor(Counter),
+      () => client.submit(closure({ times }, (x: number) => times(x)), 1),
+    ];
+    const first =
+      (await Deno.readTextFile(new URL(import.meta.url))).split("\n").indexOf("  const calls = [") +
+      2;
+    for (const [i, call] of calls.entries()) {
+      const { message } = await assertRejects(() => Promise.try<unknown, []>(call), FunctionSourceError);
+      assertStringIncludes(message, `Submitted at ${import.meta.url}:${first + i}:`);
+    }
+  },
+);
 
 Deno.test("asCompleted accepts more Futures during iteration", async () => {
   await using client = await Client.connect(undefined, { security: {} });

@@ -71,8 +71,8 @@ Deno.test("FunctionSourceError and CancelledError keep their class when they pas
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const refused = await client.submit(async () => {
-    const local = 1;
-    (await workerClient()).submit(() => local);
+    let local = 1;
+    (await workerClient()).submit(() => local++);
   }).exception();
   assert(refused instanceof api.FunctionSourceError, String(refused));
   assertEquals(refused.variable, "local");

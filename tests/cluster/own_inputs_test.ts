@@ -5,6 +5,7 @@
 import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
 import { delayed, FunctionSourceError, LocalCluster, readOnly, remoteModule } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { WITHOUT_SYS } from "../support/without_sys.ts";
 
 Deno.test("A task gets two values for two Futures with the same key, and one value for a repeated Future", async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });
@@ -112,7 +113,7 @@ Deno.test("A fused step receives a non-serializable value unchanged, at any size
 
 const AT_TOP_LEVEL = true;
 
-Deno.test("A function that would behave differently on a worker is rejected", async (t) => {
+Deno.test("A function that would behave differently on a worker is rejected", WITHOUT_SYS, async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const refusedName = (fn: () => unknown) =>

@@ -25,7 +25,7 @@ function filesOf(scheduler: string, rate: number): Record<string, string> {
     "tasks.ts": `import { RATE } from "@/rate.ts"; export const price = (x: number) => x * RATE;`,
     "types.ts": `console.log("a module of types was loaded"); export interface Row {}`,
     // Only the first run has a top-level await, which "cycle.ts" would reach through the main module.
-    "waits.ts": `const awaited = ${rate === 2 ? "await " : ""}1; export const late = () => awaited;`,
+    "waits.ts": `const awaited = ${rate === 2 ? "await " : ""}1; export const [late] = [() => awaited];`,
     "cycle.ts": `import "./main.ts"; const three = 3; export const circular = () => three;`,
     "edited.ts": `const one = 1; export const stale = () => one;`,
     "main.ts": `import { Client } from "${import.meta.resolve("../../mod.ts")}";
@@ -67,7 +67,7 @@ Deno.test("A program's imports reach a worker that lacks its files and its impor
     for (const [path, text] of Object.entries(filesOf(scheduler.address, rate))) {
       await Deno.writeTextFile(`${folder}/${path}`, text);
     }
-    const command = [Deno.execPath(), "run", "--no-lock", "-A", `${folder}/main.ts`] as const;
+    const command = [Deno.execPath(), "run", "--no-lock", "-A", "--deny-sys", `${folder}/main.ts`] as const;
     const { code, stdout, stderr } = await runToEnd({ command });
     assertEquals(code, 0, stderr);
     return JSON.parse(stdout); // fails if the program ran twice, or loaded the module of types
@@ -78,7 +78,7 @@ Deno.test("A program's imports reach a worker that lacks its files and its impor
   const [[late, , stale, own], [, circular]] = [first.refusals, second.refusals];
   assertMatch(
     late,
-    /top-level await[^]*import\.meta\.resolve\("\.\/waits\.ts"\), \{ upload: true \}\)\.late$/m,
+    /top-level await[^]*import\.meta\.resolve\("\.\/waits\.ts"\), \{ upload: true \}\)\.task$/m,
   );
   assertMatch(circular, /imports the main module/);
   assertMatch(stale, /edited\.ts" has changed since this program started/);

@@ -3,7 +3,8 @@
  *
  * Functions are put together from parts: how they reach an input, what they do with it, and what they
  * return. Their inputs have sizes on both sides of each threshold at which a worker treats values
- * differently. `SAME_RESULTS_SEED` and `SAME_RESULTS_RUNS` choose other or more scenarios.
+ * differently. Other functions are made in nested scopes, with helpers and variables that shadow each other
+ * and globals. `SAME_RESULTS_SEED` and `SAME_RESULTS_RUNS` choose other or more scenarios.
  */
 
 import { Buffer } from "node:buffer";
@@ -135,6 +136,78 @@ async function faultsOf(client: Client, scenario: Scenario): Promise<string[]> {
   if (!isDeepStrictEqual((await stored.result()).value, make())) faults.push("stored value");
   return faults;
 }
+
+/** Few names, so that they often shadow each other. Some are those of globals. */
+const NAMES = ["a", "b", "c", "parseInt", "crypto", "Map"];
+const names = fc.constantFrom(...NAMES);
+/** Declarations of `$`, from the outer names `X` and `Y`. `v` gives the number that a name stands for. */
+const DECLARATIONS = [
+  "const $ = N;",
+  "let $ = 0; $ += N;",
+  "const $ = [N, { deep: new Date(N) }];",
+  "const $ = () => v(X) + 2 * v(Y);",
+  "function $(n = 2) { return n === 0 ? v(X) : N + $(n - 1); }",
+  "const $ = ((X) => () => X + v(Y))(N);",
+  "const $ = { n: N, value() { return this.n + v(X); } };",
+  "class $ { static n = N; value() { return $.n + v(X); } }",
+  "const $ = [() => v(X), () => N];",
+];
+/** Scopes around `BODY`, which ends with a `return`. */
+const SCOPES = [
+  "{ BODY }",
+  "return (() => { BODY })();",
+  "return (function (Z) { BODY })(N);",
+  "for (let Z = N;;) { BODY }",
+  "try { throw N; } catch (Z) { { BODY } }",
+];
+const TASKS = [
+  "() => [v(X), v(Y)]",
+  "(X = 3) => [X, v(Y)]",
+  "function task() { { const X = 1; } return [v(X), typeof Y, X === Y]; }",
+  "async () => [1].map((Y) => v(X) + Y)",
+];
+const VALUE_OF = `const v = (x) =>
+  typeof x === "number" ? x
+  : Array.isArray(x) ? x.reduce((sum, part) => sum + v(part), 0)
+  : typeof x === "function" ? /native code/.test(x) ? -1 : /^class/.test(x) ? new x().value() : x()
+  : x?.value?.() ?? Number(x?.deep ?? -2);`;
+
+const levels = fc.record({
+  scope: fc.constantFrom(...SCOPES),
+  declaration: fc.constantFrom(...DECLARATIONS),
+  name: names,
+  uses: fc.tuple(names, names),
+});
+const nestings = fc.record({
+  levels: fc.array(levels, { minLength: 1, maxLength: 5 }),
+  task: fc.constantFrom(...TASKS),
+  uses: fc.tuple(names, names),
+}).map(({ levels, task, uses }) => {
+  const using = (source: string, [x = "", y = ""]: readonly string[]) =>
+    source.replaceAll("X", x).replaceAll("Y", y);
+  const body = levels.reduce((inner, { scope, declaration, name, uses }, i) => {
+    const [other = "", ...others] = NAMES.filter((one) => one !== name);
+    const own = using(declaration, uses.map((use, at) => use === name ? others[at] ?? "" : use));
+    return scope.replaceAll("Z", other).replace("BODY", () => `${own.replaceAll("$", name)} ${inner}`)
+      .replace(/\bN\b/g, String(i + 2));
+  }, `return ${using(task, uses)};`);
+  return `() => { const a = 100, b = 200, c = 300; ${VALUE_OF} ${body} }`;
+});
+
+Deno.test(`Tasks from nested scopes give the same results as local calls (seed ${SEED})`, async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, silenceLogs: "error" });
+  await using client = await cluster.connectClient();
+  const failures: string[] = [];
+  for (const source of fc.sample(nestings, { seed: SEED, numRuns: RUNS })) {
+    const task = compile(source)() as () => unknown;
+    const [expected, got] = [
+      await task(),
+      await Promise.try(() => client.submit(task).result()).catch(String),
+    ];
+    if (!isDeepStrictEqual(got, expected)) failures.push(`${got} instead of ${expected}: ${source}`);
+  }
+  assertEquals(failures.slice(0, 5), []);
+});
 
 for (const executor of ["threads", "processes"] as const) {
   Deno.test(`Tasks in ${executor} give the same results as local calls (seed ${SEED})`, async () => {

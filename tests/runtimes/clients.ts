@@ -55,11 +55,12 @@ const PRINTED = [
 function check(
   { code, stdout, stderr }: { code: number; stdout: string; stderr: string },
   tls: string,
+  canCapture = false,
 ): void {
   const lines = stdout.trimEnd().split("\n");
   assertEquals(lines.slice(0, PRINTED.length), PRINTED, stderr);
   assertEquals(lines.slice(-4), [
-    '"refused" "FunctionSourceError"',
+    canCapture ? '"captured" 42' : '"refused" "FunctionSourceError"',
     '"closure" 0.043 "https://example.com/b/c"',
     `"tls" "${tls}"`,
     '"closed"',
@@ -90,7 +91,7 @@ for (const [withTls, tls] of [[true, "TLSv1.3"], [false, "none"]] as const) {
     for (const runtime of runtimes) {
       const program = await withProgram(runtime, PROGRAM);
       const ran = await runToEnd({ command: [runtime.program, program, ...args], cwd: runtime.folder });
-      check(ran, tls);
+      check(ran, tls, runtime.name === "Node");
       assertMatch(ran.stdout, STACKS[runtime.name]);
     }
   });
@@ -104,6 +105,34 @@ const STACKS: Readonly<Record<Installed["name"], RegExp>> = {
 };
 
 for (const runtime of runtimes) {
+  Deno.test(`On ${runtime.name}, functions of TypeScript modules run on a worker that lacks the files`, async () => {
+    await using stack = new AsyncDisposableStack();
+    const [address] = await cluster(stack, false);
+    const files = {
+      "rates.ts": `const rates = new Map<string, number>([["VAT", 0.5]]);
+        export const gross = (net: number): number => net * (1 + (rates.get("VAT") ?? 0));`,
+      "awaits.ts": `const tag: string = await Promise.resolve("p");
+        export function render(text: string): string { return "<" + tag + ">" + text; }`,
+      "imports.ts": `import { rmSync } from "node:fs";
+        import { Client } from "@dask/distributed";
+        import { render } from "./awaits.ts";
+        import { gross } from "./rates.ts";
+        const client = await Client.connect("${address}");
+        const futures = [client.submit(gross, 10), client.submit(render, "x")];
+        for (const name of ["rates.ts", "awaits.ts"]) rmSync(name);
+        console.log((await client.gather(futures)).join());
+        await client.close();`,
+    };
+    for (const [name, text] of Object.entries(files)) {
+      await Deno.writeTextFile(`${runtime.folder}/${name}`, text);
+    }
+    const { stdout, stderr } = await runToEnd({
+      command: [runtime.program, "imports.ts"],
+      cwd: runtime.folder,
+    });
+    assertEquals(stdout, "15,<p>x\n", stderr);
+  });
+
   Deno.test(`On ${runtime.name}, starting a scheduler, worker or cluster fails with advice`, async () => {
     const program = `${runtime.folder}/refused.mjs`;
     await Deno.writeTextFile(

@@ -91,8 +91,7 @@ const security: Security = {
 
   const factor = 3;
   try {
-    client.submit((x: number) => x * factor, 14);
-    say("a variable of the program was sent");
+    say("captured", await client.submit((x: number) => x * factor, 14).result());
   } catch (reason) {
     say("refused", reason instanceof Error && reason.name);
   }
