@@ -179,7 +179,8 @@ class Links {
     const known = fn === this.#root ? undefined : this.#pinned.get(fn);
     if (known !== undefined) return this.#add(fn, known);
     const { code, captures } = fn === this.#root ? this.#plan as Plan : planOfValue(fn, this.#capture);
-    for (const input of code.inputs ?? []) this.#inputs.push(input); // of a closure whose values were read earlier
+    // A closure whose values were read earlier brings its own inputs.
+    for (const input of code.inputs ?? []) this.#inputs.push(input);
     if (captures === undefined) return this.#add(fn, isClass(fn) ? this.#distinct(code) : code);
     this.captures.push(captures);
     const key = code.uses?.names.find((name) => isPrivateKey(captures[name]));

@@ -46,7 +46,8 @@ export function scopesNeed(): "permission" | "inspector" | undefined {
   // Deno panics if the inspector is used by code that the inspector runs.
   if (runtime.name === "Bun" || runtime.isRepl) return "inspector";
   if (!runtime.may({ name: "sys", kind: "inspector" })) return "permission";
-  return (works ??= readsCanary()) ? undefined : "inspector";
+  works ??= readsCanary();
+  return works ? undefined : "inspector";
 }
 
 /** Returns the scopes around `fn`, innermost first and without the global one; undefined if that fails. */

@@ -6,7 +6,15 @@ import * as path from "node:path";
 import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { from } from "../../bag.ts";
-import { closure, delayed, FunctionSourceError, readOnly, wait, workerClient } from "../../mod.ts";
+import {
+  closure,
+  delayed,
+  FunctionSourceError,
+  LocalCluster,
+  readOnly,
+  wait,
+  workerClient,
+} from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { price, times } from "../support/fixtures/pricing.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -27,7 +35,8 @@ class Square extends Shape {}
 
 for (const executor of ["threads", "processes"] as const) {
   Deno.test(`A task in ${executor} gets the helpers, classes and imports that it uses`, async () => {
-    await using cluster = await startCluster({ nWorkers: 1, executor });
+    await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, executor });
+    await using client = await cluster.connectClient();
     Shape.unit = "cm";
     const [NotFound, Denied] = [1, 2].map(() => class extends Error {}) as [
       ErrorConstructor,
@@ -45,7 +54,7 @@ for (const executor of ["threads", "processes"] as const) {
       async () => [parseFloat("1,5"), await setTimeout(0, "late"), typeof VAT],
     ];
     for (const fn of all as (() => unknown)[]) {
-      assertEquals(await cluster.client.submit(fn).result(), await fn(), String(fn));
+      assertEquals(await client.submit(fn).result(), await fn(), String(fn));
     }
   });
 }
@@ -103,7 +112,7 @@ Deno.test("A visible write to an outer variable is refused, also in a helper", a
 });
 
 Deno.test("A task that changes captured data in another way fails, and later tasks get the original", async () => {
-  await using cluster = await startCluster({ nWorkers: 1, threadsPerWorker: 1 });
+  await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   for (const length of [2, 50_000]) {
     const rows = Array.from({ length }, (_, id) => ({ id }));

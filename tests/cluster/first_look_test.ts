@@ -105,7 +105,7 @@ Deno.test(
       () => client.submit(closure({ times }, (x: number) => times(x)), 1),
     ];
     const first =
-      (await Deno.readTextFile(new URL(import.meta.url))).split("\n").indexOf("  const calls = [") +
+      (await Deno.readTextFile(new URL(import.meta.url))).split("\n").indexOf("    const calls = [") +
       2;
     for (const [i, call] of calls.entries()) {
       const { message } = await assertRejects(() => Promise.try<unknown, []>(call), FunctionSourceError);

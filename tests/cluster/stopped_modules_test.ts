@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { pathToFileURL } from "node:url";
-import { remoteModule, TaskError } from "../../mod.ts";
+import { LocalCluster, remoteModule, TaskError } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { waitForFile } from "../support/executor_harness.ts";
 import { Folder } from "../support/files.ts";
@@ -23,9 +23,9 @@ function loop(path) { Deno.writeTextFileSync(path, "begun"); while (isThere(path
 for (const tasksPerThread of [1, 2]) {
   Deno.test(`cancel stops a loop in a module without state and keeps the thread, of ${tasksPerThread} at a time`, async () => {
     using log = new LogWatch();
-    await using cluster = await startCluster({ nWorkers: 1, threadsPerWorker: 1, tasksPerThread });
+    await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, tasksPerThread });
+    await using client = await cluster.connectClient();
     using folder = new Folder();
-    const { client } = cluster;
     const text = `${LOOP}
       export async function run(path) { await 0; loop(path); }
       export const other = () => isThere.toString();`;
@@ -44,9 +44,9 @@ for (const tasksPerThread of [1, 2]) {
 
   Deno.test(`cancel stops a loop in a module with state, which later tasks don't see, of ${tasksPerThread} at a time`, async () => {
     using log = new LogWatch();
-    await using cluster = await startCluster({ nWorkers: 1, threadsPerWorker: 1, tasksPerThread });
+    await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, tasksPerThread });
+    await using client = await cluster.connectClient();
     using folder = new Folder();
-    const { client } = cluster;
     const { run } = moduleOf(
       folder,
       "tasks.js",

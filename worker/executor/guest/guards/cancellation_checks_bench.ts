@@ -2,7 +2,7 @@
 // FILE`.
 
 import { functionBody } from "../../../../client/functions/function_source.ts";
-import { loadFunction } from "./load_function.ts";
+import { loadFunction } from "../functions/load_function.ts";
 import { announceChecks, CHECKS } from "./cancellation_checks.ts";
 
 function matrixProduct(n: number): number {
