@@ -262,8 +262,10 @@ const likelyImports = new Map<string, readonly string[]>();
 function likelyImportsOf(url: string): readonly string[] {
   let urls = likelyImports.get(url);
   if (urls === undefined) {
-    urls = [...(programFile(url)?.source ?? "").matchAll(ANY_IMPORT)].flatMap(([, name = ""]) =>
-      resolvedIn(url, name) ?? []
+    const names = Array.from(programFile(url)?.source.matchAll(ANY_IMPORT) ?? [], ([, name = ""]) => name);
+    // The import map is slow, and a program can have thousands of imports.
+    urls = names.flatMap((name) =>
+      /^(?:\.\.?\/|[a-z]+:)/.test(name) ? URL.parse(name, url)?.href ?? [] : resolvedIn(url, name) ?? []
     );
     likelyImports.set(url, urls = urls.filter(isProgramFile));
   }
