@@ -8,7 +8,6 @@
  * @module
  */
 
-import process from "node:process";
 import { wrongArgument } from "../../internal/errors.ts";
 import { isActor } from "../../protocol/messages/requests/actor_handles.ts";
 import { useOfChain } from "../../protocol/messages/types/input_access_mode.ts";
@@ -19,11 +18,15 @@ import type { Link, Rejection } from "../../protocol/values/clone/format.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
 import { shareSite } from "./call_sites.ts";
+import { importOfVariable } from "./captured_imports.ts";
+import { importedUsesOf } from "./exported_functions.ts";
 import { Capture, type Plan, planOfValue } from "./function_plans.ts";
-import { FunctionSourceError, refusal } from "./function_refusals.ts";
-import { isFuture } from "./known_bodies.ts";
+import { FunctionSourceError, refusal, refuse } from "./function_refusals.ts";
+import { isFuture, noteErrorClass } from "./known_bodies.ts";
+import { programFiles } from "./program_files.ts";
 import { asCaptured, asValueOfClosure } from "./refusal_advice.ts";
-import { type AnyFunction, isClass, type NamedFunctionBody } from "./source_body.ts";
+import { type AnyFunction, isClass, type NamedFunctionBody, textOf } from "./source_body.ts";
+import { KEY, variableWithKey, whyNotCaptured } from "./uncapturable_values.ts";
 
 /** Values of fewer bytes are in no warning, so their largest variable is not looked for. */
 const LARGE_BYTES = 1000;
@@ -31,17 +34,7 @@ const LARGE_BYTES = 1000;
  * Number of levels of a value that {@linkcode roughSize} looks at, and of entries that it samples in each.
  */
 const SAMPLED = 4;
-const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 
-const ENVIRONMENT: Rejection = {
-  why: "the environment may have secrets, which the scheduler and its journal would see",
-  whatToDo: "read the worker's own with process.env in the function, or copy single values: " +
-    "const region = process.env.REGION",
-};
-const KEY: Rejection = {
-  why: "it has a private key, which the scheduler and its journal would see",
-  whatToDo: "let the task read the key from a file on the worker",
-};
 const WITH_CODEC: Rejection = {
   why: 'a registered class can\'t use an instance that needs "decode"',
   whatToDo: "create the instance where it is used",
@@ -60,7 +53,9 @@ const latest = new WeakMap<AnyFunction, NamedFunctionBody>();
  */
 export function closureBody(root: AnyFunction, plan: Plan, capture: Capture): NamedFunctionBody {
   if (plan.captures === undefined) return plan.code;
-  const made = new Links(capture, pinned, root, plan).bodyOf(root, plan.code.name);
+  const links = new Links(capture, pinned, root, plan);
+  let made = links.bodyOf(root, plan.code.name);
+  if (links.importSharedData()) made = new Links(capture, pinned, root, plan).bodyOf(root, plan.code.name);
   const last = latest.get(root);
   if (last?.hash === made.hash && (made.inputs ?? []).every((input, i) => input === last.inputs?.[i])) {
     return last;
@@ -120,6 +115,31 @@ class Links {
     );
   }
 
+  /**
+   * Has workers import the data that an imported helper uses too, so that a task has it only once. Returns
+   * whether there is any.
+   *
+   * @throws {FunctionSourceError} If such a helper changes the data.
+   */
+  importSharedData(): boolean {
+    const { imports, variables = new Map() } = this.#capture.origins ?? {};
+    let isAny = false;
+    for (const [value, variable] of variables) {
+      const uses = this.#links.flatMap(([fn]) => importedUsesOf(fn, variable));
+      if (uses.some(({ kind, when }) => kind === "write" && when !== "now")) {
+        throw refuse(
+          this.#plan?.code.name ?? "",
+          `it uses "${variable.name}", which an imported helper changes in each worker's own module`,
+          "let the helper return the new data, or export the function from that module",
+        );
+      }
+      const body = uses.length > 0 && importOfVariable(variable);
+      if (body) imports?.set(value, body);
+      isAny ||= Boolean(body);
+    }
+    return isAny;
+  }
+
   /** Encodes `value`, and returns the body of kind `closure`. */
   bodyOf(value: object, name: string): NamedFunctionBody {
     const values = this.#encode(value, name);
@@ -147,8 +167,13 @@ class Links {
   #encode(value: object, name: string): Uint8Array[] {
     try {
       const { body, buffers } = encodeClone(value, "closure", { linkOf: (object) => this.#linkOf(object) });
+      const { isAutomatic, isExplicit } = this.#capture;
+      const key = isAutomatic && !isExplicit ? variableWithKey(body, this.captures) : undefined;
+      if (key !== undefined) throw new SerializationError(`"${key}": ${KEY.why}; ${KEY.whatToDo}`, key);
       return [body, ...buffers];
     } catch (error) {
+      const { state } = this.#capture;
+      if (state !== undefined) throw refuse(name, state.why, state.whatToDo, error);
       if (!this.#capture.isAutomatic) {
         const isNested = error instanceof FunctionSourceError && this.#root !== undefined;
         throw isNested ? asValueOfClosure(error, this.#root.name) : error;
@@ -160,9 +185,7 @@ class Links {
 
   #linkOf(object: object): Link | Rejection | undefined { // hot: per object
     const capture = this.#capture;
-    const secret = capture.isAutomatic ? secretIn(object) : undefined;
-    if (secret !== undefined) return secret;
-    const imported = capture.imports?.get(object);
+    const imported = capture.origins?.imports.get(object);
     if (imported !== undefined) return this.#add(object, imported);
     if (typeof object === "function") return this.#addFunction(object as AnyFunction);
     const kind = isFuture(object) ? "future" : isActor(object) ? "actor" : undefined;
@@ -170,6 +193,8 @@ class Links {
       this.#inputs.push(object);
       return this.#add(object, kind);
     }
+    const rejection = capture.isAutomatic ? whyNotCaptured(object) : undefined;
+    if (rejection !== undefined) return rejection;
     // The classes are not complete while their own values are decoded.
     const isOfClasses = this.#root === undefined;
     return isOfClasses && classWithPrototype(Object.getPrototypeOf(object))?.codec ? WITH_CODEC : undefined;
@@ -178,13 +203,22 @@ class Links {
   #addFunction(fn: AnyFunction): Link | Rejection {
     const known = fn === this.#root ? undefined : this.#pinned.get(fn);
     if (known !== undefined) return this.#add(fn, known);
-    const { code, captures } = fn === this.#root ? this.#plan as Plan : planOfValue(fn, this.#capture);
+    let plan: Plan;
+    try {
+      plan = fn === this.#root ? this.#plan as Plan : planOfValue(fn, this.#capture);
+    } catch (error) {
+      // The path from the user's variable says more than what is wrong deep inside a package.
+      const isForeign = this.#capture.isAutomatic && this.#root && isInProgram(this.#root) &&
+        !isInProgram(fn);
+      if (error instanceof FunctionSourceError && isForeign) return OF_PACKAGE;
+      throw error;
+    }
+    const { code, captures } = plan;
+    noteErrorClass(fn);
     // A closure whose values were read earlier brings its own inputs.
     for (const input of code.inputs ?? []) this.#inputs.push(input);
     if (captures === undefined) return this.#add(fn, isClass(fn) ? this.#distinct(code) : code);
     this.captures.push(captures);
-    const key = code.uses?.names.find((name) => isPrivateKey(captures[name]));
-    if (key !== undefined) return { why: `its variable "${key}" is a private key`, whatToDo: KEY.whatToDo };
     return { ...this.#add(fn, code), captures };
   }
 
@@ -204,16 +238,14 @@ class Links {
   }
 }
 
-function secretIn(object: object): Rejection | undefined { // hot: per object
-  if (object === process.env || object === globalThis.Deno?.env) return ENVIRONMENT;
-  if (isFuture(object) || isActor(object)) return undefined;
-  return "tlsClientKey" in object || "tlsWorkerKey" in object || "tlsSchedulerKey" in object
-    ? KEY
-    : undefined;
-}
+const OF_PACKAGE: Rejection = {
+  why: "that is a function of a package or of the runtime, which can't be copied",
+  whatToDo: "create the value inside the function",
+};
 
-function isPrivateKey(value: unknown): boolean {
-  return typeof value === "string" && PRIVATE_KEY.test(value);
+/** Whether the program's files have the source of a function. */
+function isInProgram(fn: AnyFunction): boolean {
+  return programFiles().some((file) => file.offsetsOf(textOf(fn)).length > 0);
 }
 
 /**
@@ -221,7 +253,10 @@ function isPrivateKey(value: unknown): boolean {
  */
 function refuseValue({ path = "", message }: SerializationError, name: string): FunctionSourceError {
   const shown = path.replace(/^closure\.?/, "").replace(/\.get\("(?:[^"\\]|\\.)*"\)/g, ".get(…)");
-  const reason = message.slice(message.indexOf('": ') + 3);
+  const reason = message.slice(message.indexOf('": ') + 3).replace(
+    /(an instance of "(.*?)" would lose its class.*?); .*/s,
+    "$1; create it inside the function, or call registerClass($2) if that is a class of your own",
+  );
   const [variable] = /^[^.[]+/.exec(shown) ?? [];
   return refusal(
     `Cannot send function "${name}" to a worker${

@@ -19,12 +19,14 @@ import { compiledModule, isTypeScript } from "../../internal/modules/source_maps
 import { asNode, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
 import { callingFiles, occurrencesOf } from "./call_sites.ts";
+import { noteErrorClass } from "./known_bodies.ts";
 import { graphOfImport, type ModuleBody, moduleBody } from "./module_body.ts";
-import { isCode, isVariable, outlineOf } from "./module_outline.ts";
-import { findUnseenState, isReassigned, type UnseenState } from "./module_state.ts";
+import { isCode, isVariable, outlineOf, type Variable } from "./module_outline.ts";
+import { accessesBy, findUnseenState, isReassigned, type UnseenState } from "./module_state.ts";
 import { programFile, programFiles } from "./program_files.ts";
 import { resolveInProgram } from "./program_imports.ts";
 import { replImports } from "./repl_imports.ts";
+import type { Use } from "./variable_uses.ts";
 
 /** The result of {@linkcode findExport}. */
 export interface ExportSearch {
@@ -110,7 +112,41 @@ function searchModule(fn: object, { url, names }: LoadedModule): ExportSearch {
       };
     }
   }
-  return name === undefined ? {} : { isExported: true, ...referenceTo(url, name) };
+  if (name === undefined) return {};
+  const reference = referenceTo(url, name);
+  if (reference.body !== undefined) {
+    locations.set(fn, { url, name });
+    noteErrorClassesOf(url);
+  }
+  return { isExported: true, ...reference };
+}
+
+/**
+ * Notes the error classes that the calling files import from a module that workers load, or from its imports.
+ */
+function noteErrorClassesOf(url: string): void {
+  const { files = {} } = graphOfImport(url) ?? {};
+  for (const module of [...importsByFile.values()].flat().filter(({ url }) => url in files)) {
+    try {
+      Object.values(exportsOf(module.url) ?? {}).forEach(noteErrorClass);
+    } catch {
+      // A module with a top-level await can't be read.
+    }
+  }
+}
+
+/** Where each function was found that workers import. */
+const locations = new WeakMap<
+  object,
+  { readonly url: string; readonly name: string; uses?: ReadonlyMap<unknown, readonly Use[]> }
+>();
+
+/** Returns what `fn` does with a variable, if workers import `fn` and so have their own instance of that. */
+export function importedUsesOf(fn: object, variable: Variable): readonly Use[] {
+  const found = locations.get(fn);
+  if (found === undefined) return [];
+  found.uses ??= Map.groupBy(accessesBy(found.url, found.name), ({ root }) => root);
+  return found.uses.get(variable) ?? [];
 }
 
 /**
@@ -128,7 +164,8 @@ function exportWithSource(text: string, { url, names }: LoadedModule): string | 
   return name && programFiles().flatMap((file) => file.offsetsOf(text)).length <= 1 ? name : undefined;
 }
 
-function referenceTo(url: string, name: string): ExportSearch {
+/** Returns the reference to an export, or why workers can't import it. */
+export function referenceTo(url: string, name: string): ExportSearch {
   const graph = graphOfImport(url);
   const files = Object.keys(graph?.files ?? {});
   if (files.includes(runtime.mainModule)) {

@@ -19,7 +19,8 @@ import { THREAD_GLOBALS } from "./executor_global_names.ts";
 import { type ExportSearch, findExport } from "./exported_functions.ts";
 import { FunctionSourceError, refuse } from "./function_refusals.ts";
 import { bodies, type Closure, closures, refusals } from "./known_bodies.ts";
-import { type OuterVariables, outerVariablesOf, valuesOf } from "./outer_variables.ts";
+import type { UnseenState } from "./module_state.ts";
+import { type Origins, type OuterVariables, outerVariablesOf, valuesOf } from "./outer_variables.ts";
 import { withLinesToWrite } from "./refusal_advice.ts";
 import {
   type AnyFunction,
@@ -51,8 +52,10 @@ export class Capture {
   isAutomatic = false;
   /** Whether values were given to `closure`. */
   isExplicit = false;
-  /** The values that workers import from packages. */
-  imports: Map<unknown, NamedFunctionBody> | undefined = undefined;
+  /** Where the values that were read come from. */
+  origins: Origins | undefined = undefined;
+  /** Why a function that a module exports is sent with its values instead, if one is. */
+  state: UnseenState | undefined = undefined;
 
   constructor(entry: AnyFunction, later?: Later) {
     this.entry = entry;
@@ -61,7 +64,18 @@ export class Capture {
 }
 
 /** The globals whose functions a program may keep in variables, as in `const { floor } = Math`. */
-const OWNERS = ["globalThis", "Array", "Date", "JSON", "Math", "Number", "Object", "String", "console"];
+const OWNERS = [
+  "globalThis",
+  "Array",
+  "Date",
+  "JSON",
+  "Math",
+  "Number",
+  "Object",
+  "String",
+  "console",
+  "Deno",
+];
 
 /** The search results of functions that no usable module exports. */
 const searches = new WeakMap<AnyFunction, ExportSearch>();
@@ -153,6 +167,8 @@ function planOf(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan
     if (!needsValues) return { code: finishedBody(fn, draft, options) };
     search = searchOnce(fn);
     if (search.body !== undefined) return { code: search.body };
+    if (search.state?.isFinal) throw refuse(draft.name, search.state.why, search.state.whatToDo);
+    capture.state ??= search.state;
     return variables === undefined ? planOfClass(fn, capture) : planWith(fn, variables, options, capture);
   } catch (error) {
     if (!(error instanceof FunctionSourceError)) throw error;
@@ -180,7 +196,12 @@ function planWith(
   const options = { ...given, found: [...variables.keys()] };
   const code = finishedBody(fn, draftBody(fn, options), options);
   capture.isAutomatic = true;
-  const values = valuesOf(fn, code, variables, capture.imports ??= new Map());
+  const values = valuesOf(
+    fn,
+    code,
+    variables,
+    capture.origins ??= { imports: new Map(), variables: new Map() },
+  );
   return { code, captures: Object.fromEntries([...others, ...values]) };
 }
 
@@ -235,7 +256,7 @@ function exportOrClass(fn: AnyFunction, capture: Capture, hasStatics: boolean): 
 function globalBody(fn: AnyFunction): NamedFunctionBody | undefined {
   const { name } = fn;
   const owner = OWNERS.find((owner) =>
-    (owner !== "globalThis" || THREAD_GLOBALS.has(name)) && Reflect.get(globalThis, owner)[name] === fn
+    (owner !== "globalThis" || THREAD_GLOBALS.has(name)) && Reflect.get(globalThis, owner)?.[name] === fn
   );
   if (owner === undefined) return undefined;
   const body = encodeMsgpack({ kind: "source", name, source: `() => ${owner}.${name}`, returns: "class" });

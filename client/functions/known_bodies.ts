@@ -4,6 +4,7 @@
  * @module
  */
 
+import { type ErrorClass, isErrorClass } from "../../protocol/values/errors/error_builder.ts";
 import type { AnyFunction, NamedFunctionBody } from "./source_body.ts";
 
 /** The body of each known function, or what computes its current body. */
@@ -69,4 +70,14 @@ export let isFuture = (_: object): boolean => false;
 /** Sets {@linkcode isFuture}. Futures import this folder, so it can't import them. */
 export function findFuturesBy(test: typeof isFuture): void {
   isFuture = test;
+}
+
+/** The error classes that tasks have, by name; undefined for a name that several have. */
+export const sentErrorClasses: Map<string, ErrorClass | undefined> = new Map();
+
+/** If `value` is an error class, lets the errors that tasks throw be its instances. */
+export function noteErrorClass(value: unknown): void {
+  if (!isErrorClass(value)) return;
+  const isTaken = sentErrorClasses.has(value.name) && sentErrorClasses.get(value.name) !== value;
+  sentErrorClasses.set(value.name, isTaken ? undefined : value);
 }

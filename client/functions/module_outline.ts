@@ -23,8 +23,8 @@ export interface Variable {
 }
 
 /**
- * What a chain of property names starts from: a variable, the namespace of one of the program's files, or the
- * name of a global or of another module, such as `Deno` or `node:process`.
+ * What a chain of property names starts from: a variable, the namespace of one of the program's files, the
+ * name of a global, or the URL of another module, such as `node:process`.
  */
 export type Root = Variable | Outline | string;
 
@@ -49,7 +49,7 @@ export function isCode(node: SyntaxNode | undefined): boolean {
 
 /** Whether a URL names a file with the user's code. */
 export function isProgramFile(url: string): boolean {
-  return /^file:[^?#]*\.m?[jt]s$/.test(url) && !url.includes("/node_modules/") && !isOwnEntry(url);
+  return url.startsWith("file:") && !/\/node_modules\/|\.(?:json|wasm|node)$/.test(url) && !isOwnEntry(url);
 }
 
 const outlines = new WeakMap<ProgramFile, Outline>();
@@ -90,6 +90,7 @@ export class Outline {
     const specifiers = nodesOf(statement["specifiers"]);
     switch (statement.type) {
       case "ImportDeclaration":
+        if (nodesOf(statement["attributes"]).some(({ value }) => nameIn(value) !== "json")) return;
         for (const { type, local, imported } of specifiers) {
           const name = imported === undefined ? "default" : nameIn(imported);
           this.#imports.set(nameIn(local), type === "ImportNamespaceSpecifier" ? [from] : [from, name]);
@@ -137,14 +138,21 @@ export class Outline {
     return variable === undefined ? link && this.linked(link, seen) : { root: variable, path: [] };
   }
 
+  /** Returns the module and the export that a top-level name is imported from; no name for a namespace. */
+  importOf(local: string): { readonly url: string; readonly name: string | undefined } | undefined {
+    const [from, name] = this.#imports.get(local) ?? [];
+    const url = from && resolvedIn(this.url, from);
+    return url ? { url, name } : undefined;
+  }
+
   /** Returns what an export refers to. */
   exported(name: string, seen: Set<string> = new Set()): Place | undefined {
     if (seen.has(`${this.url} ${name}`)) return undefined; // a cycle of re-exports
     seen.add(`${this.url} ${name}`);
     const own = this.#exports.get(name);
     if (own !== undefined) return typeof own === "string" ? this.named(own, seen) : this.linked(own, seen);
-    return this.#stars.values().map((from) => this.linked([from, name], seen))
-      .find((place) => place !== undefined && typeof place.root !== "string");
+    const places = this.#stars.flatMap((from) => this.linked([from, name], seen) ?? []);
+    return places.find(({ root }) => typeof root !== "string") ?? places[0];
   }
 
   /** Returns the names of the exports. */
@@ -155,11 +163,11 @@ export class Outline {
     return [...this.#exports.keys(), ...others];
   }
 
-  /** Returns what this file gets from a module. The default export of a package counts as its namespace. */
+  /** Returns what this file gets from a module. */
   linked([from, name]: Link, seen: Set<string> = new Set()): Place | undefined {
     const file = this.#outlineOf(from);
     if (file === undefined) {
-      return { root: from, path: name === undefined || name === "default" ? [] : [name] };
+      return { root: resolvedIn(this.url, from) ?? "", path: name === undefined ? [] : [name] };
     }
     return name === undefined ? { root: file, path: [] } : file.exported(name, seen);
   }

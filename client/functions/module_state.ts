@@ -12,22 +12,20 @@ import { runtime } from "../../internal/js_runtime_compat.ts";
 import { asNode, nodesIn } from "../../internal/syntax/ast_helpers.ts";
 import { callingFiles } from "./call_sites.ts";
 import { ANY_IMPORT } from "./module_graph.ts";
-import {
-  isCode,
-  isProgramFile,
-  isVariable,
-  type Outline,
-  outlineOf,
-  resolvedIn,
-  type Variable,
-} from "./module_outline.ts";
+import { isCode, isProgramFile, isVariable, outlineOf, resolvedIn, type Variable } from "./module_outline.ts";
+import { findConfiguration } from "./package_configuration.ts";
 import { programFile } from "./program_files.ts";
-import { makerOf, type Use, usesIn, usesOf } from "./variable_uses.ts";
+import { allUses, externalPlaceOf, makerOf, type Use, usesIn, usesOf } from "./variable_uses.ts";
 
 /** Why a function would compute something else on a worker, and what to do. */
 export interface UnseenState {
   readonly why: string;
   readonly whatToDo: string;
+  /**
+   * Whether the program's values must not be sent instead. That is so if some come from the environment or a
+   * file: they may be secrets, and workers have their own.
+   */
+  readonly isFinal?: boolean;
 }
 
 /** A use of a variable. `origin` is the use in the source, which for a method is one of `this`. */
@@ -56,23 +54,43 @@ export function findUnseenState(
 ): UnseenState | undefined {
   const task = outlineOf(url)?.exported(name)?.root;
   if (!isVariable(task)) return undefined;
-  const own = accessesFrom(task);
-  const self = accessesOf({ root: task, path: [], kind: "call", when: "later" }); // it may be reassigned
+  const uses = usesFrom(task);
+  const externals = uses.flatMap((use) => externalPlaceOf(use)?.root ?? []);
+  const configuration = findConfiguration(externals, { loaded });
+  if (configuration !== undefined) {
+    return {
+      why: `it uses a module that the program configures (${configuration}), and workers import that anew`,
+      whatToDo: "do that at the top level of the function's module",
+      isFinal: true,
+    };
+  }
+  const own = uses.flatMap(accessesOf);
+  const self = accessesOf(useOf(task, isCode(task.value) ? "call" : "read", [], "later")); // it may be changed too
+  // The export itself may be changed too.
   const reads = [...self, ...own.filter(({ kind }) => kind !== "write")];
-  return findCommandLine(task, reads, loaded) ?? findChanged(own, reads, new Set(loaded));
+  const state = findCommandLine(task, reads, loaded) ?? findChanged(own, reads, new Set(loaded));
+  return state && { ...state, isFinal: findSource(reads, loaded, hostDataIn) !== undefined };
 }
 
-/** Returns the accesses of a function, and those in the declarations of all that it uses. */
-function accessesFrom(task: Variable): Access[] {
+/** Returns the uses of top-level variables by the export `name` of the module at `url`, direct or not. */
+export function accessesBy(url: string, name: string): Use[] {
+  const task = outlineOf(url)?.exported(name)?.root;
+  return isVariable(task) ? usesFrom(task).flatMap(accessesOf) : [];
+}
+
+/** Returns a use that is not in the source. */
+function useOf(root: Variable, kind: Use["kind"], path: readonly string[], when: Use["when"]): Use {
+  return { root, kind, path, when, start: 0, end: 0 };
+}
+
+/** Returns the uses in a function, and those in the declarations of all that it uses. */
+function usesFrom(task: Variable): Use[] {
   const uses = new Set(usesOf(task));
-  const found: Access[] = [];
   for (const use of uses) {
-    const accesses = accessesOf(use);
-    for (const access of accesses) found.push(access);
-    if (accesses[0] === undefined || use.kind === "write") continue;
-    for (const inner of usesAt(accesses[0])) uses.add(inner);
+    const [access] = accessesOf(use);
+    if (access !== undefined && use.kind !== "write") { for (const inner of usesAt(access)) uses.add(inner); }
   }
-  return found;
+  return [...uses];
 }
 
 /**
@@ -156,15 +174,6 @@ export function isReassigned(variable: Variable): boolean {
   );
 }
 
-function allUses(file: Outline): Use[] {
-  return partsOf(file).flat();
-}
-
-/** Returns the uses in each top-level statement and declaration of a file. */
-function partsOf(file: Outline): (readonly Use[])[] {
-  return [...file.statements.map((node) => usesIn(file, node)), ...file.variables.values().map(usesOf)];
-}
-
 /**
  * Yields the writes that the program makes, and that workers don't make when they load the files `loaded`.
  */
@@ -226,11 +235,7 @@ function usesByAnyone(url: string): Use[] {
   return (file?.exportNames() ?? []).flatMap((name): Use[] => {
     const root = file?.exported(name)?.root;
     if (!isVariable(root) || /Literal$/.test(root.value?.type ?? "")) return [];
-    return [{
-      root,
-      when: "now",
-      ...isCode(root.value) ? { kind: "call", path: [] } : { kind: "write", path: [""] },
-    }];
+    return [isCode(root.value) ? useOf(root, "call", [], "now") : useOf(root, "write", [""], "now")];
   });
 }
 
@@ -282,20 +287,27 @@ function findCommandLine(
   loaded: readonly string[],
 ): UnseenState | undefined {
   if (!loaded.some((url) => MAY_READ_ARGUMENTS.test(programFile(url)?.source ?? ""))) return undefined;
+  const { root, source } = findSource(reads, loaded, commandLineIn) ?? {};
+  return root && {
+    why: `${root === task ? "it is made" : `it reads "${root.name}", which is computed`} from ` +
+      `the command line (${source}) when "${root.file.url}" is loaded, and workers have another one`,
+    whatToDo: "read the command line in the main file, and pass the value as an argument",
+  };
+}
+
+/** Finds a variable among `reads` that is computed from a use for which `test` returns a description. */
+function findSource(
+  reads: readonly Access[],
+  loaded: readonly string[],
+  test: (use: Use) => string | undefined,
+): { readonly root: Variable; readonly source: string } | undefined {
   const modules = loaded.flatMap((url) => outlineOf(url) ?? []);
   const statements = modules.flatMap((file) => file.statements.map((node) => atLoad(usesIn(file, node))));
   for (const read of reads) {
     const uses = new Set<Use>([{ ...read, kind: "read" }]);
     for (const use of uses) {
-      const source = commandLineIn(use);
-      if (source !== undefined) {
-        return {
-          why:
-            `${read.root === task ? "it is made" : `it reads "${read.root.name}", which is computed`} from ` +
-            `the command line (${source}) when "${read.root.file.url}" is loaded, and workers have another one`,
-          whatToDo: "read the command line in the main file, and pass the value as an argument",
-        };
-      }
+      const source = test(use);
+      if (source !== undefined) return { root: read.root, source };
       const [access] = accessesOf(use);
       if (access === undefined || access.kind === "write") continue;
       const setters = statements.filter((statement) =>
@@ -325,9 +337,19 @@ function atLoad(uses: readonly Use[]): Use[] {
 }
 
 /** Returns the expression with which a use reads the arguments of the command line, if it does. */
-function commandLineIn({ root, path, kind }: Use): string | undefined {
-  if (typeof root !== "string") return undefined;
-  const name = [root.replace(/^node:/, ""), ...path].join(".").replace(/^globalThis\./, "");
-  if (kind === "call" && name === "util.parseArgs") return name;
+function commandLineIn(use: Use): string | undefined {
+  const name = platformNameOf(use);
+  if (use.kind === "call" && name === "util.parseArgs") return name;
   return /^(?:Deno\.args|Bun\.argv|process\.argv(?!\.[01]\b))\b/.exec(name)?.[0];
+}
+
+/** Like {@linkcode commandLineIn}, for the environment and for files. */
+function hostDataIn(use: Use): string | undefined {
+  return /^(?:Deno|Bun|process)\.(?:env|file)\b|\.read\w*File|dotenv/.exec(platformNameOf(use))?.[0];
+}
+
+/** Returns a name such as `process.argv`, however that was imported; empty for a variable of the program. */
+function platformNameOf({ root, path }: Use): string {
+  if (typeof root !== "string") return "";
+  return [root, ...path].join(".").replace(/^(?:node:|globalThis\.)|\.default\b/g, "");
 }

@@ -7,9 +7,10 @@
 import { isModuleNamespaceObject } from "node:util/types";
 import { isChangeOf } from "../../internal/syntax/outer_uses.ts";
 import { readScopes, type Scope, scopesNeed } from "../../internal/v8/function_scopes.ts";
-import { packageImportOf } from "./captured_imports.ts";
+import { originOf } from "./captured_imports.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
 import { placeIn, refusal, refuse, refuseFree, shown } from "./function_refusals.ts";
+import type { Variable } from "./module_outline.ts";
 import { findShadowed } from "./shadowed_names.ts";
 import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
 
@@ -31,8 +32,16 @@ interface Shadowing {
 
 const shadowing = new WeakMap<NamedFunctionBody, Shadowing>();
 
-/** The outer variables that a function uses, each with the scope that has it. */
-export type OuterVariables = ReadonlyMap<string, Scope>;
+/** The outer variables that a function uses, each with the scope that has it and the offset of a use. */
+export type OuterVariables = ReadonlyMap<string, { readonly scope: Scope; readonly start: number }>;
+
+/** Where the objects among captured values come from. */
+export interface Origins {
+  /** Those that workers must import, with their bodies. */
+  readonly imports: Map<unknown, NamedFunctionBody>;
+  /** Others, with the top-level variable that holds each. */
+  readonly variables: Map<unknown, Variable>;
+}
 
 /**
  * Returns the outer variables of `fn`; undefined if it has none.
@@ -50,21 +59,21 @@ export function outerVariablesOf(fn: AnyFunction, draft: NamedFunctionBody): Out
   if (!mayLook && declaredAround(fn, draft, known).length === 0) return undefined;
 
   const scopes = readScopes(fn);
-  const variables = new Map<string, Scope>();
+  const variables = new Map<string, { scope: Scope; start: number }>();
   const missing = [];
   for (const use of [...unknown, ...ambiguous]) {
-    const { name } = use;
+    const { name, start } = use;
     const scope = scopes?.find(({ variables }) => Object.hasOwn(variables, name));
     if (unknown.includes(use)) {
       if (scope === undefined || name === "arguments") missing.push(use);
-      else variables.set(name, scope);
+      else variables.set(name, { scope, start });
     } else if (scopes === undefined) {
       if (declaredAround(fn, draft, known).includes(name)) missing.push(use);
     } else if (scope !== undefined) {
       const isOwn = TASK_NAMES.has(name)
         ? declaredAround(fn, draft, known).includes(name)
         : !isTheGlobal(name, valueIn(scope, name, draft));
-      if (isOwn) variables.set(name, scope);
+      if (isOwn) variables.set(name, { scope, start });
       known.wasSeen ||= isOwn;
     }
   }
@@ -93,26 +102,29 @@ function valueIn({ variables }: Scope, name: string, fn: NamedFunctionBody): unk
  * Returns the values of the variables that were found.
  *
  * @param code The body of `fn` that declares these variables.
- * @param imports Gets the values that workers must import, with their bodies.
+ * @param origins Gets the origins of the values.
  * @throws {FunctionSourceError} If the function visibly changes one of the values.
  */
 export function valuesOf(
   fn: AnyFunction,
   code: NamedFunctionBody,
   variables: OuterVariables,
-  imports: Map<unknown, NamedFunctionBody>,
+  origins: Origins,
 ): [name: string, value: unknown][] {
   const text = textOf(fn);
   const { changes = [], members } = code.uses ?? {};
-  return Array.from(variables, ([name, scope]) => {
+  return Array.from(variables, ([name, { scope, start }]) => {
+    const isImported = (value: unknown, member?: string) => {
+      if (Object(value) !== value) return false;
+      const neighbours = scope.isModule ? Object.keys(scope.variables) : undefined;
+      const outer = { name, start, neighbours, ...member !== undefined && { member } };
+      const { body, variable } = originOf({ name: code.name, text }, outer, value);
+      if (body !== undefined) origins.imports.set(value, body);
+      else if (variable !== undefined && typeof value === "object") origins.variables.set(value, variable);
+      return body !== undefined;
+    };
     const value = valueIn(scope, name, code);
-    const imported = scope.isModule && Object(value) === value
-      ? packageImportOf({ name: code.name, text }, { name, neighbours: Object.keys(scope.variables) })
-      : undefined;
-    if (imported !== undefined) {
-      imports.set(value, imported);
-      return [name, value];
-    }
+    if (isImported(value)) return [name, value];
     const change = changes.find((change) => change.variable === name && isChangeOf(value, change));
     if (change !== undefined) {
       const place = placeIn(text, name, change.start);
@@ -128,6 +140,7 @@ export function valuesOf(
     // Of the user's own module, send only what is used. Its functions are imported, and its data is copied.
     const used = isModuleNamespaceObject(value) ? members?.get(name) : undefined;
     const exports = value as Readonly<Record<string, unknown>>;
+    for (const key of used ?? []) isImported(exports[key], key);
     return [name, used === undefined ? value : Object.fromEntries(used.map((key) => [key, exports[key]]))];
   });
 }

@@ -108,6 +108,7 @@ export function registerClass<C extends abstract new (...args: never[]) => objec
 function whyNotRegistered(Class: AnyFunction, name: string, hasCodec: boolean): string | undefined {
   if (typeof Class.prototype !== "object" || isSubstituted(Class)) return "give the class itself";
   if (Class === Object || Class === Array) return "its instances need no registration";
+  if (Class.prototype instanceof Error && !hasCodec) return "errors are sent anyway; see registerErrorClass";
   if (name === "") return 'it has no name; give the option "name"';
   const { Class: holder = Class } = classNamed(name) ?? {};
   if (holder !== Class) return 'another class has that name; give the option "name"';

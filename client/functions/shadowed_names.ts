@@ -8,8 +8,8 @@
 import process from "node:process";
 import type { SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 import { globalsUsedIn, type NameUse } from "../../internal/syntax/free_variables.ts";
-import { importBindingsOf } from "./captured_imports.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
+import { outlineOf } from "./module_outline.ts";
 import { type ProgramFile, programFiles } from "./program_files.ts";
 
 /**
@@ -27,7 +27,7 @@ function isShadowedIn(file: ProgramFile, text: string, { name, start }: NameUse)
   if (!mayDeclare(file, name)) return false; // saves compiling and parsing most files
   return file.offsetsOf(text).some((at) => {
     const { syntax } = file;
-    return syntax !== undefined && !globalsOf(syntax).has(at + start) && !importsTheGlobal(syntax, name);
+    return syntax !== undefined && !globalsOf(syntax).has(at + start) && !importsTheGlobal(file, name);
   });
 }
 
@@ -54,12 +54,12 @@ function globalsOf(program: SyntaxNode): ReadonlySet<number> {
 }
 
 /** Whether a file imports under `name` what a task has under that name anyway. */
-function importsTheGlobal(program: SyntaxNode, name: string): boolean {
-  const binding = importBindingsOf(program).get(name);
-  if (binding === undefined) return false;
-  if (TASK_NAMES.has(name)) return binding.export === name;
-  const module: unknown = process.getBuiltinModule(binding.specifier);
-  const isWhole = binding.export === "default" || binding.export === "*";
+function importsTheGlobal({ url }: ProgramFile, name: string): boolean {
+  const link = outlineOf(url)?.importOf(name);
+  if (link === undefined) return false;
+  if (TASK_NAMES.has(name)) return link.name === name;
+  const module: unknown = process.getBuiltinModule(link.url);
+  const isWhole = link.name === undefined || link.name === "default";
   return module !== undefined &&
-    (isWhole ? module : Object(module)[binding.export]) === Reflect.get(globalThis, name);
+    (isWhole ? module : Object(module)[link.name]) === Reflect.get(globalThis, name);
 }

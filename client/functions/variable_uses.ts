@@ -30,8 +30,18 @@ interface Context {
 /** One use of a place. The root `"this"` stands for the object of the method. */
 export interface Use extends Place, Context {
   readonly kind: "read" | "call" | "write";
-  /** Whether it is a plain assignment of something that a parameter or another local variable gives. */
+  /** Its offsets in the file. */
+  readonly start: number;
+  readonly end: number;
+  /** Whether it is a plain assignment of something that a parameter gives. */
   readonly isSetting?: boolean;
+  /** Present for a call that seems to be made for its effect, as its result is dropped. */
+  readonly effect?: "top-level method" | "other" | undefined;
+}
+
+/** A place in a package, a built-in module or a JSON file. Its path begins with the name of an export. */
+export interface ExternalPlace extends Place {
+  readonly root: string;
 }
 
 /** Methods with which arrays, typed arrays, maps, sets and dates change themselves. */
@@ -39,9 +49,13 @@ const MUTATOR =
   /^(?:push|pop|shift|unshift|splice|sort|reverse|fill|copyWithin|add|append|delete|clear|set(?:UTC|Full|Month|Date|Hours|Minutes|Time)?\w*)$/;
 /** Functions that change their first argument. */
 const CHANGES_ARGUMENT = /^(?:Object\.(?:assign|definePropert(?:y|ies))|Reflect\.(?:set|\w+Property))$/;
+/** Those of lodash and its like. */
+const UTILITIES = /^(?:npm|jsr):(?:lodash|underscore|@?es-toolkit)/;
+const CHANGES_FIRST = /^(?:assign|defaults|extend|fill|merge|pull|remove|reverse|set|unset|update)/;
 /** Functions and methods of this package that send their arguments to workers. */
 const SENDS =
   /(?:^|\.)(?:submit|delayed|closure|actor|registerClass|registerPlugin)$|client\w*\.(?:run|map\w*)$/i;
+const SURE_EFFECT = /^(?:config(?:ure)?|extend|set|setOptions|use)$/;
 /** Tests for whether a module is the main one. */
 const IS_MAIN = /^import\.meta\.main$|(?=.*import\.meta\.(?:url|filename)).*(?:argv|mainModule)/s;
 
@@ -63,6 +77,32 @@ export function usesOf({ file, declaration }: Variable): readonly Use[] {
   return usesIn(file, declaration);
 }
 
+/** Returns all uses in a file. */
+export function allUses(file: Outline): Use[] {
+  return [
+    ...file.statements.flatMap((node) => usesIn(file, node)),
+    ...file.variables.values().flatMap(usesOf),
+  ];
+}
+
+/** Returns the place that an expression of a file is, if it is one. */
+export function placeAt(file: Outline, node: SyntaxNode | undefined): Place | undefined {
+  return finderOf(file).placeOf(node);
+}
+
+/** Follows a place through aliases. Returns undefined unless it ends outside of the program's code. */
+export function externalPlaceOf(start: Place): ExternalPlace | undefined {
+  const seen = new Set<Variable>();
+  let place: Place | undefined = start;
+  while (isVariable(place?.root) && !seen.has(place.root)) {
+    const { root, path }: Place & { root: Variable } = place as Place & { root: Variable };
+    seen.add(root);
+    place = path.reduce((at, name) => at && inside(at, name), finderOf(root.file).aliases.get(root.name));
+  }
+  const { root, path = [] } = place ?? {};
+  return typeof root === "string" && root.includes(":") ? { root, path } : undefined;
+}
+
 /** Returns what the initial value of a variable is made by, if it is the result of a call or of `new`. */
 export function makerOf({ file, value }: Variable): Place | undefined {
   const callee = asNode(unwrapped(value)?.["callee"]);
@@ -75,7 +115,7 @@ function unwrapped(node: SyntaxNode | undefined): SyntaxNode | undefined {
 }
 
 /** Returns a property of a place. */
-function inside({ root, path }: Place, name: string): Place | undefined {
+export function inside({ root, path }: Place, name: string): Place | undefined {
   return root instanceof Outline && name !== "" ? root.exported(name) : { root, path: [...path, name] };
 }
 
@@ -83,7 +123,9 @@ class UseFinder {
   readonly #file: Outline;
   readonly #variables: ModuleVariables;
   /** The variables that are declared as a place, as in `const { limits } = settings`. */
-  readonly #aliases = new Map<string, Place>();
+  readonly aliases = new Map<string, Place>();
+  readonly #parameters: ReadonlySet<string>;
+  readonly #effects = new Map<SyntaxNode, Use["effect"]>();
   readonly #known = new Map<SyntaxNode, readonly Use[]>();
   #uses: Use[] = [];
 
@@ -93,11 +135,30 @@ class UseFinder {
     const declarators = nodesIn(file.program).filter(({ kind }) => kind === "const")
       .flatMap(({ declarations }) => nodesOf(declarations)).sort((a, b) => a.start - b.start);
     for (const { id, init } of declarators) this.#alias(asNode(id), this.placeOf(asNode(init), true));
+    const parameters = nodesIn(file.program).flatMap(({ params }) => nodesOf(params)).flatMap(nodesIn);
+    this.#parameters = new Set(parameters.flatMap((node) => this.#variables.locals.get(node) ?? []));
+    const topLevel = new Set(file.statements);
+    for (const node of nodesIn(file.program)) {
+      const result = asNode(
+        node.type === "ExpressionStatement"
+          ? node["expression"]
+          : node["expression"] === true && node["body"],
+      );
+      const call = firstCallIn(result);
+      const isMethod = asNode(call?.["callee"])?.type === "MemberExpression" &&
+        result?.type !== "AwaitExpression";
+      // An arrow function may also be called for its result, so only the surest names count there.
+      const counts = node.type === "ExpressionStatement" ||
+        SURE_EFFECT.test(keyOf(asNode(call?.["callee"]) ?? node));
+      if (call && counts) {
+        this.#effects.set(call, isMethod && topLevel.has(node) ? "top-level method" : "other");
+      }
+    }
   }
 
   #alias(pattern: SyntaxNode | undefined, place: Place | undefined): void {
     if (pattern === undefined || place === undefined) return;
-    if (pattern.type === "Identifier") this.#aliases.set(this.#idOf(pattern), place);
+    if (pattern.type === "Identifier") this.aliases.set(this.#idOf(pattern), place);
     for (const property of nodesOf(pattern["properties"])) {
       this.#alias(asNode(property["value"]), inside(place, keyOf(property)));
     }
@@ -121,7 +182,7 @@ class UseFinder {
       }
       case "Identifier": {
         const [name, isLocal] = [String(node["name"]), this.#variables.locals.has(node)];
-        const alias = this.#aliases.get(this.#idOf(node));
+        const alias = this.aliases.get(this.#idOf(node));
         if (isLocal || (alias !== undefined && (seesThrough || alias.root instanceof Outline))) return alias;
         return this.#file.named(name) ?? { root: name, path: [] };
       }
@@ -199,9 +260,12 @@ class UseFinder {
   }
 
   /** Adds the use of a chain of properties, and the uses in its computed names. */
-  #use(node: SyntaxNode, kind: Use["kind"], context: Context & Pick<Use, "isSetting">): void {
+  #use(node: SyntaxNode, kind: Use["kind"], context: Context & Pick<Use, "isSetting" | "effect">): void {
     const place = this.placeOf(node, kind === "call" || (kind === "write" && node.type !== "Identifier"));
-    if (place !== undefined) this.#uses.push({ ...place, ...context, kind });
+    if (place !== undefined) {
+      this.#uses.push({ ...place, ...context, kind, start: node.start, end: node.end });
+    }
+    context = { ...context, effect: undefined };
     let part = unwrapped(node) as SyntaxNode;
     for (; part.type === "MemberExpression"; part = unwrapped(asNode(part["object"])) as SyntaxNode) {
       if (part["computed"] === true) this.#visit(part["property"] as SyntaxNode, context);
@@ -211,7 +275,8 @@ class UseFinder {
 
   #write(target: SyntaxNode, assignment: SyntaxNode, context: Context): void {
     const value = assignment["operator"] === "=" ? asNode(assignment["right"]) : undefined;
-    const isSetting = value !== undefined && nodesIn(value).some((node) => this.#variables.locals.has(node));
+    const isSetting = value !== undefined &&
+      nodesIn(value).some((node) => this.#parameters.has(this.#variables.locals.get(node) ?? ""));
     this.#use(target, "write", { ...context, isSetting });
     if (value === undefined) this.#use(target, "read", context);
   }
@@ -221,11 +286,24 @@ class UseFinder {
     const name = isCode(callee) ? "" : this.#textOf(callee);
     const method = callee.type === "MemberExpression" ? keyOf(callee) : "";
     if (isCode(callee)) this.#callback(callee, context);
-    else this.#use(callee, "call", context);
-    const changed = CHANGES_ARGUMENT.test(name)
+    const called = this.placeOf(callee, true);
+    const isUtility = UTILITIES.test(String(called?.root)) && CHANGES_FIRST.test(called?.path.at(-1) ?? "");
+    if (!isCode(callee)) {
+      this.#use(callee, "call", { ...context, effect: isUtility ? undefined : this.#effects.get(call) });
+    }
+    const changed = isUtility || CHANGES_ARGUMENT.test(name)
       ? this.placeOf(args[0], true)
       : MUTATOR.test(method) && this.#containerOf(callee["object"] as SyntaxNode);
-    if (changed) this.#uses.push({ ...changed, ...context, path: [...changed.path, ""], kind: "write" });
+    if (changed) {
+      this.#uses.push({
+        ...changed,
+        ...context,
+        path: [...changed.path, ""],
+        kind: "write",
+        start: callee.start,
+        end: callee.end,
+      });
+    }
     // Unlike the `map` of an array, that of a client has a second argument.
     const sends = SENDS.test(name) || (method === "map" && args.length > 1);
     for (const arg of args) {
@@ -251,11 +329,20 @@ class UseFinder {
    */
   #containerOf(object: SyntaxNode): Place | undefined {
     const place = this.placeOf(object, true);
-    if (!isVariable(place?.root)) return place;
+    if (!isVariable(place?.root)) return String(place?.root).match(/^(?:this$|file:)/) ? place : undefined;
     const maker = makerOf(place.root)?.root;
     const isForeign = typeof maker === "string" && (maker === "Deno" || !/^[A-Z]\w*$/.test(maker));
     return isForeign ? undefined : place;
   }
+}
+
+/** Returns the first call in a chain such as `a.use(x).use(y)`, which may be awaited. */
+function firstCallIn(expression: SyntaxNode | undefined): SyntaxNode | undefined {
+  let call: SyntaxNode | undefined;
+  for (let at = unwrapped(expression); at !== undefined; at = asNode(at["callee"] ?? at["object"])) {
+    if (at.type === "CallExpression") call = at;
+  }
+  return call;
 }
 
 function isInterpolated(member: SyntaxNode): boolean {

@@ -9,6 +9,7 @@ import { checkArgument } from "../../internal/options/options.ts";
 import { FUNCTION } from "../../internal/options/validators.ts";
 import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/values/errors/error_builder.ts";
 import { withSourceLines } from "../functions/call_sites.ts";
+import { sentErrorClasses } from "../functions/known_bodies.ts";
 
 export type { ErrorClass };
 
@@ -17,7 +18,8 @@ const registered = new Map<string, ErrorClass>();
 /**
  * Registers an error class by its name: when a task throws an error of that name, the error on the client is
  * an `instanceof` this class. Global classes such as `RangeError` and `DOMException`, and those of this
- * package, `Deno.errors` and `WebAssembly`, need no registration. Constructors are not called.
+ * package, `Deno.errors` and `WebAssembly`, need no registration. Nor does a class that a task
+ * uses as an outer variable, or that the program imports from a task's module. Constructors are not called.
  *
  * ```ts
  * import { Client, registerErrorClass } from "jsr:@dask/distributed";
@@ -47,4 +49,4 @@ export function registerErrorClass(errorClass: ErrorClass): void {
 }
 
 /** Rebuilds remote errors with the client's error classes and source positions. */
-export const CLIENT_ERRORS: ErrorBuilder = new ErrorBuilder(registered, withSourceLines);
+export const CLIENT_ERRORS: ErrorBuilder = new ErrorBuilder(registered, withSourceLines, sentErrorClasses);

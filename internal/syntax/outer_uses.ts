@@ -10,7 +10,7 @@ import { asNode, keyOf, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.
 import { resolveVariables } from "./free_variables.ts";
 
 /** A chain of property accesses on a variable, such as `config.rows[i]`. */
-export interface Chain {
+interface Chain {
   /** The identifier at its start. */
   readonly root: SyntaxNode;
   /** The names of the properties; empty for one that is computed. */
@@ -42,7 +42,7 @@ const OF_COLLECTIONS = /^(?:add|clear|delete|getOrInsert(?:Computed)?|set)$/;
 const CHANGING = /^(?:Object|Reflect)\.(?:assign|definePropert|deleteProperty|set)/;
 
 /** Returns the chain that an expression is; undefined if it does not start at a variable. */
-export function chainOf(node: SyntaxNode | undefined): Chain | undefined {
+function chainOf(node: SyntaxNode | undefined): Chain | undefined {
   const path: string[] = [];
   while (node?.type === "MemberExpression" || node?.type === "ChainExpression") {
     const isNamed = node["computed"] !== true || asNode(node["property"])?.type === "Literal";
@@ -53,7 +53,7 @@ export function chainOf(node: SyntaxNode | undefined): Chain | undefined {
 }
 
 /** Returns the chains to the properties that `node` itself assigns or deletes. */
-export function propertiesChangedBy(node: SyntaxNode): Chain[] {
+function propertiesChangedBy(node: SyntaxNode): Chain[] {
   const callee = chainOf(asNode(node["callee"]));
   if (callee !== undefined && CHANGING.test([callee.root["name"], ...callee.path].join("."))) {
     const target = chainOf(nodesOf(node["arguments"])[0]);

@@ -126,6 +126,17 @@ Deno.test("A task that changes captured data in another way fails, and later tas
     }
     assertEquals(await client.submit(closure({ rows }, touch), 1).result(), 1);
   }
+  const cells = [{ count: 0 }];
+  await using counter = await client.actor(
+    class {
+      add(by: number) {
+        const [cell = { count: NaN }] = cells;
+        return cell.count += by;
+      }
+    },
+  );
+  assertEquals(await counter.add(0), 0);
+  await assertRejects(() => counter.add(1), TypeError, 'outer variable "cells"');
   const pattern = /a/g;
   assertEquals(await client.gather(client.map((text: string) => pattern.test(text), ["a", "a"])), [
     true,
@@ -139,10 +150,25 @@ Deno.test("A value that can't be sent, or is secret, is refused by its path and 
   const app = { token: "s3cret", links: new Map([["s3cret", client]]) };
   const { env } = process;
   const security = { tlsClientKey: "s3cret" };
-  const pem = "-----BEGIN PRIVATE KEY-----\ns3cret";
-  const uses = { "app.links": () => app, env: () => env, security: () => security, pem: () => pem };
+  const pem = { key: "-----BEGIN PRIVATE KEY-----\ns3cret" };
+  const copy = { ...env, PATH: "", HOME: "s3cret" };
+  const lazy = {
+    get now() {
+      return Date.now();
+    },
+  };
+  const counts = new Proxy({}, { get: () => 0 });
+  const uses = {
+    "app.links": () => app,
+    env: () => env,
+    security: () => security,
+    pem: () => pem,
+    copy: () => copy,
+    lazy: () => lazy,
+    counts: () => counts,
+  };
   for (const [name, fn] of Object.entries<() => unknown>(uses)) {
-    const { message } = assertThrows(() => client.submit(fn), FunctionSourceError, `"${name}`);
+    const { message } = assertThrows(() => client.submit(fn), FunctionSourceError, `"${name}`, name);
     assertNotMatch(message, /s3cret/);
   }
   assertEquals(await client.submit(() => process.env["NO_SUCH_VARIABLE"]).result(), undefined);

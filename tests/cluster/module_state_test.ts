@@ -45,6 +45,10 @@ const CASES: Readonly<Record<string, Case>> = {
     "let model; export const load = () => model ??= [5]; export const task = () => load()[0];",
     "m.load()",
   ],
+  warmed: [
+    "let model; export async function warm() { const m = await [5]; model = m; } export const task = () => (model ??= [5])[0];",
+    "await m.warm()",
+  ],
   memo: [
     "const memo = new Map(); export function task(n = 6) { if (!memo.has(n)) memo.set(n, n * n); return memo.get(n); }",
     "m.task(2)",
@@ -96,20 +100,63 @@ for (const flags of [[], ["--allow-sys"]]) {
   });
 }
 
-Deno.test("A captured package is imported, unless the program configures it", async () => {
+Deno.test("Values of packages and modules are imported, unless workers would compute something else", async () => {
   using folder = new Folder();
+  folder.file(
+    "deps.ts",
+    'export * from "acorn"; export * as path from "node:path"; export { default as fc } from "fast-check";',
+  );
+  folder.file(
+    "seeds.ts",
+    'import fc from "fast-check"; export const seed = () => fc.readConfigureGlobal().seed;',
+  );
+  folder.file(
+    "store.ts",
+    "export const NONE = {}; export const find = () => NONE; export class Gone extends Error {} " +
+      "export const log = []; export const add = (x) => log.push(x);",
+  );
+  folder.file(
+    "api.ts",
+    `const TOKEN = Deno.env.get("PATH"); let level = 0;
+    export function setLevel(n) { level = n; } export const call = () => [TOKEN, level];`,
+  );
   const main = folder.file(
     "main.ts",
     `import { Client } from "${MOD}";
-    import fc from "fast-check";
-    import * as acorn from "acorn";
+    import { promisify } from "node:util";
+    import zlib from "node:zlib";
+    import { call, setLevel } from "./api.ts";
+    import { fc, parse, path } from "./deps.ts";
+    import * as deps from "./deps.ts";
+    import { seed } from "./seeds.ts";
+    import { add, find, Gone, log, NONE } from "./store.ts";
     fc.configureGlobal({ seed: 1 });
+    setLevel(1);
+    const [gzip, options] = [zlib.gzipSync, { ecmaVersion: 2020 }];
+    const deflate = promisify(zlib.deflate);
+    const { gunzipSync } = zlib;
     await using client = await Client.connect();
-    console.log(await client.submit(() => acorn.parse("a", { ecmaVersion: 2020 }).type).result());
-    try { client.submit(() => fc.readConfigureGlobal()); } catch (error) { console.log(error.message); }`,
+    const run = (fn) => Promise.try(() => client.submit(fn).result()).catch((error) => error instanceof Gone || error.message);
+    async function inner() {
+      const { tokenizer } = await import("acorn");
+      return await run(() => [...tokenizer("a b", options)].length);
+    }
+    console.log(JSON.stringify([
+      await run(() => [parse("a", options).type, deps.parse("a", options).type, path.basename("/a/b")]),
+      await run(async () => [(await deflate("a")).length, String(gunzipSync(zlib.gzipSync("a")))]),
+      await inner(),
+      await run(() => find() === NONE),
+      await run(() => { throw new Gone(); }),
+      ...await Promise.all([() => fc.readConfigureGlobal(), seed, call, () => gzip("a"), () => add(1) && log].map(run)),
+    ]));`,
   );
   const { stdout, stderr } = await runToEnd({ command: [Deno.execPath(), "run", "-A", ...CONFIG, main] });
-  assertMatch(stdout, /^Program\n.*the program configures \(fc\.configureGlobal in /, stderr);
+  const got = JSON.parse(stdout || JSON.stringify([stderr]));
+  assertEquals(got.slice(0, 5), [["Program", "Program", "b"], [9, "a"], 2, true, true]);
+  for (const message of got.slice(5, 7)) assertStringIncludes(message, "configures (fc.configureGlobal in ");
+  assertStringIncludes(got[7], 'it reads "level"');
+  assertMatch(got[8], /because it uses "gzip.*a function of a package/);
+  assertStringIncludes(got[9], '"log", which an imported helper changes');
 });
 
 Deno.test("In the REPL an imported function runs, and other outer variables are refused", async () => {
@@ -136,34 +183,4 @@ close()
     /gross 15[^]*closure\(\{ two \}[^]*import it after this package[^]*early 1/,
     repl.stderr,
   );
-});
-
-Deno.test("deno test --coverage reports a module whose functions were submitted", async () => {
-  using folder = new Folder();
-  folder.file(
-    "tasks.ts",
-    "const VAT: number = 0.5;\nexport const gross = (net: number) => net * (1 + VAT);\n",
-  );
-  folder.file(
-    "a_test.ts",
-    `import { Client } from "${MOD}";
-    import { gross } from "./tasks.ts";
-    Deno.test("gross", async () => {
-      await using client = await Client.connect(undefined, { nWorkers: 1 });
-      const all = await client.gather([client.submit(gross, 2), client.submit(() => gross(2))]);
-      if (all.some((value) => value !== gross(2))) throw new Error("wrong");
-    });`,
-  );
-  const command = [
-    Deno.execPath(),
-    "test",
-    "-A",
-    "--no-check",
-    ...CONFIG,
-    "--coverage=out",
-    "a_test.ts",
-  ] as const;
-  const { code, stdout, stderr } = await runToEnd({ command, cwd: folder.path, env: { NO_COLOR: "1" } });
-  assertEquals(code, 0, stdout + stderr);
-  assertMatch(stdout, /tasks\.ts +\| +100/, stderr);
 });

@@ -133,7 +133,7 @@ export function handleOf(caller: ActorCaller): object {
 
 /** Whether an object is an actor handle. */
 export function isActor(object: object): boolean {
-  return (object as { readonly [ADDRESS]?: unknown })[ADDRESS] !== undefined;
+  return typeof (object as { readonly [ADDRESS]?: unknown })[ADDRESS] === "function";
 }
 
 /** Returns the result of {@linkcode ActorCaller.addressToSend} if an object is an actor handle. */

@@ -38,6 +38,25 @@ const AS_ISO_STRING: Codec = {
   decode: (text: string, Class: { from(text: string): unknown }) => Class.from(text),
 };
 
+/** An instance of one of `Intl`'s classes. */
+interface Formatter {
+  resolvedOptions(): { readonly locale: string };
+  format(value: unknown): string;
+}
+
+/** For `Intl`'s classes. Their options don't always say all, so a copy must format `samples` alike. */
+function byOptions(samples: readonly unknown[] = []): Codec {
+  const decode = (options: { readonly locale: string }, Class: Constructor) =>
+    new Class(options.locale, options);
+  const encode = (formatter: Formatter) => {
+    const options = formatter.resolvedOptions();
+    const copy = decode(options, formatter.constructor as Constructor) as Formatter;
+    if (samples.every((sample) => copy.format(sample) === formatter.format(sample))) return options;
+    throw new Error("a copy would format differently, so create it inside the function");
+  };
+  return { encode, decode };
+}
+
 /** The platform's classes that structured clone does not cover here, by their global name. */
 const PLATFORM_TYPES: ReadonlyMap<string, Codec> = new Map(Object.entries<Codec>({
   "URL": { encode: String, decode: (href: string) => new URL(href) },
@@ -50,6 +69,19 @@ const PLATFORM_TYPES: ReadonlyMap<string, Codec> = new Map(Object.entries<Codec>
     decode: ([bytes, type, name, lastModified]: [BlobPart, string, string, number]) =>
       new File([bytes], name, { type, lastModified }),
   },
+  "TextEncoder": { encode: () => "", decode: () => new TextEncoder() },
+  "TextDecoder": {
+    encode: ({ encoding, fatal, ignoreBOM }: TextDecoder) => [encoding, { fatal, ignoreBOM }],
+    decode: (args: unknown[], Class: Constructor) => new Class(...args),
+  },
+  "Intl.Collator": byOptions(),
+  "Intl.DateTimeFormat": byOptions([0, 1_720_000_000_000]),
+  "Intl.DisplayNames": byOptions(),
+  "Intl.ListFormat": byOptions(),
+  "Intl.NumberFormat": byOptions([-0.05, 1, 1234567.891]),
+  "Intl.PluralRules": byOptions(),
+  "Intl.RelativeTimeFormat": byOptions(),
+  "Intl.Segmenter": byOptions(),
   "Temporal.Instant": AS_ISO_STRING,
   "Temporal.PlainDate": AS_ISO_STRING,
   "Temporal.PlainDateTime": AS_ISO_STRING,

@@ -26,6 +26,20 @@ Deno.test("URLs and Temporal values arrive with all their fields", () => {
   assert(one === same);
 });
 
+Deno.test("Formatters and text codecs arrive with their settings", () => {
+  const given = {
+    month: new Intl.DateTimeFormat("de", { month: "long", timeZone: "Asia/Tokyo" }),
+    money: new Intl.NumberFormat("en-IN", { style: "currency", currency: "INR" }),
+    order: new Intl.Collator("en", { numeric: true }),
+    latin: new TextDecoder("latin1"),
+    utf8: new TextEncoder(),
+  };
+  const use = (
+    { month, money, order, latin, utf8 }: typeof given,
+  ) => [month.format(-1), money.format(1e7), order.compare("10", "9"), latin.decode(utf8.encode("é"))];
+  assertEquals(use(copyOf(given)), use(given));
+});
+
 Deno.test("A Blob and a File arrive with their contents", async () => {
   const bytes = Uint8Array.from({ length: 100_000 }, (_, i) => i);
   const { blob, file } = copyOf({

@@ -22,17 +22,21 @@ export function isErrorClass(value: unknown): value is ErrorClass {
 export class ErrorBuilder {
   readonly #registered: ReadonlyMap<string, ErrorClass>;
   readonly #shown: (stack: string) => string;
+  readonly #presumed: ReadonlyMap<string, ErrorClass | undefined>;
 
   /**
    * @param registered Error classes by name, in addition to those of the platform and of this package.
    * @param shown Transforms a stack trace for display.
+   * @param presumed Error classes by name, for names that no other class has.
    */
   constructor(
     registered: ReadonlyMap<string, ErrorClass> = new Map(),
     shown = (stack: string): string => stack,
+    presumed: ReadonlyMap<string, ErrorClass | undefined> = new Map(),
   ) {
     this.#registered = registered;
     this.#shown = shown;
+    this.#presumed = presumed;
   }
 
   /** Builds the error, as an instance of its original class if that is known here. */
@@ -70,7 +74,8 @@ export class ErrorBuilder {
       const known = this.#registered.get(wanted) ?? ownErrorClass(wanted, fields?.["code"]) ??
         ownValue(globalThis, wanted) ??
         ownValue(DENO_ERRORS, wanted) ??
-        ownValue(globalThis.WebAssembly ?? {}, wanted); // absent with `--jitless`
+        ownValue(globalThis.WebAssembly ?? {}, wanted) ?? // absent with `--jitless`
+        this.#presumed.get(wanted);
       if (known !== Error && isErrorClass(known)) return known;
     }
     return undefined;

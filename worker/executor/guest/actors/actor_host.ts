@@ -19,13 +19,20 @@ interface HostedActor {
   giveUp: ((reason: unknown) => void) | undefined;
   /** Resolved when the actor is dropped. */
   readonly end: PromiseWithResolvers<void>;
+  /** The outer variables of its class, which no call may change. */
+  values?: Captured;
+}
+
+/** Values whose `verify` throws if they have changed. */
+interface Captured {
+  verify(): void;
 }
 
 /** The actors of one thread, by actor id. */
 export class ActorHost {
   readonly #actors = new Map<string, HostedActor>();
-  /** For each task that constructs an actor, a promise that resolves when the actor is dropped. */
-  readonly #ends = new WeakMap<object, Promise<void>>();
+  /** The actors by the task that constructs each. */
+  readonly #byTask = new WeakMap<object, HostedActor>();
 
   /** Returns a task function that constructs an actor by calling `make`, and stores it under `id`. */
   makerOf(id: string, make: TaskFunction): TaskFunction {
@@ -38,7 +45,7 @@ export class ActorHost {
       };
       this.#actors.set(id, hosted);
       const task = findTaskServices()?.task();
-      if (task !== undefined) this.#ends.set(task, hosted.end.promise);
+      if (task !== undefined) this.#byTask.set(task, hosted);
       const made = await make(...args);
       if ((typeof made !== "object" && typeof made !== "function") || made === null) {
         throw new TypeError(
@@ -73,6 +80,13 @@ export class ActorHost {
     };
   }
 
+  /** If the calling task constructs an actor, has `values` verified after each of its calls. */
+  verifyCallsWith(values: Captured): void { // hot: per task
+    const task = this.#actors.size === 0 ? undefined : findTaskServices()?.task();
+    const hosted = task && this.#byTask.get(task);
+    if (hosted !== undefined) hosted.values = values;
+  }
+
   /** Fails an actor's call in progress, so that its next call can start. Does nothing for an unknown id. */
   giveUp(id: string, reason: unknown): void {
     this.#actors.get(id)?.giveUp?.(reason);
@@ -97,7 +111,7 @@ export class ActorHost {
    * none.
    */
   endOfActorMadeBy(task: object | undefined): Promise<void> | undefined {
-    return task && this.#ends.get(task);
+    return task && this.#byTask.get(task)?.end.promise;
   }
 }
 
@@ -106,10 +120,11 @@ function callMethod(hosted: HostedActor, name: string, args: readonly unknown[])
   const method = (hosted.object as Readonly<Record<string, unknown>>)[name];
   if (typeof method !== "function") throw new TypeError(`The actor has no method "${name}"`);
   const value: unknown = Reflect.apply(method, hosted.object, args);
-  if (!isPromiseLike(value)) return value;
+  const verified = (result: unknown) => (hosted.values?.verify(), result);
+  if (!isPromiseLike(value)) return verified(value);
   return new Promise((resolve, reject) => {
     hosted.giveUp = reject;
-    value.then(resolve, reject);
+    (hosted.values === undefined ? value : Promise.resolve(value).then(verified)).then(resolve, reject);
   }).finally(() => hosted.giveUp = undefined); // otherwise the callback would retain the result
 }
 

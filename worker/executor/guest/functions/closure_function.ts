@@ -11,6 +11,7 @@ import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
 import { sum } from "../../../../internal/sum.ts";
 import { decodeClone } from "../../../../protocol/values/clone/decode.ts";
 import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
+import { THREAD } from "../actors/actor_host.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 import { allChecks, type Imported, isClass } from "./import_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
@@ -93,6 +94,7 @@ export async function loadClosure(
       new Instance(closure, closure.inputs > 0 ? args.pop() as unknown[] : []).fill();
     const root = instance.root as Imported["fn"];
     const result = closure.isClass && isClass(root) ? new root(...args) : root(...args);
+    THREAD.verifyCallsWith(instance);
     return isTrusted === true ? result : verified(result, instance);
   };
   return { fn, closure, check: allChecks(links.filter((link) => typeof link !== "string")) };
@@ -100,7 +102,7 @@ export async function loadClosure(
 
 /** Returns the result of a task, or a promise of it, once `values` are known to be unchanged. */
 function verified(result: unknown, values: Instance): unknown { // hot: per task
-  if (isPromiseLike(result)) return Promise.resolve(result).then((value) => (values.verify(), value));
+  if (isPromiseLike(result)) return Promise.resolve(result).then((value) => verified(value, values));
   values.verify();
   return result;
 }

@@ -11,6 +11,7 @@
  * @module
  */
 
+import util from "node:util";
 import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { PACKAGE, packageModule } from "../../../../internal/modules/package_files.ts";
@@ -274,10 +275,10 @@ const classesByHash = new Map<string, TaskFunction>();
 /** Loads a function or class, with everything that it needs to import first. */
 async function loadPart(body: Uint8Array, checks: CheckSnippets | undefined): Promise<Part> {
   const fields = decodeBody(body);
-  if (fields["kind"] === "module") return await importerOf(fields)();
+  if (fields["kind"] === "module") return memberOf(await importerOf(fields)(), fields);
   if (fields["kind"] === "bag") return await importBagFunction(fields);
   if (fields["kind"] === "closure") return await loadClosure(fields, (part) => loadPart(part, checks));
-  if (fields["kind"] === "own") return await importOwnExport(fields);
+  if (fields["kind"] === "own") return memberOf(await importOwnExport(fields), fields);
   if (fields["kind"] === "member") return await loadMember(fields, checks);
   const hash = hashOf(body);
   const { fields: resolved, check } = await withSpecifiers(fields);
@@ -295,6 +296,12 @@ async function loadPart(body: Uint8Array, checks: CheckSnippets | undefined): Pr
   const made = named(fn() as TaskFunction, name);
   classesByHash.set(hash, made);
   return { fn: made, check };
+}
+
+/** Applies the fields `members` and `promisify` to an imported value. */
+function memberOf(part: Imported, { members, promisify }: Fields): Imported {
+  const value = (Array.isArray(members) ? members : []).reduce((at, name) => at[name], part.fn);
+  return { ...part, fn: promisify === true ? util.promisify(value) : value };
 }
 
 /** The groups of recent programs, by the hash of their closure. */

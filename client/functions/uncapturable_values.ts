@@ -1,0 +1,75 @@
+/**
+ * Values that could be serialized, but are not sent unless the program passes them itself: secrets, and
+ * objects whose copy would behave differently.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import process from "node:process";
+import { inspect } from "node:util";
+import { isProxy } from "node:util/types";
+import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
+import type { Rejection } from "../../protocol/values/clone/format.ts";
+import { parseFunction } from "../../internal/syntax/parse_function.ts";
+import { nodesIn } from "../../internal/syntax/ast_helpers.ts";
+import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
+import { type AnyFunction, textOf } from "./source_body.ts";
+
+const KEY_MARK = "PRIVATE KEY-----";
+const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
+
+const ENVIRONMENT: Rejection = {
+  why: "the environment may have secrets, which the scheduler and its journal would see",
+  whatToDo: "read the worker's own with process.env in the function, or copy single values: " +
+    "const region = process.env.REGION",
+};
+/** Why a value with a private key is refused. */
+export const KEY: Rejection = {
+  why: "it has a private key, which the scheduler and its journal would see",
+  whatToDo: "let the task read the key from a file on the worker",
+};
+const PROXY: Rejection = {
+  why: "it is a Proxy, and its copy would not be",
+  whatToDo: "create it inside the function",
+};
+
+const getterOf = Reflect.get(Object.prototype, "__lookupGetter__") as (
+  key: string,
+) => AnyFunction | undefined;
+
+/** Returns why an object, other than a function, Future or actor, is not captured. */
+export function whyNotCaptured(object: object): Rejection | undefined { // hot: per object
+  if (object === process.env || object === globalThis.Deno?.env) return ENVIRONMENT;
+  if (isProxy(object)) return PROXY;
+  if ("tlsClientKey" in object || "tlsWorkerKey" in object || "tlsSchedulerKey" in object) return KEY;
+  if (!isPlainPrototype(Object.getPrototypeOf(object))) return undefined;
+  if (("PATH" in object && "HOME" in object) || "USERPROFILE" in object) return ENVIRONMENT;
+  for (const key in object) {
+    const getter = getterOf.call(object, key);
+    if (getter === undefined || readsOnlyThis(getter)) continue;
+    return { why: `its getter "${key}" would become a fixed value`, whatToDo: "make it a method" };
+  }
+  return undefined;
+}
+
+function readsOnlyThis(getter: AnyFunction): boolean {
+  const node = parseFunction(textOf(getter))?.node;
+  return node !== undefined && outerNamesOf(node).size === 0 &&
+    !nodesIn(node).some(({ type }) => /^(?:Assignment|Update)Expression$/.test(type));
+}
+
+/** Returns the name of a variable with a private key in PEM form, if `encoded`, their encoding, has one. */
+export function variableWithKey(
+  encoded: Uint8Array,
+  captures: readonly Readonly<Record<string, unknown>>[],
+): string | undefined {
+  if (!Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length).includes(KEY_MARK)) return undefined;
+  const whole = {
+    depth: Infinity,
+    maxArrayLength: Infinity,
+    maxStringLength: Infinity,
+    customInspect: false,
+  };
+  return captures.flatMap(Object.entries).find(([, value]) => PRIVATE_KEY.test(inspect(value, whole)))?.[0];
+}
