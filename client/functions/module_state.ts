@@ -65,7 +65,8 @@ export function findUnseenState(
     };
   }
   const own = uses.flatMap(accessesOf);
-  const self = accessesOf(useOf(task, isCode(task.value) ? "call" : "read", [], "later")); // it may be changed too
+  // The export itself may be changed too.
+  const self = accessesOf(useOf(task, isCode(task.value) ? "call" : "read", [], "later"));
   // The export itself may be changed too.
   const reads = [...self, ...own.filter(({ kind }) => kind !== "write")];
   const state = findCommandLine(task, reads, loaded) ?? findChanged(own, reads, new Set(loaded));
