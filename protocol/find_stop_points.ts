@@ -12,6 +12,7 @@
 
 import { StopPoint, type StopPoints } from "./messages/types/cancellation_points.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../internal/syntax/ast_helpers.ts";
+import { resolveModuleVariables } from "../internal/syntax/free_variables.ts";
 
 const LOOPS: ReadonlySet<string> = new Set([
   "DoWhileStatement",
@@ -49,10 +50,35 @@ export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
 
 /**
  * Returns the stop points of a module. Modules have many small helpers, in which a check is a large part of
- * the work. So a function that calls nothing, and therefore can't recurse, has none at its start.
+ * the work. So a function that visibly can't recurse has none at its start: it calls only `Math`, and other
+ * such functions.
  */
 export function findModuleStopPoints(program: SyntaxNode): StopPoints {
-  const found = new Found((fn) => nodesIn(fn).some(({ type }) => CALLS.has(type)));
+  const { locals } = resolveModuleVariables(program);
+  const idOf = (name: SyntaxNode | undefined) => name && (locals.get(name) ?? name["name"]);
+  const declared = new Map(
+    nodesIn(program).flatMap((node) => {
+      const fn = node.type === "VariableDeclarator" ? asNode(node["init"]) : node;
+      const id = idOf(asNode(node["id"]));
+      return id !== undefined && fn !== undefined && FUNCTIONS.has(fn.type) ? [[id, fn] as const] : [];
+    }),
+  );
+  const known = new Map<SyntaxNode, boolean>();
+  const mayRecurse = (fn: SyntaxNode | undefined): boolean => {
+    if (fn === undefined) return true;
+    if (!known.has(fn)) {
+      known.set(fn, true); // if it is reached again
+      known.set(
+        fn,
+        nodesIn(fn).some(({ type, callee }) =>
+          CALLS.has(type) && idOf(asNode(asNode(callee)?.["object"])) !== "Math" &&
+          mayRecurse(declared.get(idOf(asNode(callee)) ?? ""))
+        ),
+      );
+    }
+    return known.get(fn) === true;
+  };
+  const found = new Found(mayRecurse);
   visit(program, found);
   return found.flattened(0);
 }

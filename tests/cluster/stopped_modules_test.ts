@@ -20,6 +20,27 @@ function moduleOf(folder: Folder, name: string, text: string, upload = true): Ta
 const LOOP = `function isThere(path) { try { return Deno.statSync(path).isFile; } catch { return false; } }
 function loop(path) { Deno.writeTextFileSync(path, "begun"); while (isThere(path)); }`;
 
+Deno.test("cancel stops functions of a module that call each other", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  using folder = new Folder();
+  const { run, other } = moduleOf(
+    folder,
+    "tasks.js",
+    `const ping = (n) => n < 2 ? Math.abs(n) : pong(n - 1) + pong(n - 2);
+    function pong(n) { return ping(n); }
+    export function run(path) { Deno.writeTextFileSync(path, "begun"); return ping(60); }
+    export const other = () => ping(5);`,
+  );
+  const future = cluster.client.submit(run, `${folder.path}/begun`);
+  await waitForFile(`${folder.path}/begun`);
+  using log = new LogWatch();
+  await future.cancel();
+  assertEquals(
+    [await cluster.client.submit(other).result(), log.lines.filter((line) => /thread/.test(line))],
+    [5, []],
+  );
+});
+
 for (const tasksPerThread of [1, 2]) {
   Deno.test(`cancel stops a loop in a module without state and keeps the thread, of ${tasksPerThread} at a time`, async () => {
     using log = new LogWatch();
