@@ -26,7 +26,7 @@ import { noteHome } from "./exported_functions.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
 import { sendClassesBy } from "./function_source.ts";
 import { hiddenStateOf } from "./hidden_state.ts";
-import { isSubstituted } from "./known_bodies.ts";
+import { isSubstituted, noteErrorClass } from "./known_bodies.ts";
 import { withoutAdvice } from "./refusal_advice.ts";
 import type { AnyFunction } from "./source_body.ts";
 
@@ -91,6 +91,7 @@ export function registerClass<C extends abstract new (...args: never[]) => objec
   // there.
   if (findTaskServices() !== undefined) return;
   const { name = Class.name, encode, decode } = options;
+  if (Class.prototype instanceof Error && encode === undefined) return noteErrorClass(Class); // sent anyway
   const fn = Class as unknown as AnyFunction;
   const codec = encode && decode && { encode, decode } as Codec;
   const problem = (encode === undefined) !== (decode === undefined)
@@ -108,7 +109,6 @@ export function registerClass<C extends abstract new (...args: never[]) => objec
 function whyNotRegistered(Class: AnyFunction, name: string, hasCodec: boolean): string | undefined {
   if (typeof Class.prototype !== "object" || isSubstituted(Class)) return "give the class itself";
   if (Class === Object || Class === Array) return "its instances need no registration";
-  if (Class.prototype instanceof Error && !hasCodec) return "errors are sent anyway; see registerErrorClass";
   if (name === "") return 'it has no name; give the option "name"';
   const { Class: holder = Class } = classNamed(name) ?? {};
   if (holder !== Class) return 'another class has that name; give the option "name"';

@@ -12,6 +12,7 @@ import {
   FunctionSourceError,
   LocalCluster,
   readOnly,
+  registerClass,
   wait,
   workerClient,
 } from "../../mod.ts";
@@ -189,4 +190,14 @@ Deno.test("Without the permission, a refusal names the flag and closure", WITHOU
   assert(message.includes("closure({ VAT }, gross)"), message);
   assertThrows(() => client.submit(() => setTimeout(1)), FunctionSourceError, '"setTimeout"');
   assertEquals(await client.submit(() => typeof process.pid).result(), "number");
+});
+
+Deno.test("An error keeps a class that the task captures, or that is given to registerClass", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  class Captured extends Error {}
+  class Listed extends Error {}
+  registerClass(Listed);
+  await assertRejects(() => cluster.client.submit(() => Promise.reject(new Captured())).result(), Captured);
+  const fail = () => Promise.reject(new (class Listed extends Error {})());
+  await assertRejects(() => cluster.client.submit(fail).result(), Listed);
 });
