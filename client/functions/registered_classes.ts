@@ -58,6 +58,7 @@ const registered = new Map<string, readonly AnyFunction[]>();
  * it once in the program; workers need no set-up, and in a task it does nothing.
  *
  * ```ts
+ * // needs --allow-sys
  * import { Client, registerClass } from "jsr:@dask/distributed";
  *
  * class Interval {

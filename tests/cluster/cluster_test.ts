@@ -134,10 +134,10 @@ Deno.test("A task whose result can't be serialized fails alone, and the error gi
 Deno.test("Client.submit reports what can't be serialized before it sends anything", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
-  const outside = 3;
+  const outside = new WeakSet([client]);
   let error: unknown;
   try {
-    client.submit((x: number) => x + outside, 1);
+    client.submit((x: object) => outside.has(x as never), {});
   } catch (thrown) {
     error = thrown;
   }

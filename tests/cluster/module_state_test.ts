@@ -175,8 +175,8 @@ client.submit(early)
 import { early } from "./early.ts";
 "early " + await client.submit(early).result()
 await client.close()
-close()
 `);
+  await repl.closeInput();
   await repl.ended;
   assertMatch(
     repl.stdout,

@@ -5,6 +5,8 @@ import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { Client, type Future, Worker } from "../../mod.ts";
 import type { JournalRow, JournalStore, RowChange } from "../../scheduler/journal/store.ts";
+import { waitForFile } from "../support/executor_harness.ts";
+import { Folder } from "../support/files.ts";
 import { type SchedulerParts, SchedulerShell } from "../../scheduler/scheduler_server.ts";
 import { pollUntil } from "../support/poll.ts";
 
@@ -57,8 +59,7 @@ Deno.test("Tasks run while a commit hangs, but writes, and results that a restar
   let setting: Promise<unknown>;
   let random: Future<number>;
   const pure = client.with({ pure: true });
-  const hasRun = (future: Future<unknown>) =>
-    pollUntil(async () => (await client.explain(future)).state === "memory");
+  using folder = new Folder();
   {
     using hold = store.hold();
     setting = variable.set(1).then(() => isSet = true);
@@ -66,12 +67,17 @@ Deno.test("Tasks run while a commit hangs, but writes, and results that a restar
     // The second round reuses the keys of the first, which no commit has listed.
     for (let round = 0; round < 2; round++) {
       using bytes = pure.submit((length: number) => new Uint8Array(length), 100_000);
-      using length = pure.submit((input: Uint8Array) => input.length, bytes);
-      await hasRun(length);
+      const path = `${folder.path}/${round}`;
+      using _length = pure.submit(
+        (input: Uint8Array, path: string) => Deno.writeTextFile(path, `${input.length}`),
+        bytes,
+        path,
+      );
+      assertEquals(await waitForFile(path), "100000");
       assertEquals((await bytes.result()).length, 100_000);
     }
-    await hasRun(random = client.submit(() => Math.random()));
-    await pure.submit(() => 1).result(); // a report about `random` would have arrived before this one
+    random = client.with({ priority: 1 }).submit(() => Math.random());
+    await pure.submit(() => 1).result(); // it runs after `random`, whose report would have arrived first
     assertEquals([isSet, random.status], [false, "pending"]);
   }
   await setting;

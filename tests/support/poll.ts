@@ -5,6 +5,6 @@
  */
 
 /** Resolves when `holds` returns true. */
-export async function pollUntil(holds: () => boolean | Promise<boolean>, pauseMs = 5): Promise<void> {
-  while (!await holds()) await new Promise((resolve) => setTimeout(resolve, pauseMs));
+export async function pollUntil(holds: () => boolean, pauseMs = 5): Promise<void> {
+  while (!holds()) await new Promise((resolve) => setTimeout(resolve, pauseMs));
 }

@@ -179,6 +179,11 @@ export class TestProcess implements AsyncDisposable {
     }
   }
 
+  /** Closes its stdin, which must be `"piped"`. */
+  async closeInput(): Promise<void> {
+    await this.#child.stdin.close();
+  }
+
   /** Sends a signal; nothing happens if the process ended before. */
   kill(signal: Deno.Signal = "SIGTERM"): void {
     if (this.#status !== undefined) return;
