@@ -41,12 +41,13 @@ export async function planSplits({ format, paths, options }: Source): Promise<Sp
   const files = [...new Map(matches.flat().map((file) => [file.url, file])).values()];
   const blockSize = options.blockSize ?? defaultBlockSize(files);
   const plan = async (file: FileInfo, firstLayout?: unknown): Promise<Split[]> =>
-    (await reader.plan({ storage, file, options, blockSize, firstLayout }))
+    (await reader.plan({ storage, file, options, blockSize, firstLayout, folderColumns: [] }))
       .map((range) => ({ format, file, options, ...range }));
 
   let first: Split[] = [];
   for (let file; first.length === 0 && (file = files.shift()) !== undefined;) first = await plan(file);
-  return [first, ...await mapConcurrently(files, (file) => plan(file, first[0]?.layout))].flat();
+  const splits = [first, ...await mapConcurrently(files, (file) => plan(file, first[0]?.layout))].flat();
+  return reader.unify?.(splits, []) ?? splits;
 }
 
 /**

@@ -17,12 +17,22 @@ export interface PlanRequest {
   readonly blockSize: number;
   /** The layout of the source's first file, unless this is that file. */
   readonly firstLayout: unknown;
+  /**
+   * Columns that folders such as `year=2024/` give. No file needs to have them, even if `options.columns`
+   * names them. Where a file lacks one, the reader leaves it out or makes it `null`, and `read.ts` fills it.
+   */
+  readonly folderColumns: readonly string[];
 }
 
 /** A format that can be read. */
 export interface Reader {
   /** Divides a file into splits. A file without rows may have none. */
   plan(request: PlanRequest): Promise<Pick<Split, "start" | "end" | "layout">[]>;
+  /**
+   * Gives the splits of all files one schema, before any row is read. Returns the same splits in the same
+   * order, with their final layouts.
+   */
+  unify?(splits: readonly Split[], folderColumns: readonly string[]): Split[];
   /** Reads a split as batches of rows. */
   read(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void): AsyncGenerator<unknown[]>;
 }
