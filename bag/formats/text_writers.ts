@@ -5,11 +5,10 @@
  */
 
 import type { WriteCsvOptions } from "./format.ts";
+import { needsEscape } from "./formulas.ts";
 import { BadRowError, type Batches, Table, toJson } from "./writer.ts";
 
 const UTF8 = new TextEncoder();
-/** Text that a spreadsheet may run as a formula. A signed number is harmless, and stays a number. */
-const FORMULA = /^(?![+-]\d+([.,]\d+)?(e[+-]?\d+)?$)(\s*[=+\-@＝＋－＠]|[\t\r])/i;
 /** Includes all usual delimiters, because a spreadsheet may split at another one than the file's. */
 const NEEDS_QUOTES = /[",;|\t\r\n]|^\s|\s$|^\cZ/;
 
@@ -23,7 +22,7 @@ export async function* encodeCsv(batches: Batches, options: WriteCsvOptions): As
   const { delimiter = ",", escapeFormulas = true } = options;
   const fieldOf = (value: unknown): string => {
     let text = textOf(value);
-    if (escapeFormulas && typeof value !== "number" && FORMULA.test(text)) text = `'${text}`;
+    if (escapeFormulas && typeof value !== "number" && needsEscape(text)) text = `'${text}`;
     return NEEDS_QUOTES.test(text) || text.includes(delimiter) ? `"${text.replaceAll('"', '""')}"` : text;
   };
   const recordOf = (values: readonly unknown[]): string => {
