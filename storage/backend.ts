@@ -5,15 +5,22 @@
  */
 
 import { DistributedError } from "../internal/errors.ts";
+import type { Pattern } from "./pattern.ts";
 
 /** One version of a file. It is plain data, so it can be a task's argument. */
 export interface FileInfo {
   /** An absolute local path, or an `https:`, `http:` or `s3:` URL. */
   readonly url: string;
-  /** Size in bytes. `Infinity` if a web server does not serve ranges: such a file is read as a whole. */
+  /** Size in bytes. `Infinity` if a server does not serve ranges: such a file is read as a whole. */
   readonly size: number;
   /** The modification time or ETag. If a web server reports neither, it differs at every `stat`. */
   readonly version: string;
+  /**
+   * When a local file's status last changed. Unlike the modification time, no archive or copy can restore
+   * it, so it keeps a replaced file from hitting a cache. Reading does not compare it, because it differs
+   * between the workers' copies of a file.
+   */
+  readonly changeTime?: number;
 }
 
 /** Where `s3:` URLs are. It holds no credentials: each process reads those from its own environment. */
@@ -28,6 +35,15 @@ export interface S3Options {
 export interface StorageOptions {
   /** The server of `s3:` URLs. */
   readonly s3?: S3Options | undefined;
+}
+
+/** Options for reading files from web servers. They are plain data. */
+export interface HttpOptions {
+  /**
+   * Request headers, such as `{ authorization: "Bearer …" }`. They are not logged, and are dropped at a
+   * redirect to another host, port or scheme.
+   */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
 }
 
 /** The contents of a file, in pieces. */
@@ -51,6 +67,14 @@ export interface Backend {
    * missing folder is empty.
    */
   list(folder: string, depth: number): AsyncIterable<FileInfo>;
+  /** Whether there is such a folder. */
+  isFolder(url: string): Promise<boolean>;
+  /**
+   * Lists the files whose paths below `folder` match `pattern`, in any order.
+   *
+   * @param start Text with which all those paths begin.
+   */
+  search(folder: string, pattern: Pattern, start: string): AsyncIterable<FileInfo>;
   /**
    * Reads the bytes from `start` up to `end`, where `start < end <= file.size`.
    *
@@ -76,8 +100,16 @@ export class FileChangedError extends DistributedError {
 
 /** A server refused a request or can't be reached, or no file matches a path. */
 export class StorageError extends DistributedError {
-  constructor(message: string) {
+  /** @param status The HTTP status of a refusal by S3. */
+  constructor(message: string, readonly status?: number) {
     super("STORAGE", message);
+  }
+}
+
+/** A server sends a file only as a whole, and not in its listed size. Read it with the size `Infinity`. */
+export class NoRangesError extends StorageError {
+  constructor(url: string) {
+    super(`Cannot read a part of ${displayUrl(url)}: the server sends only the whole file.`);
   }
 }
 

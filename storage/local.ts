@@ -5,9 +5,11 @@
  */
 
 import type { Stats } from "node:fs";
-import { type FileHandle, mkdir, open, readdir, realpath, rename, rm, stat } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { type Backend, FileChangedError, type FileInfo } from "./backend.ts";
+import { type Backend, FileChangedError } from "./backend.ts";
+import { infoOf, unlessMissing } from "./local_info.ts";
+import { searchFolder } from "./local_search.ts";
 
 const READ_BYTES = 1024 * 1024;
 /** The sticky bit of a mode. */
@@ -31,6 +33,10 @@ export const local: Backend = {
       if (file !== undefined) yield file;
     }
   },
+
+  isFolder: async (path) => (await unlessMissing(stat(path)))?.isDirectory() ?? false,
+
+  search: searchFolder,
 
   async *read(file, start, end) {
     const handle = await unlessMissing(open(file.url, "r"));
@@ -86,23 +92,4 @@ async function shareLike({ mode, gid }: Stats, file: FileHandle): Promise<void> 
   // If the user is not in the folder's group, the file keeps another group, which counts as "others".
   await file.chown(-1, gid).catch(() => shared = (shared & 0o006) * 0o011);
   await file.chmod(0o600 | shared).catch(() => {}); // some file systems, such as FAT, have no modes
-}
-
-/** Follows the symbolic links in an absolute path. A path that does not exist stays as it is. */
-export async function realPath(path: string): Promise<string> {
-  return await unlessMissing(realpath(path)) ?? path;
-}
-
-function infoOf(path: string, stats: Stats): FileInfo {
-  return { url: path, size: stats.size, version: String(stats.mtimeMs) };
-}
-
-async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
-  try {
-    return await operation;
-  } catch (error) {
-    const { code } = error as { code?: unknown };
-    if (code === "ENOENT" || code === "ENOTDIR") return undefined;
-    throw error;
-  }
 }

@@ -7,16 +7,23 @@
 import { systemClock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";
 import { runtime } from "../internal/js_runtime_compat.ts";
-import { displayUrl, FileChangedError, type FileInfo, StorageError } from "./backend.ts";
+import { displayUrl, FileChangedError, type FileInfo, NoRangesError, StorageError } from "./backend.ts";
 
 /** Pauses before the retries of a request, in milliseconds. Each is shortened at random by up to half. */
 const PAUSES_MS = [50, 200, 800, 3200, 6400];
 /** How long a server may stay silent, in milliseconds. It also limits the upload of one part. */
 const SILENCE_MS = 120_000;
+/** The longest wait that a server may ask for, in milliseconds. Hugging Face's limits last five minutes. */
+const WAIT_MAX_MS = 300_000;
 const TRANSIENT_STATUSES = new Set([408, 429, 500, 502, 503, 504]);
 
 /** A failure that may pass, so that the request is worth repeating. */
-export class TransientError extends Error {}
+export class TransientError extends Error {
+  /** @param waitMs How long the server asks to wait. */
+  constructor(message: string | undefined, readonly waitMs: number = 0) {
+    super(message);
+  }
+}
 
 /** Counts the failures of one operation, and pauses between its attempts. */
 class Retries {
@@ -31,7 +38,14 @@ class Retries {
         `Cannot reach ${displayUrl(url)} in ${this.#failures} attempts: ${error.message}`,
       );
     }
-    await systemClock.sleep(pause * (1 - Math.random() / 2));
+    if (error.waitMs > WAIT_MAX_MS) {
+      throw new StorageError(
+        `Cannot reach ${displayUrl(url)}: ${error.message}, and asks to wait ${
+          Math.ceil(error.waitMs / 1000)
+        } s. The limit is ${WAIT_MAX_MS / 1000} s. Run the job again later.`,
+      );
+    }
+    await systemClock.sleep(error.waitMs + pause * (1 - Math.random() / 2));
   }
 }
 
@@ -96,7 +110,18 @@ export async function send(url: string, init: RequestInit): Promise<Reply> {
   };
   if (!TRANSIENT_STATUSES.has(reply.status)) return reply;
   await reply.discard();
-  throw new TransientError(`the server answered with status ${reply.status}`);
+  throw new TransientError(`the server answered with status ${reply.status}`, requestedWaitMs(reply));
+}
+
+/** Returns the wait in `Retry-After` (RFC 9110, 10.2.3), or else that of the used-up limits in `RateLimit`. */
+export function requestedWaitMs({ headers }: Pick<Reply, "headers">): number {
+  const after = headers.get("retry-after") ?? "";
+  if (/^\d+(\.\d+)?$/.test(after)) return Number(after) * 1000;
+  // The server's own time is the reference, because the clocks may differ.
+  const untilDate = Date.parse(after) - (Date.parse(headers.get("date") ?? "") || Date.now());
+  if (!Number.isNaN(untilDate)) return Math.max(0, untilDate);
+  const usedUp = (headers.get("ratelimit") ?? "").split(",").filter((limit) => /;\s*r=0\b/.test(limit));
+  return Math.max(0, ...usedUp.map((limit) => Number(/;\s*t=(\d+)/.exec(limit)?.[1] ?? 0) * 1000));
 }
 
 /** How a backend requests a file, and interprets the replies. */
@@ -108,7 +133,12 @@ export interface RangeServer {
   refusal(reply: Reply, url: string): Promise<Error>;
 }
 
-/** Reads a range of a file. If the connection breaks, it continues at the first missing byte. */
+/**
+ * Reads a range of a file. If the connection breaks, it continues at the first missing byte, provided that a
+ * strong validator shows that both replies hold the same bytes (RFC 9110, 15.3.7.3).
+ *
+ * @throws {NoRangesError} If the server ignores the range, and sends other bytes than `file.size` describes.
+ */
 export async function* readRange(
   server: RangeServer,
   file: FileInfo,
@@ -116,6 +146,8 @@ export async function* readRange(
   end: number,
 ): AsyncGenerator<Uint8Array> {
   const hasRanges = file.size < Infinity;
+  /** Set once bytes have been passed on: the strong validator of their reply. */
+  let begun: { validator: string | undefined } | undefined;
   for (let retries = new Retries(); start < end;) {
     try {
       const reply = await server.get(file.url, hasRanges ? { range: `bytes=${start}-${end - 1}` } : {});
@@ -124,15 +156,24 @@ export async function* readRange(
       const [, first = 0, size = file.size] = /(\d+)-\d+\/(\d+)/.exec(headers.get("content-range") ?? "") ??
         [];
       let position = Number(first);
-      if (status > 206 || !server.isSameVersion(reply, file) || +size !== file.size || position > start) {
+      const validator = strongValidator(headers);
+      const isSame = server.isSameVersion(reply, file) && (!begun || begun.validator === validator);
+      if (status > 206 || !isSame || +size !== file.size || position > start) {
         await reply.discard();
         throw new FileChangedError(file.url);
+      }
+      const length = headers.get("content-length");
+      const isWhole = hasRanges && !headers.has("content-range"); // some servers give ranges the status 200
+      if (isWhole && (length === null ? !validator : +length !== file.size)) {
+        await reply.discard();
+        throw new NoRangesError(file.url);
       }
       for await (const chunk of reply.chunks()) {
         const wanted = chunk.subarray(start - position, end - position);
         position += chunk.length;
         if (wanted.length === 0) continue;
         start += wanted.length;
+        begun ??= { validator };
         if (hasRanges) retries = new Retries();
         yield wanted;
         if (position > end) return;
@@ -140,7 +181,20 @@ export async function* readRange(
       if (!hasRanges) return;
       if (start < end) throw new TransientError("the response ended early");
     } catch (error) {
+      if (error instanceof TransientError && start < end && begun && begun.validator === undefined) {
+        throw new StorageError(
+          `The download of ${displayUrl(file.url)} broke (${error.message}). It can't be resumed, because ` +
+            "the server sends no strong ETag or Last-Modified. Give the Bag retries, or copy the file first.",
+        );
+      }
       await retries.after(error, file.url);
     }
   }
+}
+
+/** Returns a value that changes whenever the bytes do, if a reply has one (RFC 9110, 8.8.1 and 8.8.2.2). */
+function strongValidator(headers: Headers): string | undefined {
+  const [etag, modified] = [headers.get("etag"), headers.get("last-modified") ?? ""];
+  if (etag) return etag.startsWith("W/") ? undefined : etag;
+  return Date.parse(headers.get("date") ?? "") - Date.parse(modified) >= 1000 ? modified : undefined;
 }

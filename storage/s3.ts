@@ -16,10 +16,12 @@ import {
   type S3Options,
   StorageError,
 } from "./backend.ts";
+import type { Pattern } from "./pattern.ts";
 import { type RangeServer, readRange, type Reply, retrying, send, TransientError } from "./requests.ts";
 
 /** Size of the parts of an upload. S3 allows 10,000 parts, so an object can have 78 GiB. */
 const PART_BYTES = 8 * 1024 * 1024;
+const ENDPOINT_VARIABLES = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
 const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
 
 interface S3Request {
@@ -40,10 +42,22 @@ export class S3 implements Backend, RangeServer {
   readonly #credentials: { accessKeyId: string; secretAccessKey: string; sessionToken?: string } | undefined;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
 
-  /** @param variable Reads the environment. */
-  constructor(options: S3Options = {}, variable: (name: string) => string | undefined = permittedVariable) {
-    this.#endpoint = options.endpoint ?? variable("AWS_ENDPOINT_URL_S3") ?? variable("AWS_ENDPOINT_URL");
-    this.#region = options.region ?? variable("AWS_REGION") ?? variable("AWS_DEFAULT_REGION") ?? "us-east-1";
+  /**
+   * @param variable Reads the environment.
+   * @throws {StorageError} Without `options`, if this process may not find out which store is meant.
+   */
+  constructor(options?: S3Options, variable: (name: string) => string | undefined = permittedVariable) {
+    this.#endpoint = options?.endpoint ?? ENDPOINT_VARIABLES.map((name) => variable(name)).find(Boolean);
+    const isKnown = options !== undefined || this.#endpoint !== undefined ||
+      ENDPOINT_VARIABLES.every((name) => runtime.may({ name: "env", variable: name }));
+    if (!isKnown) {
+      throw new StorageError(
+        "Cannot tell which store s3: URLs are in, because this process may not read AWS_ENDPOINT_URL. " +
+          "Start workers with --allow-env=AWS_*, or give the Bag's reader or writer the option s3: " +
+          "{ endpoint } for your own store, { region } for anonymous requests to AWS.",
+      );
+    }
+    this.#region = options?.region ?? variable("AWS_REGION") ?? variable("AWS_DEFAULT_REGION") ?? "us-east-1";
     const accessKeyId = variable("AWS_ACCESS_KEY_ID")?.trim();
     const secretAccessKey = variable("AWS_SECRET_ACCESS_KEY")?.trim();
     const sessionToken = variable("AWS_SESSION_TOKEN")?.trim();
@@ -59,18 +73,38 @@ export class S3 implements Backend, RangeServer {
     if (reply.status !== 200 && reply.status !== 404) throw await this.refusal(reply, url);
     await reply.discard();
     if (reply.status === 404) return undefined;
-    return { url, size: Number(reply.headers.get("content-length")), version: etagOf(reply) };
+    // Google Cloud Storage sends no length for an object that it decompresses.
+    return { url, size: Number(reply.headers.get("content-length") ?? Infinity), version: etagOf(reply) };
   }
 
-  async *list(folder: string, depth: number): AsyncGenerator<FileInfo> {
+  list(folder: string, depth: number): AsyncGenerator<FileInfo> {
+    return this.#list(folder, "", depth > 1, (path) => path.split("/").length <= depth);
+  }
+
+  search(folder: string, pattern: Pattern, start: string): AsyncGenerator<FileInfo> {
+    return this.#list(folder, start, pattern.isDeep, (path) => pattern.matches(path));
+  }
+
+  async isFolder(url: string): Promise<boolean> {
+    for await (const _ of this.list(url, Infinity)) return true;
+    return false;
+  }
+
+  /** Lists the objects whose paths below `folder` begin with `start`, and are wanted. */
+  async *#list(
+    folder: string,
+    start: string,
+    isDeep: boolean,
+    isWanted: (path: string) => boolean,
+  ): AsyncGenerator<FileInfo> {
     const { bucket, key } = parse(folder);
     const prefix = key.replace(/([^/])$/, "$1/");
     let token: string | undefined;
     do {
       const query = {
         "list-type": "2",
-        prefix,
-        ...depth === 1 && { delimiter: "/" },
+        prefix: prefix + start,
+        ...!isDeep && { delimiter: "/" },
         ...token !== undefined && { "continuation-token": token },
       };
       const { text } = await this.#call("GET", `s3://${bucket}`, { query });
@@ -82,9 +116,9 @@ export class S3 implements Backend, RangeServer {
       for (const [entry] of text.matchAll(/<Contents>.*?<\/Contents>/gs)) {
         const name = element(entry, "Key") ?? "";
         // Consoles create empty objects whose names end in a slash, to show folders.
-        if (name.endsWith("/") || name.slice(prefix.length).split("/").length > depth) continue;
-        const version = (element(entry, "ETag") ?? "").replaceAll('"', "");
-        yield { url: `s3://${bucket}/${name}`, size: Number(element(entry, "Size")), version };
+        if (name.endsWith("/") || !isWanted(name.slice(prefix.length))) continue;
+        const version = bareTag(element(entry, "ETag"));
+        yield { url: `s3://${bucket}/${name}`, size: Number(element(entry, "Size") || Infinity), version };
       }
       const isTruncated = element(text, "IsTruncated") === "true";
       token = isTruncated ? element(text, "NextContinuationToken") : undefined;
@@ -149,6 +183,7 @@ export class S3 implements Backend, RangeServer {
     }
     return new StorageError(
       `S3 refused a request for ${url}: status ${reply.status}${code ? `, ${code}` : ""}.${advice}`,
+      reply.status,
     );
   }
 
@@ -206,7 +241,12 @@ function encode(text: string): string {
 }
 
 function etagOf(reply: Reply): string {
-  return (reply.headers.get("etag") ?? "").replaceAll('"', "");
+  return bareTag(reply.headers.get("etag"));
+}
+
+/** Removes an ETag's quotes, and the mark of a weak one, which listings don't show. */
+function bareTag(etag: string | null | undefined): string {
+  return (etag ?? "").replace(/^W\//, "").replaceAll('"', "");
 }
 
 /** Returns the text of the first XML element with this name. */

@@ -13,10 +13,13 @@ import {
   concatenate,
   displayUrl,
   type FileInfo,
+  type HttpOptions,
   type StorageOptions,
   type WriteOptions,
 } from "./backend.ts";
-import { local, realPath } from "./local.ts";
+import { local } from "./local.ts";
+import { realPath } from "./local_info.ts";
+import type { Pattern } from "./pattern.ts";
 
 export { concatenate, displayUrl, FileChangedError, StorageError } from "./backend.ts";
 export type { Chunks, FileInfo, S3Options, StorageOptions } from "./backend.ts";
@@ -45,10 +48,10 @@ export function joinUrl(folder: string, name: string): string {
 
 /** Files at local paths and at `file:`, `https:`, `http:` and `s3:` URLs. It holds nothing open. */
 export class Storage {
-  readonly #options: StorageOptions;
+  readonly #options: StorageOptions & HttpOptions;
   #s3: Backend | undefined;
 
-  constructor(options: StorageOptions = {}) {
+  constructor(options: StorageOptions & HttpOptions = {}) {
     this.#options = options;
   }
 
@@ -63,6 +66,21 @@ export class Storage {
    */
   async *list(folder: string, depth = Infinity): AsyncGenerator<FileInfo> {
     yield* (await this.#backend(folder)).list(absoluteUrl(folder), depth);
+  }
+
+  /** Whether there is such a folder. In S3, that is a prefix of some key. */
+  async isFolder(url: string): Promise<boolean> {
+    return await (await this.#backend(url)).isFolder(absoluteUrl(url));
+  }
+
+  /**
+   * Lists the files whose paths below `folder` match `pattern`, in any order. It follows links to folders,
+   * and lists the files of each real folder once.
+   *
+   * @param start Text with which all those paths begin.
+   */
+  async *search(folder: string, pattern: Pattern, start = ""): AsyncGenerator<FileInfo> {
+    yield* (await this.#backend(folder)).search(absoluteUrl(folder), pattern, start);
   }
 
   /**
@@ -96,7 +114,9 @@ export class Storage {
   async #backend(url: string): Promise<Backend> {
     const scheme = schemeOf(url);
     if (scheme === undefined || scheme === "file") return local;
-    if (scheme === "https" || scheme === "http") return (await import("./http.ts")).http;
+    if (scheme === "https" || scheme === "http") {
+      return new (await import("./http.ts")).Http(this.#options.headers);
+    }
     if (scheme === "s3") return this.#s3 ??= new (await import("./s3.ts")).S3(this.#options.s3);
     throw wrongArgument(`Cannot open ${displayUrl(url)}: use a path, or an https:, http: or s3: URL.`);
   }

@@ -13,7 +13,7 @@ Deno.test("Storage.write shows a local file only when it is complete", async () 
   const path = folder.file("a.txt", "old");
   const failing = async function* () {
     yield bytes("new");
-    assertEquals((await findFiles(storage, folder.path)).map(({ url }) => Deno.readTextFileSync(url)), [
+    assertEquals((await findFiles(storage, folder.path)).files.map(({ url }) => Deno.readTextFileSync(url)), [
       "old",
     ]);
     throw new RangeError("from the job");
@@ -41,7 +41,7 @@ Deno.test("findFiles matches globs and folders, and leaves out hidden files", as
     "none/*": "",
   };
   for (const [pattern, names] of Object.entries(expected)) {
-    const files = await findFiles(storage, `${folder.path}/${pattern}`);
+    const { files } = await findFiles(storage, `${folder.path}/${pattern}`);
     assertEquals(files.map(({ url }) => url.slice(folder.path.length + 1)).join(" "), names, pattern);
   }
 });

@@ -30,7 +30,7 @@ export async function planSplits({ format, paths, options }: Source): Promise<Sp
   const storage = new Storage(options);
   const reader = await READERS[format]();
   const matches = await mapConcurrently(paths, async (path) => {
-    const files = await findFiles(storage, path);
+    const { files } = await findFiles(storage, path);
     if (files.length > 0) return files;
     throw new StorageError(
       `No file matches ${

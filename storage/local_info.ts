@@ -1,0 +1,30 @@
+/**
+ * Facts about local paths that may not exist.
+ *
+ * @module
+ */
+
+import type { Stats } from "node:fs";
+import { realpath } from "node:fs/promises";
+import type { FileInfo } from "./backend.ts";
+
+/** Follows the symbolic links in an absolute path. A path that does not exist stays as it is. */
+export async function realPath(path: string): Promise<string> {
+  return await unlessMissing(realpath(path)) ?? path;
+}
+
+/** Returns the version of a file that has this status. */
+export function infoOf(path: string, stats: Stats): FileInfo {
+  return { url: path, size: stats.size, version: String(stats.mtimeMs), changeTime: stats.ctimeMs };
+}
+
+/** Returns the result of an operation on a path, or `undefined` if the path does not exist. */
+export async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
+  try {
+    return await operation;
+  } catch (error) {
+    const { code } = error as { code?: unknown };
+    if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+    throw error;
+  }
+}
