@@ -28,24 +28,34 @@ export type {
   Columns,
   ColumnType,
   ColumnValues,
+  PathOf,
   ReadCsvOptions,
   ReadOptions,
   ReadParquetOptions,
   ReadTextOptions,
   RowOf,
   WriteCsvOptions,
+  WriteOptions,
   WriteParquetOptions,
   WriteTextOptions,
 } from "./bag/formats/format.ts";
+export type {
+  ParquetColumns,
+  ParquetRow,
+  ParquetType,
+  ParquetValue,
+  ParquetValues,
+} from "./bag/formats/parquet_columns.ts";
 export type { JobOptions, SkippedRows } from "./bag/job.ts";
-export type { Written } from "./bag/results.ts";
+export type { Written } from "./bag/output.ts";
 export {
   from,
   type FromOptions,
   type Paths,
   readCsv,
+  readJson,
   readNdjson,
   readParquet,
   readText,
 } from "./bag/sources.ts";
-export type { S3Options, StorageOptions } from "./storage/backend.ts";
+export type { HttpOptions, S3Options, StorageOptions } from "./storage/backend.ts";

@@ -14,9 +14,19 @@ import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
 import type { Sink, WriteCsvOptions, WriteParquetOptions, WriteTextOptions } from "./formats/format.ts";
 import { sinkOf } from "./formats/options.ts";
 import { Job, JOB_OPTIONS, type JobOptions } from "./job.ts";
+import { writeOutput, type Written } from "./output.ts";
 import { lastStage, type Plan } from "./plans.ts";
-import { partitionRows, persistedPieces, writeParts, type Written } from "./results.ts";
-import { aggregated, passes, repartitioned, shuffled, type Stage, stageOf, withStep } from "./stages.ts";
+import { partitionRows, persistedPieces } from "./results.ts";
+import {
+  aggregated,
+  passes,
+  repartitioned,
+  shuffled,
+  shuffleWidth,
+  type Stage,
+  stageOf,
+  withStep,
+} from "./stages.ts";
 import type { Folded, Scored } from "./tasks/aggregates.ts";
 import type { Aggregate, Fold, Keying, Output, Piece, Start, UserFunction } from "./tasks/pass.ts";
 import { fromBytes, toBytes } from "./tasks/pieces.ts";
@@ -29,7 +39,10 @@ export type Score = number | bigint | string | Date;
 
 /** Options of the operations by key. */
 export interface ShuffleOptions {
-  /** Number of partitions of the result. Default: as many as the input has; for `join`, both inputs. */
+  /**
+   * Number of partitions of the result. Default: as many as the input has, or fewer for small files; for
+   * `join`, the sum.
+   */
   partitions?: number;
 }
 
@@ -67,7 +80,7 @@ export let newBag: <T>(submitter: Submitter, build: Plan["build"]) => Bag<T>;
 
 /**
  * Rows in partitions, which workers process in parallel. Make one with `from`, `readText`, `readNdjson`,
- * `readCsv` or `readParquet`.
+ * `readJson`, `readCsv` or `readParquet`.
  *
  * Methods that return a Bag only describe work. The others run a job, which rejects at the first error, and
  * each job reads the files again. Functions are sent as for `Client.submit`; one that can't be sent throws a
@@ -197,7 +210,7 @@ export class Bag<out T> implements AsyncIterable<T> {
           partitions: stage.partitions.map((one) => ({ ...one, tables: [...one.tables ?? [], ...table] })),
         };
       }
-      const count = partitions ?? stage.partitions.length + other.partitions.length;
+      const count = partitions ?? shuffleWidth(job, stage) + shuffleWidth(job, other);
       const rights = shuffled(job, other, "join", ofRight, count);
       const both = shuffled(job, stage, "join", ofLeft, count).map((pieces, i) => ({
         pieces,
@@ -218,9 +231,12 @@ export class Bag<out T> implements AsyncIterable<T> {
    * result, and computed again if their worker is lost.
    */
   async persist(options: JobOptions = {}): Promise<PersistedBag<T>> {
-    const { futures, splits } = await this.#run("Bag.persist", options, async (job, stage) => ({
+    // Later jobs may look at its partitions.
+    const kept = new Bag(this.#submitter, { ...this.#plan, showsPartitions: true });
+    const { futures, size, packs } = await kept.#run("Bag.persist", options, async (job, stage) => ({
       futures: await persistedPieces(job, stage),
-      splits: job.splits,
+      size: stage.size,
+      packs: job.packs,
     }));
     let isReleased = false;
     const release = () => {
@@ -229,8 +245,8 @@ export class Bag<out T> implements AsyncIterable<T> {
     };
     const bag = newBag<T>(this.#submitter, (job) => {
       if (isReleased) throw wrongArgument("Cannot run a Bag whose persisted rows have been released");
-      for (const [id, split] of splits) job.splits.set(id, split);
-      return stageOf("persisted", futures.map((future) => ({ pieces: [future] })));
+      for (const [id, pack] of packs) job.packs.set(id, pack);
+      return { ...stageOf("persisted", futures.map((future) => ({ pieces: [future] }))), size };
     });
     return Object.assign(bag, { release, [Symbol.dispose]: release });
   }
@@ -307,11 +323,23 @@ export class Bag<out T> implements AsyncIterable<T> {
   }
 
   /**
-   * Writes a file of JSON lines for each partition that has rows, into a folder that all workers reach. Each
-   * file appears atomically. At the end, the parts of earlier jobs in that folder are deleted.
+   * Writes a file of JSON lines for each partition that has rows, into a folder that all workers reach. At
+   * the end they replace the parts of an earlier job. A job that fails leaves those as they were.
+   *
+   * @param folder With `singleFile`, the path of the file.
+   * @throws {TypeError} If a row can't be written without loss, or the folder has other `part-*` files.
    */
   async writeNdjson(folder: string, options: WriteTextOptions & JobOptions = {}): Promise<Written> {
     return await this.#write("Bag.writeNdjson", options, (own) => sinkOf("ndjson", folder, own));
+  }
+
+  /** Like {@linkcode Bag.writeNdjson}, but writes each row as a line. Rows must have no line breaks. */
+  async writeText(
+    this: Bag<string>,
+    folder: string,
+    options: Omit<WriteTextOptions, "partitionBy"> & JobOptions = {},
+  ): Promise<Written> {
+    return await this.#write("Bag.writeText", options, (own) => sinkOf("text", folder, own));
   }
 
   /** Like {@linkcode Bag.writeNdjson}, but writes CSV files. Rows must be objects. */
@@ -339,14 +367,15 @@ export class Bag<out T> implements AsyncIterable<T> {
 
   #step<U>(kind: "map" | "filter" | "flatMap" | "mapPartitions", given: AnyFunction): Bag<U> {
     const fn = sendable(`Bag.${kind}`, "fn", given);
-    return this.#then((_, stage) => withStep(stage, { kind, fn }));
+    const next = this.#then<U>((_, stage) => withStep(stage, { kind, fn }));
+    return new Bag(this.#submitter, { ...next.#plan, showsPartitions: kind === "mapPartitions" });
   }
 
   #shuffle<U>(name: string, keying: Keying, start: Start, options: ShuffleOptions): Bag<U> {
     checkOptions(`Bag.${name}`, options, SHUFFLE_OPTIONS);
     const { partitions } = options;
     return this.#then((job, stage) => {
-      const all = shuffled(job, stage, name, keying, partitions ?? stage.partitions.length);
+      const all = shuffled(job, stage, name, keying, partitions ?? shuffleWidth(job, stage));
       return stageOf(name, all.map((pieces) => ({ pieces })), start);
     });
   }
@@ -363,7 +392,7 @@ export class Bag<out T> implements AsyncIterable<T> {
     const only = (isOfJob: boolean) =>
       Object.fromEntries(Object.entries(options).filter(([name]) => name in JOB_OPTIONS === isOfJob)) as O;
     const sink = toSink(only(false));
-    return this.#run(what, only(true), (job, stage) => writeParts(job, stage, sink));
+    return this.#run(what, only(true), (job, stage) => writeOutput(job, stage, sink));
   }
 
   async #run<R>(what: string, options: JobOptions, run: (job: Job, stage: Stage) => Promise<R>): Promise<R> {

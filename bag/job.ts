@@ -10,14 +10,13 @@ import type { ProgressReport } from "../client/futures/progress_report.ts";
 import type { Delayed } from "../client/submit/delayed.ts";
 import { type TaskOptions, withSignal } from "../client/submit/task_options.ts";
 import { type Submitter, withoutOptions } from "../client/submitter.ts";
+import { DistributedError } from "../internal/errors.ts";
 import type { Validators } from "../internal/options/options.ts";
 import { FUNCTION, SIGNAL } from "../internal/options/validators.ts";
 import { getLogger } from "../runtime/config/logging.ts";
-import { bodyHash } from "../client/functions/body_hash.ts";
-import { displayUrl } from "../storage/storage.ts";
-import type { Source, Split } from "./formats/format.ts";
+import type { Source } from "./formats/format.ts";
 import { taskFunction } from "./task_functions.ts";
-import type { Output, Partition } from "./tasks/pass.ts";
+import type { Output, Pack, Planned, Skipped } from "./tasks/pass.ts";
 import { toBytes } from "./tasks/pieces.ts";
 
 const logger = getLogger("distributed.client");
@@ -53,42 +52,48 @@ export const JOB_OPTIONS: Validators<JobOptions> = {
 /** Options that ration the user's code. Thousands of tasks that only move bytes must not wait for them. */
 const RATIONING = ["rate", "concurrency", "limitName", "resources"] as const;
 
+/** How long a failed job waits for its clean-up, in milliseconds. The next writer does what is left. */
+const CLEAN_UP_MS = 5000;
+
+type SourcePack = Pack & { readonly source: Source };
+
 /** A run of a Bag. Disposing of it releases its results, and so cancels its unfinished tasks. */
 export class Job implements Disposable {
   /** The options of tasks that run the user's functions, in addition to those of all tasks. */
   readonly passOptions: TaskOptions;
   /** Whether the job has the option `cache`. */
   readonly isCached: boolean;
-  /** The splits that the job's rows come from, by id, in the order of their files. */
-  readonly splits: Map<string, Split> = new Map();
+  /** Whether the program can tell where partitions begin, so that small files must not share one. */
+  keepsPartitions: boolean;
+  /** The packs that the job's rows come from, by id, in the order of their files. */
+  readonly packs: Map<string, SourcePack> = new Map();
+  /** See `Sink.order`. */
+  columnOrder: readonly string[] | undefined = undefined;
   readonly #submitter: Submitter;
   readonly #options: JobOptions;
-  readonly #planned = new Map<Source, Promise<Split[]>>();
+  readonly #planned = new Map<Source, Promise<Planned>>();
   readonly #futures = new Set<Future<unknown>>();
-  readonly #skipped = new Map<string, number>();
+  readonly #skipped = new Map<string, Skipped[string]>();
 
   constructor(submitter: Submitter, options: JobOptions) {
     [this.#submitter, this.passOptions] = withoutOptions(submitter, RATIONING);
-    const [, { cache }] = withoutOptions(submitter, ["cache"]);
+    const [, { cache, rate, timeout }] = withoutOptions(submitter, ["cache", "rate", "timeout"]);
     this.isCached = Boolean(cache);
+    // With a cache, a new file would otherwise change the partitions of all files after it.
+    this.keepsPartitions = this.isCached || rate !== undefined || timeout !== undefined;
     this.#options = options;
   }
 
-  /** Lists the files of a source as they are now, once per job. Returns a partition for each split. */
-  async partitionsOf(source: Source): Promise<Partition<never>[]> {
-    const planned = this.#planned.get(source) ?? this.#plan(source);
-    this.#planned.set(source, planned);
-    return (await planned).map((split) => {
-      const bytes = toBytes(split, "split");
-      const id = `${displayUrl(split.file.url)} from byte ${split.start} (${bodyHash(bytes).slice(0, 16)})`;
-      this.splits.set(id, split);
-      return { file: { id, split: bytes } };
-    });
-  }
-
-  #plan(source: Source): Promise<Split[]> {
-    const plan = taskFunction("plan", { name: "listFiles", shared: undefined, options: { pure: false } });
-    return this.runQuietly(plan(toBytes(source, "source")));
+  /** Lists the files of a source as they are now, once per job, and divides them into partitions. */
+  async plan(source: Source): Promise<Planned> {
+    if (!this.#planned.has(source)) {
+      const group = { name: "listFiles", shared: this.keepsPartitions, options: { pure: false } };
+      this.#planned.set(source, this.runQuietly(taskFunction("plan", group)(toBytes(source, "source"))));
+    }
+    const planned = await this.#planned.get(source) as Planned;
+    for (const pack of planned.packs) this.packs.set(pack.id, { ...pack, source });
+    this.columnOrder ??= planned.order;
+    return planned;
   }
 
   /** Submits tasks as one graph. The job owns the Futures. */
@@ -144,22 +149,49 @@ export class Job implements Disposable {
     return (await this.fetch(this.submit([task])))[0] as T;
   }
 
+  /** After a failure: cancels the job's tasks, and gives one more task a few seconds. Never throws. */
+  async cleanUp(task: Delayed<unknown>): Promise<void> {
+    this[Symbol.dispose]();
+    using last = new Job(this.#submitter, { signal: AbortSignal.timeout(CLEAN_UP_MS) });
+    await last.runQuietly(task).catch(() => {});
+  }
+
   /** Returns the value of an output, and notes its skipped rows. */
   valueOf<V>({ value, skipped }: Output<V>): V {
-    for (const [id, count] of Object.entries(skipped)) this.#skipped.set(id, count);
+    for (const [id, counts] of Object.entries(skipped)) this.#skipped.set(id, counts);
     return value;
+  }
+
+  /** Throws if the outputs so far have skipped every row of a source. */
+  async checkSkipped(): Promise<void> {
+    for (const packs of Map.groupBy(this.packs.values(), ({ source }) => source).values()) {
+      if (packs.some(({ id }) => this.#skipped.get(id)?.[1])) continue;
+      const skipped = await this.#describe(packs);
+      if (skipped === undefined) continue;
+      throw new DistributedError(
+        "BAD_FILE",
+        `Every row of a source is bad (${skipped.count}). The first: ${skipped.first}`,
+      );
+    }
   }
 
   /** Tells the user about the skipped rows of all outputs so far. */
   async reportSkipped(): Promise<void> {
-    const [, split] = this.splits.entries().find(([id]) => this.#skipped.has(id)) ?? [];
-    if (split === undefined) return;
-    const describe = taskFunction("describeSkipped", { name: "describeBadRow", shared: undefined });
-    const first = await this.runQuietly(describe(toBytes(split, "split"))) ?? "";
-    const count = this.#skipped.values().reduce((a, b) => a + b);
-    const { onSkipped } = this.#options;
-    if (onSkipped !== undefined) onSkipped({ count, first });
+    await this.checkSkipped();
+    const skipped = await this.#describe([...this.packs.values()]);
+    if (skipped === undefined) return;
+    const [{ onSkipped }, { count, first }] = [this.#options, skipped];
+    if (onSkipped !== undefined) onSkipped(skipped);
     else logger.warning(`Skipped ${count} bad ${count === 1 ? "row" : "rows"}. The first: ${first}`);
+  }
+
+  async #describe(packs: readonly Pack[]): Promise<SkippedRows | undefined> {
+    const badIn = ({ id }: Pack) => this.#skipped.get(id)?.[0] ?? 0;
+    const pack = packs.find((pack) => badIn(pack) > 0);
+    if (pack === undefined) return undefined;
+    const describe = taskFunction("describeSkipped", { name: "describeBadRow", shared: undefined });
+    const first = await this.runQuietly(describe(pack.splits)) ?? "";
+    return { count: packs.reduce((sum, pack) => sum + badIn(pack), 0), first };
   }
 
   [Symbol.dispose](): void {

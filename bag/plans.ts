@@ -14,6 +14,8 @@ export interface Plan {
   readonly inputs: readonly Plan[];
   /** The option `pure` that the Bag was made with. */
   readonly pure: boolean | undefined;
+  /** Whether it shows the program where its partitions begin. */
+  readonly showsPartitions?: boolean;
   /** Builds its last stage from those of `inputs`. */
   build(job: Job, ...inputs: Stage[]): Stage | Promise<Stage>;
 }
@@ -26,8 +28,10 @@ export interface Plan {
  */
 export function lastStage(job: Job, last: Plan): Promise<Stage> {
   const uses = new Map<Plan, number>([[last, 1]]);
-  for (const { inputs, pure } of uses.keys()) { // also visits the plans that the loop adds
+  // The loop also visits the plans that it adds.
+  for (const { inputs, pure, showsPartitions = false } of uses.keys()) {
     if (job.isCached && pure === undefined) throw pureNotStated(uses.size === 1 ? "a Bag" : "a joined Bag");
+    job.keepsPartitions ||= showsPartitions;
     for (const input of inputs) uses.set(input, (uses.get(input) ?? 0) + 1);
   }
   const built = new Map<Plan, Stage>();

@@ -12,6 +12,7 @@ import type { Validator } from "../internal/options/validators.ts";
 import { type Bag, newBag, PARTITIONS } from "./bag.ts";
 import type {
   Columns,
+  PathOf,
   ReadCsvOptions,
   ReadParquetOptions,
   ReadTextOptions,
@@ -19,10 +20,14 @@ import type {
   Source,
 } from "./formats/format.ts";
 import { sourceOf } from "./formats/options.ts";
+import type { ParquetColumns, ParquetRow } from "./formats/parquet_columns.ts";
 import { runsOf, stageOf } from "./stages.ts";
 import { chunksOfRows, pieceOf } from "./tasks/pieces.ts";
 
-/** Files: a path, glob, folder or URL (`https:`, `s3:`), or several. Workers must be able to read them. */
+/**
+ * Files: a path, glob, folder or URL (`https:`, `s3:`), or several. A relative path starts at this program's
+ * working directory. Workers must be able to read them.
+ */
 export type Paths = string | readonly string[];
 
 /** Options of {@linkcode from}. */
@@ -76,7 +81,14 @@ export function from<T>(client: Submitter, items: Iterable<T>, options: FromOpti
  * await Deno.remove(path);
  * ```
  */
-export function readText(client: Submitter, paths: Paths, options: ReadTextOptions = {}): Bag<string> {
+export function readText<const P extends true | string>(
+  client: Submitter,
+  paths: Paths,
+  options: ReadTextOptions & { readonly includePath: P },
+): Bag<{ line: string } & PathOf<P>>;
+/** Without `includePath`, each row is the line itself. */
+export function readText(client: Submitter, paths: Paths, options?: ReadTextOptions): Bag<string>;
+export function readText(client: Submitter, paths: Paths, options: ReadTextOptions = {}): Bag<unknown> {
   return read("readText", client, sourceOf("text", paths, options));
 }
 
@@ -104,6 +116,30 @@ export function readNdjson<T = unknown>(
 }
 
 /**
+ * Returns a Bag of the elements of files that are one JSON array each, of at most 128 MiB. `T` is not checked
+ * against them.
+ *
+ * ```ts
+ * // needs --allow-write
+ * import { Client } from "jsr:@dask/distributed";
+ * import { readJson } from "jsr:@dask/distributed/bag";
+ *
+ * await using client = await Client.connect();
+ * const path = await Deno.makeTempFile();
+ * await Deno.writeTextFile(path, '[{"id": 1}, {"id": 2}]');
+ * console.log(await readJson(client, path).count()); // 2
+ * await Deno.remove(path);
+ * ```
+ */
+export function readJson<T = unknown>(
+  client: Submitter,
+  paths: Paths,
+  options: ReadTextOptions = {},
+): Bag<T> {
+  return read("readJson", client, sourceOf("json", paths, options));
+}
+
+/**
  * Returns a Bag of the records of CSV files, with the named columns in their types.
  *
  * ```ts
@@ -119,11 +155,11 @@ export function readNdjson<T = unknown>(
  * await Deno.remove(path);
  * ```
  */
-export function readCsv<const C extends Columns>(
+export function readCsv<const C extends Columns, const P extends boolean | string = false>(
   client: Submitter,
   paths: Paths,
-  options: ReadCsvOptions<C> & { readonly columns: C },
-): Bag<RowOf<C>>;
+  options: ReadCsvOptions<C> & { readonly columns: C; readonly includePath?: P | undefined },
+): Bag<RowOf<C> & PathOf<P>>;
 /** Returns a Bag of the records of CSV files, with all fields as strings. */
 export function readCsv(
   client: Submitter,
@@ -150,11 +186,11 @@ export function readCsv(client: Submitter, paths: Paths, options: ReadCsvOptions
  * await Deno.remove(folder, { recursive: true });
  * ```
  */
-export function readParquet<const C extends Columns>(
+export function readParquet<const C extends ParquetColumns, const P extends boolean | string = false>(
   client: Submitter,
   paths: Paths,
-  options: ReadParquetOptions<C> & { readonly columns: C },
-): Bag<RowOf<C>>;
+  options: ReadParquetOptions<C> & { readonly columns: C; readonly includePath?: P | undefined },
+): Bag<ParquetRow<C> & PathOf<P>>;
 /** Returns a Bag of the rows of Parquet files, with all columns. `T` is not checked against them. */
 export function readParquet<T = Record<string, unknown>>(
   client: Submitter,
@@ -166,7 +202,10 @@ export function readParquet(client: Submitter, paths: Paths, options: ReadParque
 }
 
 function read<T>(name: string, client: Submitter, source: Source): Bag<T> {
-  return newBag(submitterOf(name, client), async (job) => stageOf(name, await job.partitionsOf(source)));
+  return newBag(submitterOf(name, client), async (job) => {
+    const { packs, size } = await job.plan(source);
+    return { ...stageOf(name, packs.map((pack) => ({ pack }))), size };
+  });
 }
 
 const CLIENT: Validator = {

@@ -23,12 +23,19 @@ export interface Stage {
   readonly steps: readonly Step[];
   /** False if the Bag is not `pure`. Its tasks then aren't either, whatever the options of the job. */
   readonly isPure?: boolean;
+  /** About how many bytes its rows have at most, if that is known. */
+  readonly size?: number | undefined;
   /** At least one. */
   readonly partitions: readonly Partition<LaterPiece>[];
 }
 
 /** Maximum number of inputs of a task, and of pieces in its result, in shuffles and reductions. */
 const BRANCHES_MAX = 16;
+/**
+ * Bytes of files that are worth a partition of a shuffle, and the number of partitions that stay in any case.
+ */
+const SHUFFLE_BYTES = 1024 * 1024;
+const SHUFFLE_WIDTH_MIN = 8;
 
 /**
  * Options of tasks that only move bytes. A cache has the same bytes in the results of the passes before. They
@@ -47,7 +54,17 @@ export function stageOf(
 
 /** Returns `stage` with one more step. */
 export function withStep(stage: Stage, step: Step): Stage {
-  return { ...stage, steps: [...stage.steps, step] };
+  return { ...stage, steps: [...stage.steps, step], size: step.kind === "filter" ? stage.size : undefined };
+}
+
+/**
+ * Returns the default number of partitions after a shuffle of a stage: as many as before, unless they are
+ * small.
+ */
+export function shuffleWidth(job: Job, { partitions: { length }, size = Infinity }: Stage): number {
+  return job.keepsPartitions
+    ? length
+    : Math.min(length, Math.max(SHUFFLE_WIDTH_MIN, Math.ceil(size / SHUFFLE_BYTES)));
 }
 
 /** Makes the task of the partition at `index`. */

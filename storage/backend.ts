@@ -56,6 +56,14 @@ export interface WriteOptions {
    * private to the user. Default: false, so the umask decides.
    */
   readonly followsFolder?: boolean;
+  /** The file whose mode and group a local file gets, if it exists. Default: the one that is replaced. */
+  readonly like?: string;
+}
+
+/** The names of what is directly in a folder, hidden or not, in any order. */
+export interface Entries {
+  readonly files: string[];
+  readonly folders: string[];
 }
 
 /** A kind of storage. */
@@ -85,6 +93,12 @@ export interface Backend {
   write(url: string, chunks: Chunks, options?: WriteOptions): Promise<void>;
   /** Deletes a file, if it exists. */
   remove(url: string): Promise<void>;
+  /** Returns what is in a folder. A missing folder is empty. */
+  entries(folder: string): Promise<Entries>;
+  /** Moves a file over another atomically. Returns false if its bytes must be copied instead. */
+  move(from: string, to: string): Promise<boolean>;
+  /** Deletes a folder if it is empty. Stores without real folders lack this. */
+  removeFolder?(folder: string): Promise<void>;
 }
 
 /** A file was changed or deleted between `stat` and the end of `read`. */

@@ -60,6 +60,14 @@ export class Http implements Backend, RangeServer {
     refuse("delete", url);
   }
 
+  entries(url: string): never {
+    refuse("write to", url);
+  }
+
+  move(url: string): never {
+    refuse("move", url);
+  }
+
   /** Follows redirects itself, because `fetch` would pass a header such as `X-Api-Key` on to any host. */
   async get(url: string, own: Record<string, string>): Promise<Reply> {
     let target = URL.parse(url);

@@ -5,9 +5,9 @@
  */
 
 import type { Stats } from "node:fs";
-import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { type Backend, FileChangedError } from "./backend.ts";
+import { type Backend, type Entries, FileChangedError, StorageError } from "./backend.ts";
 import { infoOf, unlessMissing } from "./local_info.ts";
 import { searchFolder } from "./local_search.ts";
 
@@ -58,15 +58,18 @@ export const local: Backend = {
     }
   },
 
-  async write(path, chunks, { followsFolder = false } = {}) {
+  async write(path, chunks, { followsFolder = false, like = path } = {}) {
     const folder = dirname(path);
+    const replaced = followsFolder ? undefined : await unlessMissing(stat(like));
+    if (replaced?.isFile() === false) throw new StorageError(`Cannot replace ${like}: it is not a file.`);
     await mkdir(folder, { recursive: true, mode: followsFolder ? 0o700 : 0o777 });
     // The leading dot hides the file from globs, if the process is killed before the rename.
     const temporary = join(folder, `.${basename(path)}.${crypto.randomUUID()}.tmp`);
-    const handle = await open(temporary, "wx", followsFolder ? 0o600 : 0o666);
+    const handle = await open(temporary, "wx", followsFolder || replaced ? 0o600 : 0o666);
     try {
       try {
         if (followsFolder) await shareLike(await stat(folder), handle);
+        if (replaced !== undefined) await keepMode(replaced, handle);
         for await (const chunk of chunks) {
           for (let done = 0; done < chunk.length;) done += (await handle.write(chunk, done)).bytesWritten;
         }
@@ -82,7 +85,37 @@ export const local: Backend = {
   },
 
   remove: (path) => rm(path, { force: true }),
+
+  async entries(folder) {
+    const entries: Entries = { files: [], folders: [] };
+    for (const entry of await unlessMissing(readdir(folder, { withFileTypes: true })) ?? []) {
+      const target = entry.isSymbolicLink() ? await stat(join(folder, entry.name)).catch(() => entry) : entry;
+      entries[target.isDirectory() ? "folders" : "files"].push(entry.name);
+    }
+    return entries;
+  },
+
+  async move(from, to) {
+    await mkdir(dirname(to), { recursive: true });
+    try {
+      await rename(from, to);
+      return true;
+    } catch (error) {
+      if ((error as { code?: unknown }).code === "EXDEV") return false; // another file system
+      throw error;
+    }
+  },
+
+  // Systems differ in the error for a folder that is not empty, and an empty one that stays does no harm.
+  removeFolder: (folder) => rmdir(folder).catch(() => {}),
 };
+
+/** Gives a new private file the mode and group of the one that it will replace. */
+async function keepMode({ mode, gid }: Stats, file: FileHandle): Promise<void> {
+  // If the user is not in that group, the file keeps another one, which gets no more than "others".
+  if ((await file.stat()).gid !== gid) await file.chown(-1, gid).catch(() => mode &= 0o707 | (mode & 7) << 3);
+  await file.chmod(mode & 0o777).catch(() => {}); // some file systems, such as FAT, have no modes
+}
 
 /** Gives those who may read or write a folder the same rights to a new private file in it. */
 async function shareLike({ mode, gid }: Stats, file: FileHandle): Promise<void> {

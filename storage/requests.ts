@@ -113,7 +113,9 @@ export async function send(url: string, init: RequestInit): Promise<Reply> {
   throw new TransientError(`the server answered with status ${reply.status}`, requestedWaitMs(reply));
 }
 
-/** Returns the wait in `Retry-After` (RFC 9110, 10.2.3), or else that of the used-up limits in `RateLimit`. */
+/**
+ * Returns the wait in `Retry-After` (RFC 9110, 10.2.3), or else that of the used-up limits in `RateLimit`.
+ */
 export function requestedWaitMs({ headers }: Pick<Reply, "headers">): number {
   const after = headers.get("retry-after") ?? "";
   if (/^\d+(\.\d+)?$/.test(after)) return Number(after) * 1000;

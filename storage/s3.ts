@@ -5,6 +5,7 @@
  * @module
  */
 
+import { createHash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
 import { wrongArgument } from "../internal/errors.ts";
 import { runtime } from "../internal/js_runtime_compat.ts";
@@ -12,6 +13,7 @@ import {
   type Backend,
   type Chunks,
   concatenate,
+  type Entries,
   type FileInfo,
   type S3Options,
   StorageError,
@@ -22,6 +24,8 @@ import { type RangeServer, readRange, type Reply, retrying, send, TransientError
 /** Size of the parts of an upload. S3 allows 10,000 parts, so an object can have 78 GiB. */
 const PART_BYTES = 8 * 1024 * 1024;
 const ENDPOINT_VARIABLES = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
+/** Codes that ask for a retry, although their status is 400 or 409. */
+const TRANSIENT_CODES = /^(RequestTimeout|Throttl|SlowDown|OperationAborted|BadDigest|IncompleteBody)/;
 const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
 
 interface S3Request {
@@ -99,20 +103,9 @@ export class S3 implements Backend, RangeServer {
   ): AsyncGenerator<FileInfo> {
     const { bucket, key } = parse(folder);
     const prefix = key.replace(/([^/])$/, "$1/");
-    let token: string | undefined;
-    do {
-      const query = {
-        "list-type": "2",
-        prefix: prefix + start,
-        ...!isDeep && { delimiter: "/" },
-        ...token !== undefined && { "continuation-token": token },
-      };
-      const { text } = await this.#call("GET", `s3://${bucket}`, { query });
-      if (!text.includes("</ListBucketResult>")) {
-        throw new StorageError(
-          `Cannot list ${folder}: the server's answer is not an S3 listing. Check the endpoint.`,
-        );
-      }
+    for await (
+      const text of this.#pages(folder, { prefix: prefix + start, ...!isDeep && { delimiter: "/" } })
+    ) {
       for (const [entry] of text.matchAll(/<Contents>.*?<\/Contents>/gs)) {
         const name = element(entry, "Key") ?? "";
         // Consoles create empty objects whose names end in a slash, to show folders.
@@ -120,12 +113,20 @@ export class S3 implements Backend, RangeServer {
         const version = bareTag(element(entry, "ETag"));
         yield { url: `s3://${bucket}/${name}`, size: Number(element(entry, "Size") || Infinity), version };
       }
-      const isTruncated = element(text, "IsTruncated") === "true";
-      token = isTruncated ? element(text, "NextContinuationToken") : undefined;
-      if (isTruncated && !token) {
-        throw new StorageError(`Cannot list ${folder}: the server lacks ListObjectsV2.`);
+    }
+  }
+
+  async entries(folder: string): Promise<Entries> {
+    const prefix = parse(folder).key.replace(/([^/])$/, "$1/");
+    const [files, folders] = [new Set<string>(), new Set<string>()];
+    for await (const text of this.#pages(folder, { prefix, delimiter: "/" })) {
+      for (const [entry] of text.matchAll(/<(Contents|CommonPrefixes)>.*?<\/\1>/gs)) {
+        const key = element(entry, "Key") ?? element(entry, "Prefix") ?? "";
+        const [name, below] = key.slice(prefix.length).split("/");
+        if (name) (below === undefined ? files : folders).add(name);
       }
-    } while (token !== undefined);
+    }
+    return { files: [...files], folders: [...folders] };
   }
 
   read(file: FileInfo, start: number, end: number): AsyncGenerator<Uint8Array> {
@@ -134,23 +135,21 @@ export class S3 implements Backend, RangeServer {
 
   async write(url: string, chunks: Chunks): Promise<void> {
     let uploadId: string | undefined;
-    let parts = "";
-    let partNumber = 0;
+    const etags: string[] = [];
+    let size = 0;
     try {
       for await (const body of inParts(chunks)) {
         if (uploadId === undefined && body.length < PART_BYTES) {
-          await this.#call("PUT", url, { body });
+          await this.#put(url, body);
           return;
         }
         if (body.length === 0) break;
         uploadId ??= element((await this.#call("POST", url, { query: { uploads: "" } })).text, "UploadId") ??
           "";
-        const query = { partNumber: String(++partNumber), uploadId };
-        const { reply } = await this.#call("PUT", url, { query, body });
-        parts += `<Part><PartNumber>${partNumber}</PartNumber><ETag>"${etagOf(reply)}"</ETag></Part>`;
+        etags.push(await this.#put(url, body, { partNumber: String(etags.length + 1), uploadId }));
+        size += body.length;
       }
-      const body = `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`;
-      await this.#call("POST", url, { query: { uploadId: uploadId ?? "" }, body });
+      await this.#complete(url, uploadId ?? "", etags, size);
     } catch (error) {
       // The first error matters more than a failure to clean up.
       if (uploadId) await this.#call("DELETE", url, { query: { uploadId } }).catch(() => {});
@@ -160,6 +159,20 @@ export class S3 implements Backend, RangeServer {
 
   async remove(url: string): Promise<void> {
     await this.#call("DELETE", url, {});
+  }
+
+  async move(from: string, to: string): Promise<boolean> {
+    const { bucket, key } = parse(from);
+    const headers = { "x-amz-copy-source": `/${bucket}/${key.split("/").map(encode).join("/")}` };
+    try {
+      if (!(await this.#call("PUT", to, { headers })).text.includes("<CopyObjectResult")) return false;
+    } catch (error) {
+      // S3 copies at most 5 GiB in one request, and some stores don't copy at all.
+      if (error instanceof StorageError && error.status !== undefined) return false;
+      throw error;
+    }
+    await this.remove(from);
+    return true;
   }
 
   get(url: string, headers: Record<string, string>): Promise<Reply> {
@@ -173,6 +186,7 @@ export class S3 implements Backend, RangeServer {
   async refusal(reply: Reply, url: string): Promise<Error> {
     // Only the code is quoted: the rest of an error can contain the access key and the session token.
     const code = element(await reply.text(), "Code");
+    if (TRANSIENT_CODES.test(code ?? "")) return new TransientError(`the server answered ${code}`);
     const region = reply.headers.get("x-amz-bucket-region") ?? this.#region;
     let advice = "";
     if (region !== this.#region) advice = ` Pass { s3: { region: "${region}" } }.`;
@@ -185,6 +199,56 @@ export class S3 implements Backend, RangeServer {
       `S3 refused a request for ${url}: status ${reply.status}${code ? `, ${code}` : ""}.${advice}`,
       reply.status,
     );
+  }
+
+  /** Yields each page of a listing. */
+  async *#pages(folder: string, filter: Record<string, string>): AsyncGenerator<string> {
+    let token: string | undefined;
+    do {
+      const query = {
+        "list-type": "2",
+        ...filter,
+        ...token !== undefined && { "continuation-token": token },
+      };
+      const { text } = await this.#call("GET", `s3://${parse(folder).bucket}`, { query });
+      if (!text.includes("</ListBucketResult>")) {
+        throw new StorageError(
+          `Cannot list ${folder}: the server's answer is not an S3 listing. Check the endpoint.`,
+        );
+      }
+      yield text;
+      const isTruncated = element(text, "IsTruncated") === "true";
+      token = isTruncated ? element(text, "NextContinuationToken") : undefined;
+      if (isTruncated && !token) {
+        throw new StorageError(`Cannot list ${folder}: the server lacks ListObjectsV2.`);
+      }
+    } while (token !== undefined);
+  }
+
+  /** Uploads an object or a part, and returns its ETag. Buckets with Object Lock require the checksum. */
+  async #put(
+    url: string,
+    body: Uint8Array<ArrayBuffer>,
+    query: Record<string, string> = {},
+  ): Promise<string> {
+    const headers = { "content-md5": createHash("md5").update(body).digest("base64") };
+    return etagOf((await this.#call("PUT", url, { query, headers, body })).reply);
+  }
+
+  async #complete(url: string, uploadId: string, etags: readonly string[], size: number): Promise<void> {
+    const parts = etags.map((etag, i) =>
+      `<Part><PartNumber>${i + 1}</PartNumber><ETag>"${etag}"</ETag></Part>`
+    );
+    const body = `<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`;
+    try {
+      await this.#call("POST", url, { query: { uploadId }, body });
+    } catch (error) {
+      // If a reply is lost, the retry finds no upload, although the object is whole.
+      if (!(error instanceof StorageError && error.status === 404)) throw error;
+      const etag = `${createHash("md5").update(etags.join(""), "hex").digest("hex")}-${etags.length}`;
+      const object = await this.stat(url);
+      if (object?.size !== size || object.version !== etag) throw error;
+    }
   }
 
   /** Sends a request with retries, and reads its reply. */

@@ -12,6 +12,8 @@ import {
   type Chunks,
   concatenate,
   displayUrl,
+  type Entries,
+  FileChangedError,
   type FileInfo,
   type HttpOptions,
   type StorageOptions,
@@ -30,9 +32,13 @@ export function schemeOf(location: string): string | undefined {
 }
 
 /** Turns a relative path or a `file:` URL into an absolute path. Other URLs stay as they are. */
-export function absoluteUrl(location: string): string {
+export function absoluteUrl(location: string, directory = "."): string {
   const scheme = schemeOf(location);
-  return scheme === undefined ? resolve(location) : scheme === "file" ? fileURLToPath(location) : location;
+  return scheme === undefined
+    ? resolve(directory, location)
+    : scheme === "file"
+    ? fileURLToPath(location)
+    : location;
 }
 
 /** Like {@linkcode absoluteUrl}, but also follows symbolic links. */
@@ -109,6 +115,29 @@ export class Storage {
   /** Deletes a file, if it exists. */
   async remove(url: string): Promise<void> {
     await (await this.#backend(url)).remove(absoluteUrl(url));
+  }
+
+  /** Returns the names in a folder, also hidden ones. A missing folder is empty. */
+  async entries(folder: string): Promise<Entries> {
+    return await (await this.#backend(folder)).entries(absoluteUrl(folder));
+  }
+
+  /**
+   * Moves a file within one kind of storage, and creates its folders. It replaces `to` atomically.
+   *
+   * @throws {Error} If `from` does not exist.
+   */
+  async move(from: string, to: string): Promise<void> {
+    if (await (await this.#backend(from)).move(absoluteUrl(from), absoluteUrl(to))) return;
+    const file = await this.stat(from);
+    if (file === undefined) throw new FileChangedError(from);
+    await this.write(to, this.read(file));
+    await this.remove(from);
+  }
+
+  /** Deletes a folder if it is empty. */
+  async removeFolder(folder: string): Promise<void> {
+    await (await this.#backend(folder)).removeFolder?.(absoluteUrl(folder));
   }
 
   async #backend(url: string): Promise<Backend> {

@@ -36,7 +36,7 @@ const rules: Rules = {
     { folder: "cli", imports: deploy },
     { folder: "testing", imports: deploy },
     { folder: "bag", imports: ["bag/tasks", "bag/formats", ...client] },
-    { folder: "bag/tasks", imports: ["bag/formats", "worker/executor", ...protocol] },
+    { folder: "bag/tasks", imports: ["bag/formats", "storage", "worker/executor", ...protocol] },
     { folder: "bag/formats", imports: ["storage", ...protocol] },
     { folder: "deploy", imports: client },
     { folder: "client", imports: ["client/state", "launcher", ...comm] },

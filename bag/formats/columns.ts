@@ -48,6 +48,22 @@ export function locateColumns(names: readonly string[], wanted: readonly string[
   return [...indexes];
 }
 
+/**
+ * Returns the index in `known` of each of `fields`, or -1. Equal names match first, and then names that
+ * differ only in case or spacing, if that is unambiguous.
+ */
+export function placesIn(known: readonly { name: string }[], fields: readonly { name: string }[]): number[] {
+  if (known.length === fields.length && known.every(({ name }, i) => name === fields[i]?.name)) {
+    return [...known.keys()];
+  }
+  const [inKnown, inFields] = [known, fields].map((all) => nameSearch(all.map(({ name }) => name)));
+  return fields.map(({ name }) => {
+    const [index = -1, second] = inKnown?.(name) ?? [];
+    const back = index < 0 || second !== undefined ? [] : inFields?.(known[index]?.name ?? "") ?? [];
+    return back.length === 1 && fields[back[0] as number]?.name === name ? index : -1;
+  });
+}
+
 /** Returns an object to copy for each row. Its properties exist, so even `__proto__` can be assigned. */
 export function rowTemplate(names: readonly string[]): Record<string, unknown> {
   return Object.fromEntries(names.map((name) => [name, null]));

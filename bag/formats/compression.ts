@@ -39,7 +39,7 @@ export async function* decompress(
   chunks: AsyncIterable<Uint8Array>,
   kind: Compression,
 ): AsyncGenerator<Uint8Array> {
-  if (kind === "gzip") return yield* through(chunks, createGunzip(OPTIONS));
+  if (kind === "gzip") return yield* gunzipped(chunks[Symbol.asyncIterator]());
   // node:zlib silently drops what follows a zstd frame, and accepts a truncated frame. So frames are
   // delimited here, and each gets its own decompressor.
   const input = new ByteReader(chunks[Symbol.asyncIterator]());
@@ -52,6 +52,29 @@ export async function* decompress(
     }
   } finally {
     await input.close();
+  }
+}
+
+/** node:zlib stops silently at a NUL byte after a member. That is right only if nothing else follows. */
+async function* gunzipped(chunks: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let [length, dataEnd] = [0, 0];
+  const next = async () => {
+    const result = await chunks.next();
+    const chunk: Uint8Array = result.value ?? new Uint8Array();
+    const last = chunk.findLastIndex((byte) => byte !== 0);
+    if (last >= 0) dataEnd = length + last + 1;
+    length += chunk.length;
+    return result;
+  };
+  const codec = createGunzip(OPTIONS);
+  try {
+    yield* through({ [Symbol.asyncIterator]: () => ({ next }) }, codec);
+    while (dataEnd <= codec.bytesWritten && !(await next()).done);
+    if (dataEnd > codec.bytesWritten) {
+      throw new DecompressionError("more data follows NUL bytes after its end");
+    }
+  } finally {
+    await chunks.return?.();
   }
 }
 

@@ -7,25 +7,32 @@
 
 import { BadValue, locateColumns, nameSearch, parseType } from "./columns.ts";
 import { CsvSyntax, type Dialect } from "./csv_syntax.ts";
-import { converterOf, type Decimal, decimalOf } from "./csv_values.ts";
+import { converterOf, type NumberForm, numberFormOf } from "./csv_values.ts";
 import type { ColumnType } from "./format.ts";
+import { unescapeFormula } from "./formulas.ts";
 import { BadFileError, type PlanRequest, quoted } from "./reader.ts";
-import { type Sample, sampleText, type TextLayout } from "./text_file.ts";
+import { refuseWebPage, type Sample, sampleText, type TextLayout } from "./text_file.ts";
 
 /** Finding a block's boundary may read this far ahead, so it is lower than the limit for lines. */
 const MAX_RECORD_BYTES = 2 * 1024 * 1024;
-const DELIMITERS = [",", ";", "\t", "|"];
+const DELIMITERS = [",", ";", "\t", "|", "\x01"];
 /** Number of lines in which a header is looked for. */
 const TITLE_LINES = 50;
 /** Number of records that show the delimiter and the decimal separators. */
 const SAMPLE_RECORDS = 200;
 
+/** Ends a message about a quote that may be ordinary text. */
+export const QUOTE_ADVICE =
+  " If quotes are ordinary text in this file, pass { quote: false }; if a backslash " +
+  'escapes them, { escape: "\\\\" }.';
+
 /** A column to read. */
 export interface CsvColumn {
   readonly name: string;
+  /** The index of its field; -1 if the file lacks it. */
   readonly index: number;
   readonly type: ColumnType;
-  readonly decimal: Decimal | undefined;
+  readonly numbers: NumberForm;
 }
 
 /** How to read a CSV file. */
@@ -33,8 +40,14 @@ export interface CsvLayout extends TextLayout, Dialect {
   /** Number of fields in each record. */
   readonly width: number;
   readonly columns: readonly CsvColumn[];
-  /** Indexes of fields that must be empty, because all columns are wanted and these have no name. */
+  /** Indexes of fields that must be empty, because they have no name and their values would be lost. */
   readonly unnamed: readonly number[];
+  /** The names in the file's header; empty if it has none. */
+  readonly header: readonly string[];
+  /** Whether a Bag has written the file, so that no row can show a guess to be wrong. */
+  readonly isOwn: boolean;
+  /** Whether a `'` before a formula is removed. */
+  readonly isEscaped: boolean;
 }
 
 /** The start of a file as whole lines, each with its newline. */
@@ -59,6 +72,7 @@ interface Reading {
 export async function csvLayout(request: PlanRequest): Promise<CsvLayout | undefined> {
   const limit = request.options.maxRecordSize ?? MAX_RECORD_BYTES;
   const sample = await sampleText(request, limit);
+  refuseWebPage(request.file, sample);
   try {
     return layoutOf(request, sample);
   } catch (error) {
@@ -72,7 +86,9 @@ function layoutOf(request: PlanRequest, { layout, bytes, isWhole }: Sample): Csv
   const { options, file } = request;
   // Files with CR line ends can have LF inside quotes, so the first line end outside quotes decides.
   const raw = bytes.toString("latin1");
-  const newline = /^[^\r\n]*\r+[^\r\n]/.test(raw.replace(/"[^"]*"/g, "x")) ? "\r" : "\n";
+  const newline = /^[^\r\n]*\r+[^\r\n]/.test(options.quote === false ? raw : raw.replace(/"[^"]*"/g, "x"))
+    ? "\r"
+    : "\n";
   const lines = new TextDecoder(layout.encoding, { ignoreBOM: true }).decode(bytes).split(newline)
     .slice(0, isWhole ? undefined : -1).map((line) => line + newline);
   const head: Head = { request, newline, lines };
@@ -81,7 +97,9 @@ function layoutOf(request: PlanRequest, { layout, bytes, isWhole }: Sample): Csv
   const declared = /^"?sep=([\t -~])"?\r?\n?$/i.exec(lines[first] ?? "")?.[1]; // a hint for Excel
   if (declared !== undefined) first++;
   const given = options.delimiter ?? declared;
-  first = lines.findIndex((line, index) => index >= first && !/^[\s,;|]*$/.test(line));
+  const isIgnored = (line: string) =>
+    /^[\s,;|]*$/.test(line) || (options.comment !== undefined && line.startsWith(options.comment));
+  first = lines.findIndex((line, index) => index >= first && !isIgnored(line));
   if (first < 0 && isWhole) return undefined;
   if (first < 0) {
     const reason =
@@ -94,15 +112,87 @@ function layoutOf(request: PlanRequest, { layout, bytes, isWhole }: Sample): Csv
   for (let line = 0; line < reading.dataLine; line++) offset = raw.indexOf(newline, offset) + 1 || raw.length;
   const columns = columnsOf(head, reading);
   refuseDataAbove(head, first, reading, columns);
+  if (!request.isOwn && options.header === undefined) refuseDoubtfulHeader(head, reading);
+  const { names } = reading;
+  const width = widthOf(reading);
   const used = new Set(columns.map(({ index }) => index));
+  const firstUnnamed = options.columns === undefined ? 0 : names.length;
   return {
     ...layout,
     ...reading.dialect,
     dataStart: layout.dataStart + offset,
-    width: reading.names.length,
+    width,
     columns,
-    unnamed: options.columns ? [] : [...reading.names.keys()].filter((index) => !used.has(index)),
+    unnamed: Array.from({ length: width }, (_, index) => index).filter((index) =>
+      index >= firstUnnamed && !used.has(index)
+    ),
+    header: options.header === undefined ? names : [],
+    isOwn: request.isOwn,
+    isEscaped: options.escapeFormulas ?? request.isEscaped,
   };
+}
+
+/** Returns the number of fields in a record. Either the header or all rows may end with a delimiter. */
+function widthOf({ names, records }: Reading): number {
+  const all = (test: (record: readonly string[]) => boolean) => records().length > 0 && records().every(test);
+  if (all((record) => record.length === names.length + 1 && record.at(-1) === "")) return names.length + 1;
+  const isHeaderLonger = names.length > 1 && names.at(-1) === "" &&
+    all(({ length }) => length === names.length - 1);
+  return isHeaderLonger ? names.length - 1 : names.length;
+}
+
+/** Refuses a header that the lines below it show to be something else. */
+function refuseDoubtfulHeader(head: Head, { names, line, dataLine, dialect, records }: Reading): void {
+  const { columns, skipLines, delimiter, comment } = head.request.options;
+  const isName = (field: string) => field !== "" && !isNumeric(field);
+  if (columns !== undefined && skipLines === undefined) {
+    const [syntax, wanted] = [new CsvSyntax(dialect), Object.keys(columns)];
+    const own = nameSearch(names);
+    // A title has empty or numeric fields where a later line, which also has the wanted names, has none.
+    const better = names.every(isName)
+      ? -1
+      : head.lines.slice(dataLine, line + TITLE_LINES).findIndex((text) => {
+        const fields = syntax.fieldsOf(text)?.map((field) => field.trim()) ?? [];
+        const search = nameSearch(fields);
+        return fields.filter(isName).length > names.filter(isName).length &&
+          wanted.every((name) => own(name).length === 0 || search(name).length > 0);
+      });
+    if (better < 0) return;
+    throw refusal(
+      head,
+      line,
+      `this line or line ${dataLine + better + 1} could be the header. Pass { skipLines: ${line} } or ` +
+        `{ skipLines: ${dataLine + better} }.`,
+    );
+  }
+  if (columns !== undefined || skipLines !== undefined) return;
+  const [text = "", next = ""] = head.lines.slice(line, line + 2);
+  const hasDelimiters = records().some((record) =>
+    DELIMITERS.some((one) => record.join(dialect.delimiter).includes(one))
+  );
+  if (
+    comment === undefined && text.startsWith("#") &&
+    (names.length === 1 ? hasDelimiters : /^#\s/.test(text) && /^#\s/.test(next))
+  ) {
+    throw refusal(head, line, 'this looks like a comment. Pass { comment: "#" }, or else { skipLines: 0 }.');
+  }
+  const words = (field = "") => field.trim().split(/ +/);
+  const isSpaced = delimiter === undefined && names.length === 1 && words(names[0]).length > 1 &&
+    records().length > 0 &&
+    records().every(([field]) =>
+      words(field).length === words(names[0]).length && words(field).some(isNumeric)
+    );
+  if (isSpaced) {
+    throw refusal(
+      head,
+      line,
+      'the delimiter could be a space. Pass { delimiter: " " }, or else { delimiter: "," }.',
+    );
+  }
+}
+
+function isNumeric(field: string): boolean {
+  return /^[+-]?[\d.,]+$/.test(field);
 }
 
 /** Finds the header: the first line with all wanted columns, or without `columns` the first line. */
@@ -110,7 +200,7 @@ function chooseReading(head: Head, first: number, delimiters: readonly string[])
   const { columns, header } = head.request.options;
   const readingsAt = (line: number) =>
     delimiters.flatMap((delimiter) => readingAt(head, line, delimiter) ?? []);
-  const wanted = Object.keys(columns ?? {});
+  const wanted = Object.keys(columns ?? {}).filter((name) => !head.request.folderColumns.includes(name));
   if (columns !== undefined && header === undefined) {
     let closest: { reading: Reading; score: number } | undefined;
     for (let line = first; line < first + TITLE_LINES; line++) {
@@ -123,10 +213,12 @@ function chooseReading(head: Head, first: number, delimiters: readonly string[])
       });
       if (complete.length > 0) return chooseDelimiter(head, complete);
     }
-    if (closest !== undefined) return closest.reading; // `columnsOf` says what it lacks
+    if (closest !== undefined) return closest.reading; // `columnsOf` says what it lacks, unless it may
   }
   const readings = readingsAt(first);
-  if (readings.length === 0) throw refusal(head, first, "the header has a misplaced or unclosed quote.");
+  if (readings.length === 0) {
+    throw refusal(head, first, `the header has a misplaced or unclosed quote.${QUOTE_ADVICE}`);
+  }
   return chooseDelimiter(head, readings);
 }
 
@@ -158,11 +250,19 @@ function chooseDelimiter(head: Head, readings: readonly Reading[]): Reading {
 }
 
 function readingAt({ lines, newline, request }: Head, line: number, delimiter: string): Reading | undefined {
-  const { header } = request.options;
+  const { header, quote: given = '"', comment = "", escapeFormulas = request.isEscaped } = request.options;
+  const quote = given || "";
   const parts = lines[line]?.split(delimiter) ?? [];
   const isPadded = delimiter !== " " && parts.length > 1 &&
     parts.slice(1).every((part) => /^ +\S/.test(part));
-  const dialect = { delimiter, newline, isPadded: isPadded && header === undefined };
+  const dialect = {
+    delimiter,
+    newline,
+    isPadded: isPadded && header === undefined,
+    quote,
+    escape: request.options.escape ?? quote,
+    comment,
+  };
   const syntax = new CsvSyntax(dialect);
   const text = lines.slice(line).join("");
   const end = header === undefined ? syntax.recordEnd(text, 0) : 0;
@@ -171,7 +271,9 @@ function readingAt({ lines, newline, request }: Head, line: number, delimiter: s
   let records: string[][] | undefined;
   return {
     dialect,
-    names: names.map((name) => name.trim()),
+    names: names.map((name) =>
+      (escapeFormulas && header === undefined ? unescapeFormula(name) : name).trim()
+    ),
     line,
     dataLine: line + text.slice(0, end).split(newline).length - 1,
     records() {
@@ -179,15 +281,16 @@ function readingAt({ lines, newline, request }: Head, line: number, delimiter: s
       records = [];
       for (let at = end, next; records.length < SAMPLE_RECORDS && (next = syntax.recordEnd(text, at)) > 0;) {
         const record = text.slice(at, at = next);
-        if (!syntax.isBlank(record)) records.push(syntax.fieldsOf(record) ?? []);
+        if (!syntax.isBlank(record) && !syntax.isComment(record)) records.push(syntax.fieldsOf(record) ?? []);
       }
       return records;
     },
   };
 }
 
-function columnsOf(head: Head, { names, line, records }: Reading): CsvColumn[] {
-  const { options, firstLayout } = head.request;
+function columnsOf(head: Head, reading: Reading): CsvColumn[] {
+  const { names, line, records, dialect } = reading;
+  const { options, firstLayout, folderColumns, isOwn } = head.request;
   const hint = options.header === undefined && names.some((name) => name.includes("\ufffd"))
     ? 'the header is not valid UTF-8. Pass the file\'s encoding, such as { encoding: "windows-1252" }.'
     : undefined;
@@ -200,28 +303,46 @@ function columnsOf(head: Head, { names, line, records }: Reading): CsvColumn[] {
       const advice = "Pass columns, or new names with header and { skipLines: 1 }.";
       throw refusal(head, line, `the file has more than one column ${quoted(twice)}. ${advice}`);
     }
-    // Files that spell the same header differently give rows with the first file's spelling.
+    // Columns may have been added or dropped over time. A file that differs in both ways is another table.
     const known = (firstLayout as CsvLayout | undefined)?.columns.flatMap(({ name }) => name || []) ?? [];
     const places = locateColumns(names, known);
-    if (typeof places === "string") {
+    if (
+      typeof places === "string" &&
+      typeof locateColumns(known, named.flatMap(([, name]) => name || [])) === "string"
+    ) {
       const advice = "Each file needs a header with the first file's columns. Pass columns to read fewer.";
       throw refusal(head, line, `${places} ${advice}`);
     }
-    const spelling = new Map(places.map((index, i) => [index, known[i]]));
-    return named.map(([index, name]) => (
-      { name: spelling.get(index) ?? name, index, type: "string", decimal: undefined }
-    ));
+    return named.map(([index, name]) => ({ name, index, type: "string", numbers: {} }));
   }
-  const indexes = locateColumns(names, Object.keys(options.columns));
+  const search = nameSearch(names);
+  const all = Object.entries(options.columns);
+  const isAny = all.some(([name]) => search(name).length > 0) ||
+    all.every(([name]) => folderColumns.includes(name));
+  const mayLack = ([name, type]: [string, ColumnType]) =>
+    folderColumns.includes(name) || parseType(type).isNullable;
+  const present = all.filter((column) => search(column[0]).length > 0 || !isAny || !mayLack(column)).map((
+    [name],
+  ) => name);
+  const indexes = locateColumns(names, present);
   if (typeof indexes === "string") {
-    throw refusal(head, line, hint ?? `${indexes} For a file without a header, pass the option header.`);
+    const advice = firstLayout === undefined ? "" : ' If only some files have it, add "?" to its type.';
+    throw refusal(
+      head,
+      line,
+      hint ?? `${indexes}${advice} For a file without a header, pass the option header.`,
+    );
   }
-  return Object.entries(options.columns).map(([name, type], position) => {
-    const index = indexes[position] as number;
-    const fields = () =>
-      records().flatMap((record) => record.length === names.length ? record[index] ?? [] : []);
-    const isNumber = parseType(type).base === "number";
-    return { name, index, type, decimal: isNumber ? options.decimal ?? decimalOf(fields()) : undefined };
+  const places = new Map(present.map((name, i) => [name, indexes[i]]));
+  const width = widthOf(reading);
+  return all.map(([name, type]) => {
+    const index = places.get(name) ?? -1;
+    const fields = () => records().flatMap((record) => record.length === width ? record[index] ?? [] : []);
+    const isGuessed = parseType(type).base === "number" && options.decimal === undefined;
+    const numbers = isGuessed
+      ? numberFormOf(fields(), dialect.delimiter === "," || isOwn)
+      : { decimal: options.decimal };
+    return { name, index, type, numbers };
   });
 }
 
@@ -231,9 +352,11 @@ function refuseDataAbove(head: Head, first: number, reading: Reading, columns: r
   for (let line = first; line < reading.line; line++) {
     const fields = syntax.fieldsOf(head.lines[line] ?? "");
     const isRow = fields?.length === reading.names.length &&
-      columns.every(({ index, type, decimal }) =>
+      !syntax.isComment(head.lines[line] ?? "") &&
+      columns.every(({ index, type, numbers }) =>
+        index < 0 ||
         fields[index] &&
-        !(converterOf(type, decimal, reading.dialect.delimiter)(fields[index]) instanceof BadValue)
+          !(converterOf(type, { ...head.request.options, ...numbers })(fields[index]) instanceof BadValue)
       ) && fields.filter((field) => field !== "").length >= Math.min(2, fields.length);
     if (isRow) {
       const advice = `If it is a title, pass { skipLines: ${reading.line} }.`;

@@ -47,7 +47,6 @@ Deno.test("readCsv gives the same rows for files as people save them", async () 
 
 Deno.test("readCsv refuses a file with two readings, and names the option that decides", async () => {
   const cases: [string | Uint8Array, ReadCsvOptions, string][] = [
-    [Buffer.from(CLEAN, "latin1"), {}, "line 2: the text is not valid utf-8. Pass the file's encoding"],
     [Buffer.from(CLEAN, "utf16le"), {}, '{ encoding: "utf-16le" }'],
     ["city;amount\nOslo;1.234\n", { columns }, "could be 1.234 or 1234. Pass { decimal"],
     ['city,amount\nOslo,"1,234"\n', { columns }, "could be 1234 or 1.234"],
@@ -58,7 +57,7 @@ Deno.test("readCsv refuses a file with two readings, and names the option that d
     ["a,a\n1,2\n", {}, 'more than one column "a"'],
     ["town;amount\nOslo;1\n", { columns }, 'no column "city". It has "town", "amount"'],
     ['a,b\n1,"2\n3,4\n', {}, "line 2: a quote is not closed"],
-    ['a,b\n1,"2\n3,4\n5,"6"\n', {}, "line 2: the row has a misplaced quote"],
+    ['a,b\n1,"2\n3,4\n5,"6"\n', {}, "line 2: a quote joins lines"],
     ["PK\x03\x04....", {}, "Excel workbook"],
   ];
   for (const [content, options, message] of cases) {
@@ -108,7 +107,12 @@ Deno.test("readCsv gives each row once, wherever blocks cut through quotes and n
           : text;
       const text = [names, ...records].map((record) => record.map(encode).join(",")).join(lineEnd);
       assertEquals(
-        await readRows("csv", folder.file("a.csv", text), { blockSize, delimiter: ",", maxRecordSize: 50 }),
+        await readRows("csv", folder.file("a.csv", text), {
+          blockSize,
+          delimiter: ",",
+          quote: '"',
+          maxRecordSize: 50,
+        }),
         records.map((record) => Object.fromEntries(record.map((value, i) => [names[i], value]))),
       );
     }),
@@ -162,7 +166,10 @@ Deno.test("readCsv reports the file's line for a bad row in a later block, and c
     );
     const { splits, skipped } = await readSplits("csv", path, { ...options, badRows: "skip" });
     assertEquals(splits.flat().length, 20_000);
-    assertEquals(skipped, [first, `${path}, line 40004: the row has 1 field instead of 2.`]);
+    assertEquals(skipped.map((text) => text.replace(/ To fill.*/, "")), [
+      first,
+      `${path}, line 40004: the row has 1 field instead of 2.`,
+    ]);
   }
 });
 

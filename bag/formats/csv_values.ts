@@ -5,7 +5,8 @@
  */
 
 import { BadValue, parseType } from "./columns.ts";
-import type { ColumnType } from "./format.ts";
+import { dateParser } from "./csv_dates.ts";
+import type { ColumnType, ReadCsvOptions } from "./format.ts";
 
 /** A decimal separator. */
 export type Decimal = "." | ",";
@@ -18,39 +19,62 @@ const NUMBERS = {
   ".": /^[+-]?(?=\.?\d)(\d*|[1-9]\d{0,2}([,'’\s])\d{3}(?:\2\d{3})*)(?:\.\d*)?(?:e[+-]?\d+)?$/i,
   ",": /^[+-]?(?=,?\d)(\d*|[1-9]\d{0,2}([.'’\s])\d{3}(?:\2\d{3})*)(?:,\d*)?(?:e[+-]?\d+)?$/i,
 };
-const ISO_DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d(?::?\d\d)?)?)?$/;
-const MISSING = /^(|null|na|n\/a|\\N)$/i;
+const MISSING = /^(|null|none|na|<na>|#?n\/a|\\N)$/i;
 const POWERS_OF_TEN = Array.from({ length: 16 }, (_, exponent) => Number(`1e${exponent}`));
 
-/** Returns the decimal separator that `fields` prove, if they prove exactly one. */
-export function decimalOf(fields: readonly string[]): Decimal | undefined {
-  const fitsOnly = (one: Decimal, other: Decimal) =>
-    fields.some((field) => NUMBERS[one].test(field.trim()) && !NUMBERS[other].test(field.trim()));
-  const [point, comma] = [fitsOnly(".", ","), fitsOnly(",", ".")];
-  return point === comma ? undefined : point ? "." : ",";
+/** What is known about the numbers of a column. Without `decimal`, each must have only one reading. */
+export interface NumberForm {
+  readonly decimal?: Decimal | undefined;
+  /**
+   * Absent if the program has given the separator. `"shown"`: the first rows prove it. `"assumed"`: they
+   * don't, so a number is refused if the other character may be its decimal separator.
+   */
+  readonly basis?: "shown" | "assumed";
 }
 
+/** How fields are converted. */
+export type FieldOptions = NumberForm & Pick<ReadCsvOptions, "dateFormat" | "nulls">;
+
 /**
- * Returns the converter of a column. Without `decimal`, each number must have only one reading; `1.234` has
- * only one if commas are the file's `delimiter`.
+ * Returns what the first `fields` of a column show.
+ *
+ * @param expectsPoints Whether the file is of a kind that usually has decimal points.
  */
-export function converterOf(type: ColumnType, decimal: Decimal | undefined, delimiter: string): Converter {
+export function numberFormOf(fields: readonly string[], expectsPoints: boolean): NumberForm {
+  const only = (one: Decimal, other: Decimal) =>
+    fields.filter((field) => NUMBERS[one].test(field.trim()) && !NUMBERS[other].test(field.trim()));
+  const [points, commas] = [only(".", ","), only(",", ".")];
+  if (points.length > 0 && commas.length === 0) return { decimal: ".", basis: "shown" };
+  if (commas.length > 0 && points.length === 0) {
+    // Among decimal points, one typed "1,5" must not turn 1.250 into 1250.
+    return {
+      decimal: ",",
+      basis: !expectsPoints || commas.some((field) => field.includes(".")) ? "shown" : "assumed",
+    };
+  }
+  return expectsPoints ? { decimal: ".", basis: "assumed" } : {};
+}
+
+/** Returns the converter of a column. */
+export function converterOf(type: ColumnType, options: FieldOptions): Converter {
   const { base, isNullable } = parseType(type);
-  if (base === "string") return isNullable ? (field) => field === "" ? null : field : (field) => field;
+  const nulls = options.nulls && new Set(["", ...options.nulls]);
+  if (base === "string") {
+    return isNullable ? (field) => field === "" || nulls?.has(field) ? null : field : (field) => field;
+  }
   const parse = {
-    number: (text: string) => toNumber(text.replace("−", "-"), decimal, delimiter),
+    number: (text: string) => toNumber(text.replace("−", "-").replace(/^\(([\d.,].*)\)$/, "-$1"), options),
     bigint: toBigint,
     boolean: toBoolean,
-    date: toDate,
+    date: dateParser(options.dateFormat),
   }[base];
   const convert: Converter = (field) => {
     const text = field.trim();
-    if (!MISSING.test(text)) return parse(text);
+    if (!(nulls?.has(text) ?? MISSING.test(text))) return parse(text);
     return isNullable ? null : new BadValue(`is not a ${base}. To read it as null, use the type "${base}?".`);
   };
-  const point = decimal ?? (delimiter === "," ? "." : undefined);
-  if (base !== "number") return convert;
-  const code = point?.charCodeAt(0) ?? -1;
+  if (base !== "number" || nulls !== undefined) return convert; // a number such as -999 may mean null
+  const code = options.decimal?.charCodeAt(0) ?? -1;
   return (field) => plainNumber(field, code) ?? convert(field);
 }
 
@@ -71,21 +95,30 @@ function plainNumber(field: string, point: number): number | undefined {
   return (start === 1 ? -digits : digits) / (POWERS_OF_TEN[decimals] as number);
 }
 
-function toNumber(text: string, decimal: Decimal | undefined, delimiter: string): number | BadValue {
+function toNumber(text: string, { decimal, basis }: NumberForm): number | BadValue {
   if (/^nan$/i.test(text)) return NaN;
   if (/^[+-]?inf(inity)?$/i.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
   const read = (separator: Decimal): string | undefined => {
-    const match = decimal === undefined || decimal === separator ? NUMBERS[separator].exec(text) : null;
+    const match = NUMBERS[separator].exec(text);
     return match === null ? undefined : (match[2] ? text.replaceAll(match[2], "") : text).replace(",", ".");
   };
-  const [withPoint, withComma] = [read("."), read(",")];
-  const plain = withPoint ?? withComma;
+  const [first, second] = decimal === "," ? [read(","), read(".")] : [read("."), read(",")];
+  const plain = first ?? (decimal === undefined ? second : undefined);
+  const advice = 'Pass { decimal: "." } or { decimal: "," }.';
   if (plain === undefined) {
-    return new BadValue(`is not a number${decimal ? ` with the decimal separator "${decimal}"` : ""}.`);
+    if (second !== undefined && basis !== undefined) {
+      return new BadValue(
+        `does not have the decimal separator "${decimal}" of the first rows. ${advice}`,
+        true,
+      );
+    }
+    return new BadValue(
+      `is not a number${second === undefined ? "" : ` with the decimal separator "${decimal}"`}.`,
+    );
   }
-  if (withComma !== undefined && withComma !== plain && (delimiter !== "," || text.includes(","))) {
-    const advice = 'Pass { decimal: "." } or { decimal: "," }.';
-    return new BadValue(`could be ${Number(plain)} or ${Number(withComma)}. ${advice}`, true);
+  const isDecided = decimal !== undefined && (basis !== "assumed" || text.includes(decimal));
+  if (!isDecided && second !== undefined && second !== plain) {
+    return new BadValue(`could be ${Number(plain)} or ${Number(second)}. ${advice}`, true);
   }
   const value = Number(plain);
   if (!Number.isFinite(value)) return new BadValue("is too large for a number.");
@@ -95,20 +128,12 @@ function toNumber(text: string, decimal: Decimal | undefined, delimiter: string)
 }
 
 function toBigint(text: string): bigint | BadValue {
-  return /^[+-]?\d+$/.test(text) ? BigInt(text) : new BadValue("is not an integer.");
+  // pandas writes 1.0 for an integer in a column with missing values. Three zeros may be thousands.
+  const [, digits] = /^([+-]?\d+)(?:\.00?)?$/.exec(text) ?? [];
+  return digits === undefined ? new BadValue("is not an integer.") : BigInt(digits);
 }
 
 function toBoolean(text: string): boolean | BadValue {
   if (/^(true|t|yes|y|1)$/i.test(text)) return true;
   return /^(false|f|no|n|0)$/i.test(text) ? false : new BadValue("is not true or false.");
-}
-
-function toDate(text: string): Date | BadValue {
-  const [, day, time = "00:00", zone = "Z"] = ISO_DATE.exec(text) ?? [];
-  const date = new Date(
-    `${day}T${time}${zone.replace(/^(.\d\d):?(\d\d)?$/, (_, h, m) => `${h}:${m ?? "00"}`)}`,
-  );
-  // `Date` turns February 30 into a day in March.
-  if (day && !Number.isNaN(date.getTime()) && new Date(day).toISOString().startsWith(day)) return date;
-  return new BadValue('is not an ISO 8601 date, such as 2024-01-31. Read other forms as "string".');
 }

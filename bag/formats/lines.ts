@@ -5,12 +5,12 @@
  */
 
 import { messageOf } from "../../internal/errors.ts";
-import type { Storage } from "../../storage/storage.ts";
+import { displayUrl, type Storage } from "../../storage/storage.ts";
 import type { SkippedRow, Split } from "./format.ts";
 import { parseJson } from "./json.ts";
 import { BadFileError, type PlanRequest, type Reader } from "./reader.ts";
-import { blocksOf, type Sample, sampleText, type TextLayout } from "./text_file.ts";
-import { TextSplit } from "./text_split.ts";
+import { blocksOf, refuseWebPage, type Sample, sampleText, type TextLayout } from "./text_file.ts";
+import { invalidText, TextSplit } from "./text_split.ts";
 
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
 
@@ -18,9 +18,11 @@ const MAX_LINE_BYTES = 16 * 1024 * 1024;
 export const textReader: Reader = {
   plan: async (request) => blocksOf(request, (await sampleOf(request)).layout),
 
-  async *read(storage, split) {
-    for await (const lines of linesOf(open(storage, split), split)) {
-      yield lines.map((line) => line.endsWith("\r") ? line.slice(0, -1) : line);
+  async *read(storage, split, onSkip) {
+    for await (const lines of linesOf(open(storage, split, onSkip), split)) {
+      yield lines.filter((line) => line !== undefined).map((line) =>
+        line.endsWith("\r") ? line.slice(0, -1) : line
+      );
     }
   },
 };
@@ -28,14 +30,17 @@ export const textReader: Reader = {
 /** Reads one JSON value per line, and ignores blank lines. */
 export const ndjsonReader: Reader = {
   async plan(request) {
-    const { layout, bytes } = await sampleOf(request);
+    const sample = await sampleOf(request);
+    refuseWebPage(request.file, sample);
+    const start = sample.bytes.toString("latin1");
+    const isLoneArray = /\.json(?:\.gz|\.zst)?$/i.test(displayUrl(request.file.url)) &&
+      /^\[[^\r\n]*$/.test(start.trim());
     // With `badRows: "skip"`, the lines of an indented document that happen to be JSON would become rows.
-    if (/^\s*([[{]\s*[\r\n]|\[\s*\{.*\},\s*[\r\n])/.test(bytes.toString("latin1"))) {
-      const reason =
-        "the file is one JSON document, not a value per line. Convert it, as with `jq -c '.[]'`.";
+    if (isLoneArray || /^\s*([[{]\s*[\r\n]|\[\s*\{.*\},\s*[\r\n])/.test(start)) {
+      const reason = "the file is one JSON document, not a value per line. For an array, use readJson.";
       throw new BadFileError(request.file, undefined, reason);
     }
-    return blocksOf(request, layout);
+    return blocksOf(request, sample.layout);
   },
 
   async *read(storage, split, onSkip) {
@@ -43,7 +48,7 @@ export const ndjsonReader: Reader = {
     for await (const lines of linesOf(text, split)) {
       const rows: unknown[] = [];
       for (let index = 0; index < lines.length; index++) {
-        const line = (lines[index] as string).trim(); // also removes the BOM of a concatenated file
+        const line = lines[index]?.trim() ?? ""; // also removes the BOM of a concatenated file
         if (line === "") continue;
         try {
           rows.push(parseJson(line));
@@ -65,10 +70,17 @@ function open(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void
   return new TextSplit(storage, split, (window) => window.indexOf(newline) + 1 || -1, onSkip);
 }
 
-async function* linesOf(text: TextSplit, split: Split): AsyncGenerator<string[]> {
+/** Yields the lines of each piece, with `undefined` for one that was skipped for its invalid bytes. */
+async function* linesOf(text: TextSplit, split: Split): AsyncGenerator<(string | undefined)[]> {
+  const layout = split.layout as TextLayout;
   for await (const piece of text.pieces()) {
-    const lines = piece.split((split.layout as TextLayout).newline);
+    const lines: (string | undefined)[] = piece.split(layout.newline);
     lines.pop();
+    for (const index of piece.isWellFormed() ? [] : lines.keys()) {
+      if (lines[index]?.isWellFormed()) continue;
+      lines[index] = undefined;
+      await text.badRow(text.line + index, invalidText(layout));
+    }
     yield lines;
     text.line += lines.length;
   }

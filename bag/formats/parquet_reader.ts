@@ -1,118 +1,102 @@
 /**
- * Reads Parquet with hyparquet, one row group at a time, and only the wanted columns.
+ * Reads Parquet, one row group at a time, and only the wanted columns. All files of a source give rows of
+ * one type, which is decided from their footers.
  *
  * @module
  */
 
-import { brotliDecompressSync, gunzipSync, zstdDecompressSync } from "node:zlib";
-import {
-  type AsyncBuffer,
-  type Compressors,
-  parquetMetadataAsync,
-  parquetScan,
-  parquetSchema,
-} from "hyparquet";
-import { messageOf } from "../../internal/errors.ts";
-import { lz4DecompressInto } from "../../protocol/framing/lz4.ts";
-import { concatenate, type FileInfo, type Storage } from "../../storage/storage.ts";
-import { BadValue, locateColumns, parseType, rowTemplate } from "./columns.ts";
-import type { ColumnType } from "./format.ts";
-import { parseJson } from "./json.ts";
+import { displayUrl, type FileInfo } from "../../storage/storage.ts";
+import { BadValue, locateColumns, nameSearch, placesIn, rowTemplate } from "./columns.ts";
+import type { Split } from "./format.ts";
+import { type Declared, declaredFields, type Field } from "./parquet_columns.ts";
+import { ParquetFile } from "./parquet_file.ts";
+import { commonType, defaultType, type Stored, storedName } from "./parquet_schema.ts";
+import { converterOf } from "./parquet_values.ts";
 import { BadFileError, describeFault, quoted, type Reader, SKIP_ADVICE } from "./reader.ts";
 
 const BATCH_ROWS = 2048;
-const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Results are copied, because hyparquet would pass slices of a `Buffer` on as values. */
-const compressors: Compressors = {
-  GZIP: (input) => new Uint8Array(gunzipSync(input)),
-  BROTLI: (input) => new Uint8Array(brotliDecompressSync(input)),
-  ZSTD: (input) => new Uint8Array(zstdDecompressSync(input)),
-  LZ4_RAW(input, size) {
-    const output = new Uint8Array(size);
-    // Dask's LZ4 blocks begin with their size, and Parquet's don't.
-    const header = new Uint8Array(4);
-    new DataView(header.buffer).setUint32(0, size, true);
-    lz4DecompressInto(concatenate([header, input]), output);
-    return output;
-  },
-};
+/** A column of a file. `isEmpty` is set if the file's statistics say that it has only nulls. */
+interface FileColumn extends Field<Stored> {
+  readonly isEmpty: boolean;
+}
 
-/** The library's own parser of JSON columns would round large integers. */
-const parsers = { jsonFromBytes: (bytes?: Uint8Array) => bytes && parseJson(UTF8.decode(bytes).trim()) };
+/** The layout that `plan` gives, and a file that has it. */
+interface FileSchema {
+  readonly file: FileInfo;
+  readonly columns: readonly FileColumn[];
+}
 
-/** The columns to read: their names in the rows and in the file, and their declared types. */
-type ParquetLayout = readonly { name: string; column: string; type: ColumnType | undefined }[];
+/** The layout that `unify` gives: the columns of the rows, with their names in the file if it has them. */
+type ParquetLayout = readonly (Field<Declared> & { readonly column: string | undefined })[];
 
 /** Reads Parquet files. A split is a run of row groups. */
 export const parquetReader: Reader = {
-  async plan({ storage, file, options, blockSize }) {
-    if (file.size === Infinity) {
-      throw new BadFileError(file, undefined, "Parquet needs a server that answers range requests.");
+  async plan({ storage, file, blockSize }) {
+    const { metadata, fields } = await ParquetFile.open(storage, file);
+    const filled = new Set<string | undefined>();
+    for (const { meta_data: chunk } of metadata.row_groups.flatMap(({ columns }) => columns)) {
+      const [name, ...nested] = chunk?.path_in_schema ?? [];
+      if (nested.length > 0 || chunk?.statistics?.null_count !== chunk?.num_values) filled.add(name);
     }
-    const source = new ParquetFile(storage, file);
-    const metadata = await source.guard(() => parquetMetadataAsync(source));
-    const names = parquetSchema(metadata).children.map(({ element }) => element.name);
-    const wanted = options.columns === undefined ? names : Object.keys(options.columns);
-    const indexes = locateColumns(names, wanted);
-    if (typeof indexes === "string") throw new BadFileError(file, undefined, indexes);
-    const layout: ParquetLayout = wanted.map((name, i) => (
-      { name, column: names[indexes[i] as number] as string, type: options.columns?.[name] }
-    ));
+    const layout = fields.map((field) => ({ ...field, isEmpty: !filled.has(field.name) }));
 
-    const splits: { start: number; end: number; layout: ParquetLayout }[] = [];
-    let bytes = 0;
+    const splits: { start: number; end: number; size: number; layout: unknown }[] = [];
     for (const group of metadata.row_groups) {
       const size = Number(group.total_byte_size);
       const start = splits.at(-1)?.end ?? 0;
       const end = start + Number(group.num_rows);
       const last = splits.at(-1);
-      if (last !== undefined && (bytes += size) <= blockSize) last.end = end;
-      else if (end > start) {
-        splits.push({ start, end, layout });
-        bytes = size;
-      }
+      if (last !== undefined && last.size + size <= blockSize) {
+        Object.assign(last, { end, size: last.size + size });
+      } else if (end > start) splits.push({ start, end, size, layout });
     }
     return splits;
   },
 
+  unify(splits, folderColumns) {
+    const schemas = new Map<unknown, FileSchema>();
+    for (const { file, layout } of splits) {
+      if (!schemas.has(layout)) schemas.set(layout, { file, columns: layout as FileColumn[] });
+    }
+    const layouts = layoutsOf([...schemas.values()], splits[0]?.options.columns, folderColumns);
+    const byPlan = new Map([...schemas.keys()].map((planned, i) => [planned, layouts[i]]));
+    return splits.map((split): Split => ({ ...split, layout: byPlan.get(split.layout) }));
+  },
+
+  namesOf: ({ layout }) => (layout as ParquetLayout).map(({ name }) => name),
+
   async *read(storage, { file, options, start, end, layout }, onSkip) {
-    const columns = (layout as ParquetLayout).map((one) => ({ ...one, convert: converterOf(one.type) }));
-    const template = rowTemplate(columns.map(({ name }) => name));
-    const source = new ParquetFile(storage, file);
-    const scan = await source.guard(() =>
-      parquetScan({
-        file: source,
-        columns: columns.map(({ column }) => column),
-        compressors,
-        parsers,
-        utf8: false,
-      })
-    );
-    for (const { rowStart, rowEnd } of scan.ranges) {
-      if (rowStart < start || rowStart >= end) continue;
-      const size = rowEnd - rowStart;
-      const data = await source.guard(async () => {
-        const reads = columns.map(({ column }) => scan.readColumn({ column, rowStart, rowEnd }));
-        await Promise.allSettled(reads); // so that no read outlives a failure
-        const data = await Promise.all(reads);
-        if (data.some(({ length }) => length !== size)) throw new Error("a column has the wrong length");
-        return data;
-      });
-      for (let first = 0; first < size; first += BATCH_ROWS) {
-        const rows = Array.from({ length: Math.min(BATCH_ROWS, size - first) }, () => ({ ...template }));
-        const faults = new Map<number, string>();
+    const source = await ParquetFile.open(storage, file);
+    const types = new Map(source.fields.map(({ name, type }) => [name, type]));
+    const template = rowTemplate((layout as ParquetLayout).map(({ name }) => name));
+    const columns = (layout as ParquetLayout).flatMap(({ name, type, column }) => {
+      if (column === undefined) return [];
+      const stored = types.get(column) as Stored;
+      const isRaw = type.kind === "bytes" && (stored.kind === "string" || stored.kind === "json");
+      if (isRaw) source.keepBytes(column);
+      return { name, column, convert: converterOf(isRaw ? { kind: "bytes" } : stored, type) };
+    });
+    for await (const group of source.groups(columns.map(({ column }) => column), start, end)) {
+      for (let first = 0; first < group.size; first += BATCH_ROWS) {
+        const rows = Array.from(
+          { length: Math.min(BATCH_ROWS, group.size - first) },
+          () => ({ ...template }),
+        );
+        const faults = new Map<number, { name: string; fault: BadValue }>();
         columns.forEach(({ name, convert }, c) => {
-          const values = data[c] as ArrayLike<unknown>;
-          rows.forEach((row, i) => {
+          const values = group.data[c] as ArrayLike<unknown>;
+          rows.forEach((row, i) => { // hot: per value
             const value = row[name] = convert(values[first + i]);
-            if (value instanceof BadValue) {
-              faults.set(i, `the value in the column ${quoted(name)} ${value.message}`);
+            if (value instanceof BadValue && !faults.get(i)?.fault.isAmbiguous) {
+              faults.set(i, { name, fault: value });
             }
           });
         });
-        for (const [i, reason] of [...faults].sort(([a], [b]) => a - b)) {
-          const place = `row ${rowStart + first + i + 1}`;
+        for (const [i, { name, fault }] of [...faults].sort(([a], [b]) => a - b)) {
+          const place = `row ${group.first + first + i + 1}`;
+          const reason = `the value in the column ${quoted(name)} ${fault.message}`;
+          if (fault.isAmbiguous) throw new BadFileError(file, place, reason);
           if (options.badRows !== "skip") throw new BadFileError(file, place, reason + SKIP_ADVICE);
           onSkip?.({ describe: () => Promise.resolve(describeFault(file, place, reason)) });
         }
@@ -122,60 +106,117 @@ export const parquetReader: Reader = {
   },
 };
 
-/** A file as hyparquet reads it. */
-class ParquetFile implements AsyncBuffer {
-  readonly byteLength: number;
-  readonly #storage: Storage;
-  readonly #file: FileInfo;
-  #readError: unknown;
-
-  constructor(storage: Storage, file: FileInfo) {
-    this.byteLength = file.size;
-    this.#storage = storage;
-    this.#file = file;
-  }
-
-  readonly slice = async (start: number, end?: number): Promise<ArrayBuffer> => {
-    try {
-      return (await this.#storage.readBytes(this.#file, start, end)).buffer;
-    } catch (error) {
-      throw this.#readError = error;
-    }
-  };
-
-  /** Runs an operation of hyparquet, and adds the file's name to its errors. */
-  async guard<T>(operation: () => Promise<T>): Promise<T> {
-    try {
-      return await operation();
-    } catch (cause) {
-      const reason = `the file can't be read as Parquet (${messageOf(cause)}).`;
-      throw this.#readError ?? new BadFileError(this.#file, undefined, reason, { cause });
-    }
-  }
+/** A column of the rows, and the column that each schema has for it. */
+interface Match {
+  readonly name: string;
+  readonly declared?: Declared;
+  readonly sources: (FileColumn | undefined)[];
 }
 
-/** Returns a function that gives a value the declared type if that loses nothing, or else a `BadValue`. */
-function converterOf(type: ColumnType | undefined): (value: unknown) => unknown {
-  if (type === undefined) return (value) => value ?? null;
-  const { base, isNullable } = parseType(type);
-  return (value) => {
-    const actual: string = value instanceof Date ? "date" : typeof value;
-    if (actual === base) return value;
-    if (value === null || value === undefined) {
-      return isNullable ? null : new BadValue(`is null. To allow that, use the type "${base}?".`);
+/** Returns the final layout for each schema. */
+function layoutsOf(
+  schemas: readonly FileSchema[],
+  columns: object | undefined,
+  folderColumns: readonly string[],
+): ParquetLayout[] {
+  const matches = columns === undefined
+    ? matchAll(schemas)
+    : matchDeclared(schemas, declaredFields(columns), folderColumns);
+  const types = matches.map((match) => typeOf(match, schemas));
+  return schemas.map((_, s) =>
+    matches.map(({ name, sources }, i) => ({ name, type: types[i] as Declared, column: sources[s]?.name }))
+  );
+}
+
+/** Matches the columns of all files by name, in the order of their first appearance. */
+function matchAll(schemas: readonly FileSchema[]): Match[] {
+  const matches: Match[] = [];
+  schemas.forEach(({ file, columns }, s) => {
+    const names = columns.map(({ name }) => name);
+    if (new Set(names).size < names.length) {
+      throw new BadFileError(file, undefined, locateColumns(names, names) as string);
     }
-    if (base === "number" && typeof value === "bigint") {
-      const number = Number(value);
-      return Number.isSafeInteger(number) ? number : new BadValue('would be rounded. Use the type "bigint".');
+    placesIn(matches, columns).forEach((place, i) => {
+      if (place < 0) place = matches.push({ name: names[i] as string, sources: [] }) - 1;
+      (matches[place] as Match).sources[s] = columns[i];
+    });
+  });
+  return matches;
+}
+
+/** Finds the declared columns. A file may lack one that allows `null`, if another file has it. */
+function matchDeclared(
+  schemas: readonly FileSchema[],
+  fields: readonly Field<Declared>[],
+  folderColumns: readonly string[],
+): Match[] {
+  const inFolders = nameSearch(folderColumns);
+  const namesOf = ({ columns }: FileSchema) => columns.map(({ name }) => name);
+  const inAnyFile = nameSearch([...new Set(schemas.flatMap(namesOf))]);
+  const matches = fields.map(({ name, type }): Match => ({ name, declared: type, sources: [] }));
+  schemas.forEach((schema, s) => {
+    const names = namesOf(schema);
+    const inFile = nameSearch(names);
+    const wanted = matches.filter(({ name, declared }) => {
+      if (inFile(name).length > 0 || inFolders(name).length > 0) return inFile(name).length > 0;
+      if (inAnyFile(name).length === 0) return true;
+      if (declared?.isNullable) return false;
+      const advice = 'Other files have it. To read it as null here, add "?" to its type.';
+      throw new BadFileError(schema.file, undefined, `the file has no column ${quoted(name)}. ${advice}`);
+    });
+    const indexes = locateColumns(names, wanted.map(({ name }) => name));
+    if (typeof indexes === "string") throw new BadFileError(schema.file, undefined, indexes);
+    wanted.forEach(({ sources }, i) => sources[s] = schema.columns[indexes[i] as number]);
+  });
+  return matches;
+}
+
+/** Returns the type in which all files give a column. */
+function typeOf({ name, declared, sources }: Match, schemas: readonly FileSchema[]): Declared {
+  const present = schemas.flatMap(({ file }, s) => sources[s] === undefined ? [] : { file, ...sources[s] });
+  const [first] = present.sort((a, b) => Number(a.isEmpty) - Number(b.isEmpty));
+  if (first === undefined) return declared as Declared;
+  let common: Stored = { kind: "null" };
+  for (const { file, type, isEmpty } of present) {
+    const wider = commonType(common, type);
+    if (wider !== undefined) common = wider;
+    else if (isEmpty) continue;
+    else if (declared !== undefined) return declared;
+    else {
+      const other = present.find((earlier) => commonType(earlier.type, type) === undefined) ?? first;
+      const reason = `the column ${quoted(name)} has the type ${storedName(type)}, but ` +
+        `${storedName(other.type)} in ${displayUrl(other.file.url)}. Read these files separately, or pass ` +
+        'columns: its type "json" takes each value as it is.';
+      throw new BadFileError(file, undefined, reason);
     }
-    if (base === "bigint" && Number.isSafeInteger(value)) return BigInt(value as number);
-    if (base === "string" && value instanceof Uint8Array) {
-      try {
-        return UTF8.decode(value);
-      } catch {
-        return new BadValue("is not UTF-8 text.");
-      }
-    }
-    return new BadValue(`has the type ${actual}, not ${base}.`);
-  };
+  }
+  const unknown = declared && unknownField(declared, common);
+  if (unknown === undefined) return declared === undefined ? defaultType(common) : resolved(declared, common);
+  const reason = `the column ${quoted(name)} has no field ${quoted(unknown)}. It is ${storedName(common)}.`;
+  throw new BadFileError(first.file, undefined, reason);
+}
+
+/** Replaces `"json"` in a declared type by the type that the files have in common there. */
+function resolved(declared: Declared, common: Stored): Declared {
+  if (declared.kind === "json") return defaultType(common);
+  if (declared.kind === "list" && common.kind === "list") {
+    return { ...declared, item: resolved(declared.item, common.item) };
+  }
+  if (declared.kind !== "struct" || common.kind !== "struct") return declared;
+  const places = placesIn(common.fields, declared.fields);
+  const fields = declared.fields.map(({ name, type }, i) => (
+    { name, type: resolved(type, (common.fields[places[i] as number] as Field<Stored>).type) }
+  ));
+  return { ...declared, fields };
+}
+
+/** Returns the name of a field that is declared, but that no file has. */
+function unknownField(declared: Declared, common: Stored): string | undefined {
+  if (declared.kind === "list" && common.kind === "list") return unknownField(declared.item, common.item);
+  if (declared.kind !== "struct" || common.kind !== "struct") return undefined;
+  const places = placesIn(common.fields, declared.fields);
+  return declared.fields.map(({ name, type }, i) => {
+    const field = common.fields[places[i] as number];
+    return field === undefined ? name : unknownField(type, field.type);
+  }).find((name) => name !== undefined);
 }

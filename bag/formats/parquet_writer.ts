@@ -4,80 +4,90 @@
  * @module
  */
 
-import { type BasicType, ByteWriter, ParquetWriter, schemaFromColumnData } from "hyparquet-writer";
-import { parseType } from "./columns.ts";
-import type { Columns, WriteCsvOptions } from "./format.ts";
-import { parseJson, rawJSON } from "./json.ts";
-import { quoted } from "./reader.ts";
-import { BadRowError, type Batches, Table, toJson, typeName } from "./writer.ts";
+import { ByteWriter, ParquetWriter } from "hyparquet-writer";
+import { type Declared, declaredFields, type Field } from "./parquet_columns.ts";
+import { encoderOf, schemaOf } from "./parquet_encoders.ts";
+import { type Inferred, writtenFields } from "./parquet_parts.ts";
+import { BadRowError, type Batches, type Encoding, Table } from "./writer.ts";
 
 /** A row group ends at this many rows, or at about this many bytes. */
 const GROUP_ROWS = 100_000;
 const GROUP_BYTES = 16 * 1024 * 1024;
 
-const TYPES = {
-  string: "STRING",
-  number: "DOUBLE",
-  bigint: "INT64",
-  boolean: "BOOLEAN",
-  date: "TIMESTAMP",
-  bytes: "BYTE_ARRAY",
-  json: "JSON",
-} as const satisfies Record<string, BasicType>;
+type Row = readonly unknown[];
 
-interface Column {
-  readonly name: string;
-  readonly base: keyof typeof TYPES;
-  readonly isNullable: boolean;
+/**
+ * Writes rows as Parquet. Without `columns`, the first values of each column that are not null decide its
+ * type.
+ */
+export async function* encodeParquet(batches: Batches, encoding: Encoding): AsyncGenerator<Uint8Array> {
+  const declared = encoding.options.columns && declaredFields(encoding.options.columns);
+  const file = new FileEncoder(declared);
+  for await (const { names, rows } of rowGroups(batches, encoding)) {
+    if (declared === undefined) {
+      encoding.columns = names.map((name, index) => ({
+        name,
+        type: encoding.columns?.[index]?.type ?? inferredType(rows, index),
+      }));
+    }
+    yield file.rowGroup(declared ?? writtenFields(encoding.columns ?? []), rows);
+  }
+  yield file.footer();
 }
 
-/** Writes rows as Parquet. Without `columns`, the first row group decides the types. */
-export async function* encodeParquet(batches: Batches, options: WriteCsvOptions): AsyncGenerator<Uint8Array> {
-  const declared = options.columns as Columns | undefined;
-  const output = new ByteWriter();
-  const drain = (): Uint8Array => {
-    const bytes = output.getBytes().slice();
-    output.index = 0; // `offset` keeps counting the bytes of the file
-    return bytes;
-  };
-  let columns: Column[] | undefined;
-  let writer: ParquetWriter | undefined;
-  for await (const { names, rows } of rowGroups(batches, declared)) {
-    columns ??= names.map((name, index) => {
-      if (declared?.[name] !== undefined) return { name, ...parseType(declared[name]) };
-      const sample = rows.find((row) => (row[index] ?? null) !== null)?.[index] ?? "";
-      return { name, base: kindOf(sample), isNullable: true };
-    });
-    writer ??= new ParquetWriter({
-      writer: output,
-      schema: schemaFromColumnData({
-        columnData: columns.map(({ name, base, isNullable }) => (
-          { name, data: [], type: TYPES[base], nullable: isNullable }
-        )),
-      }),
-    });
-    const columnData = columns.map((column, index) => (
-      { name: column.name, data: rows.map((row) => checked(row[index], column)) }
-    ));
-    await writer.write({ columnData, rowGroupSize: rows.length });
-    yield drain();
+/** Makes the bytes of a file, piece by piece. */
+export class FileEncoder {
+  readonly #output = new ByteWriter();
+  readonly #writer: ParquetWriter;
+
+  /** @param fields The columns of a file that gets no rows. */
+  constructor(fields: readonly Field<Declared>[] = []) {
+    this.#writer = new ParquetWriter({ writer: this.#output, schema: schemaOf(fields) });
   }
-  await writer?.finish();
-  yield drain();
+
+  /** Encodes a row group. A column's type may differ from that in earlier groups if it had only nulls. */
+  rowGroup(fields: readonly Field<Declared>[], rows: readonly Row[]): Uint8Array {
+    const columnData = fields.map(({ name, type }, index) => {
+      const encode = encoderOf(name, type);
+      const data = rows.map((row) => encode(row[index]));
+      // The library's dictionaries take 0 and -0 for the same value.
+      return data.some(hasNegativeZero) ? { name, data, encoding: "PLAIN" as const } : { name, data };
+    });
+    this.#writer.schema = schemaOf(fields);
+    void this.#writer.write({ columnData, rowGroupSize: rows.length }); // synchronous with a ByteWriter
+    return this.#drain();
+  }
+
+  /** Encodes the end of the file. */
+  footer(): Uint8Array {
+    // The pages of a column without values are the same for every type, so only the footer must agree.
+    const types = this.#writer.schema.flatMap(({ type }) => type ?? []);
+    for (const { columns } of this.#writer.row_groups) {
+      columns.forEach(({ meta_data: chunk }, index) => Object.assign(chunk ?? {}, { type: types[index] }));
+    }
+    void this.#writer.finish();
+    return this.#drain();
+  }
+
+  #drain(): Uint8Array {
+    const bytes = this.#output.getBytes().slice();
+    this.#output.index = 0; // `offset` keeps counting the bytes of the file
+    return bytes;
+  }
 }
 
 async function* rowGroups(
   batches: Batches,
-  columns: Columns | undefined,
-): AsyncGenerator<{ names: readonly string[]; rows: (readonly unknown[])[] }> {
+  encoding: Encoding,
+): AsyncGenerator<{ names: readonly string[]; rows: Row[] }> {
   let table: Table | undefined;
-  let rows: (readonly unknown[])[] = [];
+  let rows: Row[] = [];
   let bytes = 0;
   for await (const batch of batches) {
-    table ??= new Table(columns, batch[0]);
+    table ??= new Table(encoding, batch[0]);
     for (const row of batch) {
       const values = table.valuesOf(row);
-      for (const value of values) bytes += sizeOf(value);
+      for (const value of values) bytes += sizeOf(value, 0);
       if (rows.push(values) < GROUP_ROWS && bytes < GROUP_BYTES) continue;
       yield { names: table.names, rows };
       [rows, bytes] = [[], 0];
@@ -86,40 +96,31 @@ async function* rowGroups(
   if (table !== undefined && rows.length > 0) yield { names: table.names, rows };
 }
 
-function kindOf(value: unknown): Column["base"] {
+function inferredType(rows: readonly Row[], index: number): Inferred | undefined {
+  const value = rows.find((row) => (row[index] ?? null) !== null)?.[index];
   const type = typeof value;
-  if (type === "string" || type === "number" || type === "bigint" || type === "boolean") return type;
+  if (type === "undefined") return undefined;
+  if (type === "number") return rows.some((row) => typeof row[index] === "bigint") ? "bigint" : type;
+  if (type === "string" || type === "bigint" || type === "boolean") return type;
   return value instanceof Date ? "date" : value instanceof Uint8Array ? "bytes" : "json";
 }
 
-/** Estimates the bytes of a value. For objects, it also checks that JSON can hold them. */
-function sizeOf(value: unknown): number {
-  if (typeof value === "string" || value instanceof Uint8Array) return 8 + value.length;
-  return value !== undefined && kindOf(value) === "json" ? toJson(value).length : 8;
+/** Estimates the bytes of a value. */
+function sizeOf(value: unknown, depth: number): number { // hot: per value
+  if (typeof value === "string") return 8 + value.length;
+  if (typeof value !== "object" || value === null || value instanceof Date) return 8;
+  if (ArrayBuffer.isView(value)) return 8 + value.byteLength;
+  if (depth > 500) throw new BadRowError("a row contains itself, or is nested more than 500 levels deep.");
+  if ("toJSON" in value) return 64;
+  let bytes = 8;
+  for (const part of Array.isArray(value) ? value : Object.values(value)) {
+    bytes += 8 + sizeOf(part, depth + 1);
+  }
+  return bytes;
 }
 
-/** Returns the value to write. The library would truncate or coerce some that don't fit the column. */
-function checked(value: unknown, { name, base, isNullable }: Column): unknown {
-  if (base === "bigint" && Number.isSafeInteger(value)) return BigInt(value as number);
-  if (value === null || value === undefined) {
-    if (isNullable) return null;
-  } else if (kindOf(value) === base) {
-    // The library would round a `bigint`, and ignore `toJSON`.
-    if (base === "json") return parseJson(toJson(value), rawJSON);
-    const fits = typeof value === "bigint"
-      ? BigInt.asIntN(64, value) === value
-      : typeof value === "string"
-      ? value.isWellFormed()
-      : !(value instanceof Date && Number.isNaN(value.getTime()));
-    if (fits) return value;
-    throw new BadRowError(
-      `Parquet can't hold the ${base} ${quoted(String(value))} in the column ${quoted(name)}.`,
-    );
-  }
-  throw new BadRowError(
-    `the column ${quoted(name)} has the type ${base}, but a row has ${
-      typeName(value)
-    }. Convert it, or pass ` +
-      "columns with the right type.",
-  );
+function hasNegativeZero(value: unknown): boolean {
+  if (typeof value !== "object") return Object.is(value, -0);
+  return value !== null && !(value instanceof Date || value instanceof Uint8Array) &&
+    Object.values(value).some(hasNegativeZero);
 }

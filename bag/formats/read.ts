@@ -4,50 +4,101 @@
  * @module
  */
 
-import { findFiles } from "../../storage/glob.ts";
-import { absoluteUrl, displayUrl, type FileInfo, Storage, StorageError } from "../../storage/storage.ts";
+import { NoRangesError } from "../../storage/backend.ts";
+import { displayUrl, type FileInfo, Storage } from "../../storage/storage.ts";
+import { mapConcurrently } from "./concurrency.ts";
 import type { SkippedRow, Source, Split } from "./format.ts";
-import type { Reader } from "./reader.ts";
+import { folderValues } from "./hive.ts";
+import { BadFileError, quoted, type Reader } from "./reader.ts";
+import { type SourceFile, sourceFiles } from "./source_files.ts";
 
 const MIB = 1024 * 1024;
-/** Number of files that are planned at the same time. */
-const CONCURRENCY = 16;
+/** Opening a file takes about as long as reading this many bytes. */
+const OPEN_BYTES = 4096;
+/** Small files are packed into no fewer partitions, because the work on a row may take long. */
+const PACKS_MIN = 64;
 
 const READERS: Record<Source["format"], () => Promise<Reader>> = {
   text: async () => (await import("./lines.ts")).textReader,
   ndjson: async () => (await import("./lines.ts")).ndjsonReader,
+  json: async () => (await import("./json_reader.ts")).jsonReader,
   csv: async () => (await import("./csv_reader.ts")).csvReader,
   parquet: async () => (await import("./parquet_reader.ts")).parquetReader,
 };
 
 /**
- * Lists a source's files, reads the start or the footer of each, and divides them into splits, in the order
- * of their rows. The list is empty if all files are.
+ * Lists a source's files, reads the start or the footer of each, decides their common schema, and divides
+ * them into splits, in the order of their rows. The list is empty if all files are.
  *
  * @throws {Error} If a path matches no file, or a file does not fit the format and options.
  */
-export async function planSplits({ format, paths, options }: Source): Promise<Split[]> {
+export async function planSplits(source: Source): Promise<Split[]> {
+  const { format, options } = source;
   const storage = new Storage(options);
   const reader = await READERS[format]();
-  const matches = await mapConcurrently(paths, async (path) => {
-    const { files } = await findFiles(storage, path);
-    if (files.length > 0) return files;
-    throw new StorageError(
-      `No file matches ${
-        displayUrl(absoluteUrl(path))
-      }. Workers open the files, so the path must exist there.`,
-    );
-  });
-  const files = [...new Map(matches.flat().map((file) => [file.url, file])).values()];
-  const blockSize = options.blockSize ?? defaultBlockSize(files);
-  const plan = async (file: FileInfo, firstLayout?: unknown): Promise<Split[]> =>
-    (await reader.plan({ storage, file, options, blockSize, firstLayout, folderColumns: [] }))
-      .map((range) => ({ format, file, options, ...range }));
+  const files = await sourceFiles(storage, source);
+  const blockSize = blockSizeOf(source, files.reduce((sum, { file }) => sum + file.size, 0));
+  const values = folderValues(files, source);
+  const layouts = new Map<string, unknown>();
+  const plan = async (
+    index: number,
+    firstLayout?: unknown,
+    file = files[index]?.file as FileInfo,
+  ): Promise<Split[]> => {
+    const { isOwn, isEscaped } = files[index] as SourceFile;
+    const fromFolders = values[index] ?? {};
+    const folderColumns = Object.keys(fromFolders);
+    try {
+      const ranges = await reader.plan({
+        storage,
+        file,
+        options,
+        blockSize,
+        firstLayout,
+        folderColumns,
+        isOwn,
+        isEscaped,
+      });
+      // Most files are alike, and then share one layout.
+      const id = JSON.stringify(ranges[0]?.layout);
+      if (!layouts.has(id)) layouts.set(id, ranges[0]?.layout);
+      const rest = { layout: layouts.get(id), ...folderColumns.length > 0 && { fromFolders } };
+      return ranges.map((range) => ({ format, file, options, ...range, ...rest }));
+    } catch (error) {
+      if (!(error instanceof NoRangesError)) throw error;
+      return await plan(index, firstLayout, { ...file, size: Infinity });
+    }
+  };
 
-  let first: Split[] = [];
-  for (let file; first.length === 0 && (file = files.shift()) !== undefined;) first = await plan(file);
-  const splits = [first, ...await mapConcurrently(files, (file) => plan(file, first[0]?.layout))].flat();
-  return reader.unify?.(splits, []) ?? splits;
+  let [first, next]: [Split[], number] = [[], 0];
+  while (first.length === 0 && next < files.length) first = await plan(next++);
+  const others = await mapConcurrently(
+    [...files.keys()].slice(next),
+    (index) => plan(index, first[0]?.layout),
+  );
+  const splits = [first, ...others].flat();
+  return reader.unify?.(splits, [...new Set(values.flatMap(Object.keys))]) ?? splits;
+}
+
+/** Returns the names of a split's columns, if objects would list them in another order. */
+export async function columnOrderOf(split: Split | undefined): Promise<string[] | undefined> {
+  const names = split && (await READERS[split.format]()).namesOf?.(split);
+  return names?.some((name) => /^\d+$/.test(name)) ? names : undefined;
+}
+
+/** Divides splits into partitions: consecutive small files share one, up to the block size. */
+export function packSplits(source: Source, splits: readonly Split[]): Split[][] {
+  if (splits.length <= PACKS_MIN) return splits.map((split) => [split]);
+  const total = splits.reduce((sum, { size }) => sum + size + OPEN_BYTES, 0);
+  const limit = Math.min(blockSizeOf(source, total), total / PACKS_MIN);
+  const packs: Split[][] = [];
+  let filled = Infinity;
+  for (const split of splits) {
+    const size = split.size + OPEN_BYTES;
+    if ((filled += size) <= limit) packs.at(-1)?.push(split);
+    else [filled] = [size, packs.push([split])];
+  }
+  return packs;
 }
 
 /**
@@ -62,23 +113,37 @@ export async function* readSplit(
 ): AsyncGenerator<unknown[]> {
   const reader = await READERS[split.format]();
   for await (const batch of reader.read(new Storage(split.options), split, onSkip)) {
-    if (batch.length > 0) yield batch;
+    if (batch.length > 0) yield withPathColumns(batch, split);
   }
 }
 
-/** A power of two, so that adding a file rarely changes the other files' splits, and with them their keys. */
-function defaultBlockSize(files: readonly FileInfo[]): number {
-  const total = files.reduce((sum, { size }) => sum + size, 0);
-  return Math.min(32 * MIB, Math.max(4 * MIB, 2 ** Math.round(Math.log2(total / 16))));
-}
-
-async function mapConcurrently<T, R>(items: readonly T[], operation: (item: T) => Promise<R>): Promise<R[]> {
-  const results: R[] = [];
-  for (let start = 0; start < items.length; start += CONCURRENCY) {
-    for (const outcome of await Promise.allSettled(items.slice(start, start + CONCURRENCY).map(operation))) {
-      if (outcome.status === "rejected") throw outcome.reason;
-      results.push(outcome.value);
+/** Adds the columns of the folders where a row has no such value, and the path if that is wanted. */
+function withPathColumns(batch: unknown[], { format, file, options, fromFolders }: Split): unknown[] {
+  const { includePath = false } = options;
+  if (fromFolders === undefined && includePath === false) return batch;
+  const [name, path] = [includePath === true ? "path" : includePath, displayUrl(file.url)];
+  const columns = Object.entries(fromFolders ?? {});
+  return batch.map((given) => { // hot: per row
+    const row = (format === "text" ? { line: given } : given) as Record<string, unknown>;
+    const isObject = typeof row === "object" && row !== null && !Array.isArray(row);
+    if (isObject) {
+      for (const [key, value] of columns) {
+        row[key] ??= value instanceof Date ? new Date(value) : value;
+      }
     }
-  }
-  return results;
+    if (name === false) return row;
+    if (isObject && !(name in row)) return (row[name] = path, row);
+    const reason = isObject
+      ? `a row already has ${quoted(name)}. Choose another name, as in { includePath: "source" }.`
+      : "includePath needs rows that are objects.";
+    throw new BadFileError(file, undefined, reason);
+  });
+}
+
+/**
+ * The default is a power of two, so that adding a file rarely changes the other files' splits, and with them
+ * their keys.
+ */
+function blockSizeOf({ options }: Source, total: number): number {
+  return options.blockSize ?? Math.min(32 * MIB, Math.max(4 * MIB, 2 ** Math.round(Math.log2(total / 16))));
 }

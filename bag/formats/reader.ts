@@ -22,17 +22,25 @@ export interface PlanRequest {
    * names them. Where a file lacks one, the reader leaves it out or makes it `null`, and `read.ts` fills it.
    */
   readonly folderColumns: readonly string[];
+  /** Whether a Bag's manifest lists the file, and whether as one with escaped formulas. */
+  readonly isOwn: boolean;
+  readonly isEscaped: boolean;
 }
+
+/** A part of a file, as its format plans it. All parts of a file have the same layout. */
+export type Range = Pick<Split, "start" | "end" | "size" | "layout">;
 
 /** A format that can be read. */
 export interface Reader {
   /** Divides a file into splits. A file without rows may have none. */
-  plan(request: PlanRequest): Promise<Pick<Split, "start" | "end" | "layout">[]>;
+  plan(request: PlanRequest): Promise<Range[]>;
   /**
    * Gives the splits of all files one schema, before any row is read. Returns the same splits in the same
    * order, with their final layouts.
    */
   unify?(splits: readonly Split[], folderColumns: readonly string[]): Split[];
+  /** Returns the names of the columns, in order. */
+  namesOf?(split: Split): string[];
   /** Reads a split as batches of rows. */
   read(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void): AsyncGenerator<unknown[]>;
 }

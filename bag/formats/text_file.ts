@@ -7,11 +7,13 @@
 import { Buffer } from "node:buffer";
 import { concatenate, type FileInfo, type Storage } from "../../storage/storage.ts";
 import { type Compression, compressionOf, decompress, DecompressionError } from "./compression.ts";
-import type { Split } from "./format.ts";
-import { BadFileError, type PlanRequest } from "./reader.ts";
+import { BadFileError, type PlanRequest, type Range } from "./reader.ts";
 
 /** How much of a file planning looks at, in bytes. */
 const SAMPLE_BYTES = 128 * 1024;
+
+/** How much larger than a compressed file its text usually is. */
+const COMPRESSION_RATIO = 8;
 
 const BYTE_ORDER_MARKS = [["\xef\xbb\xbf", "utf-8"], ["\xff\xfe", "utf-16le"], [
   "\xfe\xff",
@@ -22,7 +24,11 @@ const NOT_TEXT = [
   ["PK\x03\x04", "a ZIP archive or an Excel workbook. Unpack it, or save it as CSV"],
   ["\xd0\xcf\x11\xe0", "an Excel workbook. Save it as CSV"],
   ["PAR1\x15", "a Parquet file. Use readParquet"],
-  ["BZh91AY", "compressed with bzip2. Use gzip or zstd"],
+  ...Array.from(
+    "123456789",
+    (level) => [`BZh${level}1AY`, "compressed with bzip2. Use gzip or zstd"] as const,
+  ),
+  ["ARROW1\0", "an Arrow or Feather file. Save it as Parquet"],
   ["\xfd7zXZ", "compressed with xz. Use gzip or zstd"],
   ["\xff\xfe\0\0", "UTF-32. Save it as UTF-8"],
   ["\0\0\xfe\xff", "UTF-32. Save it as UTF-8"],
@@ -90,6 +96,16 @@ export async function sampleText(
   };
 }
 
+/** Refuses a web page, such as a login form that a download has saved instead of the data. */
+export function refuseWebPage(file: FileInfo, { bytes }: Sample): void {
+  if (!/^\s*<(?:!doctype html|html[\s>]|\?xml )/i.test(bytes.toString("latin1", 0, 1024))) return;
+  throw new BadFileError(
+    file,
+    undefined,
+    "the file is a web page (HTML) or XML. Check the download, or its URL.",
+  );
+}
+
 /** Whether offsets in the content are offsets in the file, so that tasks can read blocks of it. */
 export function isSeekable(file: FileInfo, { compression, utf16 }: Packaging): boolean {
   return file.size < Infinity && compression === undefined && utf16 === undefined;
@@ -99,13 +115,16 @@ export function isSeekable(file: FileInfo, { compression, utf16 }: Packaging): b
 export function blocksOf(
   { file, blockSize }: PlanRequest,
   layout: TextLayout,
-): Pick<Split, "start" | "end" | "layout">[] {
-  if (!isSeekable(file, layout)) return [{ start: layout.dataStart, end: Infinity, layout }];
+): Range[] {
+  if (!isSeekable(file, layout)) {
+    const size = file.size * (layout.compression === undefined ? 1 : COMPRESSION_RATIO);
+    return [{ start: layout.dataStart, end: Infinity, size, layout }];
+  }
   const size = file.size - layout.dataStart;
   const step = Math.ceil(size / Math.ceil(size / blockSize));
   const blocks = [];
   for (let start = layout.dataStart; start < file.size; start += step) {
-    blocks.push({ start, end: start + step, layout });
+    blocks.push({ start, end: start + step, size: step, layout });
   }
   return blocks;
 }

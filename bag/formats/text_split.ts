@@ -52,7 +52,7 @@ export class TextSplit {
 
   /**
    * Yields the split's text in pieces that end with a newline; one is added to a last line without it. No
-   * line is longer than the limit.
+   * line is longer than the limit. Invalid bytes become lone surrogates, so their line is not well-formed.
    */
   async *pieces(): AsyncGenerator<string> {
     const { newline, maxRecordSize, encoding } = this.#layout;
@@ -61,16 +61,17 @@ export class TextSplit {
     const step = Math.min(PIECE_BYTES, maxRecordSize);
     let unfinished: Buffer[] = [];
     let unfinishedSize = 0;
-    const decode = async (bytes: Buffer): Promise<string> => {
+    const decode = (bytes: Buffer): string => {
       try {
         return decoder.decode(bytes);
       } catch {
-        const lines = bytes.toString("latin1").split(newline);
-        const line = this.line + lines.findIndex((text) => !isValid(Buffer.from(text, "latin1"), encoding));
-        throw await this.fault(
-          line,
-          `the text is not valid ${encoding}. Pass the file's encoding, such as { encoding: "windows-1252" }.`,
-        );
+        const [lenient, lines] = [
+          new TextDecoder(encoding, { ignoreBOM: true }),
+          bytes.toString("latin1").split(newline),
+        ];
+        return lines.map((text) => Buffer.from(text, "latin1")).map((line) =>
+          isValid(line, encoding) ? lenient.decode(line) : lenient.decode(line).replaceAll("\ufffd", "\udfff")
+        ).join(newline);
       }
     };
     for await (const chunk of this.#bytes()) {
@@ -84,12 +85,12 @@ export class TextSplit {
         unfinishedSize += taken.length;
         if (unfinishedSize > maxRecordSize) throw await this.overlong(this.line, "the line");
         if (end === 0) continue;
-        yield await decode(unfinished.length === 1 ? taken : Buffer.concat(unfinished));
+        yield decode(unfinished.length === 1 ? taken : Buffer.concat(unfinished));
         unfinished = [];
         unfinishedSize = 0;
       }
     }
-    if (unfinishedSize > 0) yield await decode(Buffer.concat(unfinished)) + newline;
+    if (unfinishedSize > 0) yield decode(Buffer.concat(unfinished)) + newline;
   }
 
   /** Skips or refuses a bad row, as the options say. `line` counts from 0 within the split. */
@@ -167,6 +168,12 @@ export class TextSplit {
       if (endsFile || size === most) return undefined;
     }
   }
+}
+
+/** Returns the reason why a line with invalid bytes is bad. */
+export function invalidText({ encoding }: TextLayout): string {
+  return `the text is not valid ${encoding}. If the whole file has another encoding, pass it, such as ` +
+    '{ encoding: "windows-1252" }.';
 }
 
 function isValid(bytes: Uint8Array, encoding: string): boolean {

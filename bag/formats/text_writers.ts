@@ -1,16 +1,27 @@
 /**
- * Writes NDJSON and CSV, as UTF-8 with LF line ends.
+ * Writes text, NDJSON and CSV, as UTF-8 with LF line ends.
  *
  * @module
  */
 
-import type { WriteCsvOptions } from "./format.ts";
 import { needsEscape } from "./formulas.ts";
-import { BadRowError, type Batches, Table, toJson } from "./writer.ts";
+import { BadRowError, type Batches, type Encoding, Table, toJson, typeName } from "./writer.ts";
 
 const UTF8 = new TextEncoder();
 /** Includes all usual delimiters, because a spreadsheet may split at another one than the file's. */
 const NEEDS_QUOTES = /[",;|\t\r\n]|^\s|\s$|^\cZ/;
+
+/** Writes each row, a string, as a line. */
+export async function* encodeText(batches: Batches): AsyncGenerator<Uint8Array> {
+  const lineOf = (row: unknown): string => {
+    if (typeof row !== "string") throw new BadRowError(`a row is ${typeName(row)}. Map it to a string.`);
+    if (!/[\r\n]/.test(row)) return textOf(row);
+    throw new BadRowError(
+      "a row has a line break, and would be read as several. Split it, or use writeNdjson.",
+    );
+  };
+  for await (const batch of batches) yield UTF8.encode(`${batch.map(lineOf).join("\n")}\n`);
+}
 
 /** Writes one JSON value per line. */
 export async function* encodeNdjson(batches: Batches): AsyncGenerator<Uint8Array> {
@@ -18,11 +29,14 @@ export async function* encodeNdjson(batches: Batches): AsyncGenerator<Uint8Array
 }
 
 /** Writes a header and one record per row. */
-export async function* encodeCsv(batches: Batches, options: WriteCsvOptions): AsyncGenerator<Uint8Array> {
-  const { delimiter = ",", escapeFormulas = true } = options;
+export async function* encodeCsv(batches: Batches, encoding: Encoding): AsyncGenerator<Uint8Array> {
+  const { delimiter = ",", escapeFormulas = true, columns } = encoding.options;
   const fieldOf = (value: unknown): string => {
     let text = textOf(value);
-    if (escapeFormulas && typeof value !== "number" && needsEscape(text)) text = `'${text}`;
+    if (escapeFormulas && typeof value !== "number" && needsEscape(text)) {
+      text = `'${text}`;
+      encoding.escaped++;
+    }
     return NEEDS_QUOTES.test(text) || text.includes(delimiter) ? `"${text.replaceAll('"', '""')}"` : text;
   };
   const recordOf = (values: readonly unknown[]): string => {
@@ -32,9 +46,12 @@ export async function* encodeCsv(batches: Batches, options: WriteCsvOptions): As
   };
   let table: Table | undefined;
   for await (const batch of batches) {
-    let text = table === undefined ? recordOf((table = new Table(options.columns, batch[0])).names) : "";
+    let text = table === undefined ? recordOf((table = new Table(encoding, batch[0])).names) : "";
     for (const row of batch) text += recordOf(table.valuesOf(row));
     yield UTF8.encode(text);
+  }
+  if (table === undefined && columns !== undefined) {
+    yield UTF8.encode(recordOf(new Table(encoding, {}).names));
   }
 }
 

@@ -1,8 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { Folder, readRows, readSplits } from "../../tests/support/files.ts";
-import { sinkOf } from "./options.ts";
+import { Folder, readRows, readSplits, writeRows } from "../../tests/support/files.ts";
 import { BadFileError } from "./reader.ts";
-import { removeOtherParts, writePart } from "./write.ts";
 
 const columns = { s: "string?", n: "number?", i: "bigint?", b: "boolean?", d: "date?" } as const;
 const ROWS = [
@@ -16,19 +14,19 @@ const namesIn = (folder: Folder) => [...Deno.readDirSync(folder.path)].map(({ na
 Deno.test("writePart writes files that read back as the same rows", async () => {
   using folder = new Folder();
   for (const compression of [undefined, "gzip", "zstd"] as const) {
-    const csv = await writePart(sinkOf("csv", folder.path, { compression }), 0, [[], ROWS, ROWS]);
-    assertEquals([await readRows("csv", csv.url ?? "", { columns }), csv.rows], [[...ROWS, ...ROWS], 6]);
+    const csv = await writeRows("csv", folder.path, [[], ROWS, ROWS], { compression });
+    assertEquals(await readRows("csv", csv, { columns }), [...ROWS, ...ROWS]);
     const values = [{ id: 2n ** 60n + 1n, list: ["\n"] }, "text", null];
-    const ndjson = await writePart(sinkOf("ndjson", folder.path, { compression }), 0, [values]);
-    assertEquals(await readRows("ndjson", ndjson.url ?? ""), values);
+    const ndjson = await writeRows("ndjson", folder.path, [values], { compression });
+    assertEquals(await readRows("ndjson", ndjson), values);
   }
   for (const options of [{}, { columns }]) {
-    const { url = "" } = await writePart(sinkOf("parquet", folder.path, options), 0, [ROWS]);
+    const url = await writeRows("parquet", folder.path, [ROWS], options);
     assertEquals(await readRows("parquet", url), ROWS);
   }
   const nested = [{ list: [1, { a: 2 }], bytes: Uint8Array.of(255, 0) }];
   assertEquals(
-    await readRows("parquet", (await writePart(sinkOf("parquet", folder.path), 0, [nested])).url ?? ""),
+    await readRows("parquet", await writeRows("parquet", folder.path, [nested])),
     nested,
   );
 });
@@ -37,20 +35,20 @@ Deno.test("writePart keeps large integers and toJSON() in the JSON columns of Pa
   using folder = new Folder();
   const user = { id: 2n ** 60n + 1n, score: 0.5 };
   const rows = [{ user, site: new URL("https://example.com/") }, { user: null, site: null }];
-  const { url = "" } = await writePart(sinkOf("parquet", folder.path), 0, [rows]);
+  const url = await writeRows("parquet", folder.path, [rows]);
   assertEquals(await readRows("parquet", url), [{ user, site: "https://example.com/" }, rows[1]]);
 });
 
 Deno.test("writePart does not quote the credentials in a URL", async () => {
-  const write = () => writePart(sinkOf("csv", "s3://key:sec/ret@bucket/a"), 0, [[1]]);
+  const write = () => writeRows("csv", "s3://key:sec/ret@bucket/a", [[1]]);
   await assertRejects(write, TypeError, "Cannot write s3://bucket/a/part-00000.csv");
 });
 
 Deno.test("writePart keeps text in CSV from becoming a formula, unless told not to", async () => {
   using folder = new Folder();
   const write = async (escapeFormulas?: boolean) => {
-    const sink = sinkOf("csv", folder.path, { columns: ["=a", "b"], escapeFormulas });
-    const { url = "" } = await writePart(sink, 0, [[["=1+1", -1], ["@x", "-2+3"], ["\t=1", "-2"]]]);
+    const rows = [["=1+1", -1], ["@x", "-2+3"], ["\t=1", "-2"]];
+    const url = await writeRows("csv", folder.path, [rows], { columns: ["=a", "b"], escapeFormulas });
     return Deno.readTextFileSync(url);
   };
   assertEquals(await write(), `'=a,b\n'=1+1,-1\n'@x,'-2+3\n"'\t=1",-2\n`);
@@ -69,27 +67,17 @@ Deno.test("writePart refuses rows that a file would lose, and leaves no file", a
     ["parquet", [{ a: 2n ** 63n }], "can't hold the bigint"],
   ] as const;
   for (const [format, rows, message] of cases) {
-    await assertRejects(() => writePart(sinkOf(format, folder.path), 0, [rows]), TypeError, message);
+    await assertRejects(() => writeRows(format, folder.path, [rows]), TypeError, message);
   }
   const failing = function* () {
     yield ROWS;
     throw new RangeError("from the job");
   };
   await assertRejects(
-    () => writePart(sinkOf("csv", folder.path, { compression: "gzip" }), 0, failing()),
+    () => writeRows("csv", folder.path, failing(), { compression: "gzip" }),
     RangeError,
   );
   assertEquals(namesIn(folder), []);
-});
-
-Deno.test("removeOtherParts deletes the parts of an earlier job, and nothing else", async () => {
-  using folder = new Folder();
-  for (const name of ["part-00001.csv", "part-00002.csv.gz", "part-00002.parquet", "notes.csv"]) {
-    folder.file(name, "");
-  }
-  const sink = sinkOf("csv", folder.path);
-  await removeOtherParts(sink, [await writePart(sink, 0, [ROWS]), await writePart(sink, 1, [])]);
-  assertEquals(namesIn(folder), ["notes.csv", "part-00000.csv", "part-00002.parquet"]);
 });
 
 Deno.test("readParquet splits by row group, converts the named columns, and reports bad rows", async () => {
@@ -98,7 +86,7 @@ Deno.test("readParquet splits by row group, converts the named columns, and repo
     { length: 100_010 },
     (_, i) => ({ Id: i === 100_005 ? null : BigInt(i), other: true }),
   );
-  const { url = "" } = await writePart(sinkOf("parquet", folder.path), 0, [rows]);
+  const url = await writeRows("parquet", folder.path, [rows]);
   const options = { columns: { id: "number" }, blockSize: 1000 } as const;
   const { splits, skipped } = await readSplits("parquet", url, { ...options, badRows: "skip" });
   assertEquals([splits.map(({ length }) => length), splits[1]?.at(-1), skipped.length], [[100_000, 9], {
@@ -115,4 +103,30 @@ Deno.test("readParquet splits by row group, converts the named columns, and repo
     'no column "x"',
   );
   await assertRejects(() => readRows("parquet", folder.file("a", "a,b\n1,2\n")), BadFileError, "as Parquet");
+});
+
+Deno.test("Parquet's decimals, times, lists and structs are written and read exactly", async () => {
+  using folder = new Folder();
+  const columns = {
+    id: "decimal(38,0)",
+    price: "decimal(38,18)",
+    at: "timestamp(ns)",
+    tags: "string[]",
+    pos: { x: "int32" },
+  } as const;
+  const row = {
+    id: "12345678901234567891",
+    price: "590.730000000000000000",
+    at: 1001n,
+    tags: ["a"],
+    pos: { x: 0 },
+  };
+  const url = await writeRows("parquet", folder.path, [[row]], { columns });
+  assertEquals(await readRows("parquet", url, { columns }), [row]);
+  assertEquals(await readRows("parquet", url, { columns: { id: "bigint", price: "number", at: "string" } }), [
+    { id: 12345678901234567891n, price: 590.73, at: "1970-01-01T00:00:00.000001001Z" },
+  ]);
+  await assertRejects(() => readRows("parquet", url), BadFileError, "would be rounded");
+  const zeros = [0, -0, 0, -0].map((zero) => ({ zero }));
+  assertEquals(await readRows("parquet", await writeRows("parquet", folder.path, [zeros])), zeros);
 });

@@ -4,15 +4,21 @@
  * @module
  */
 
-import type { WriteCsvOptions } from "./format.ts";
+import type { PartFile, Sink } from "./format.ts";
 import { rawJSON } from "./json.ts";
 import { quoted } from "./reader.ts";
 
 /** Rows in batches, none of them empty. */
-export type Batches = AsyncIterable<readonly unknown[]>;
+export type Batches = AsyncIterable<readonly unknown[]> | Iterable<readonly unknown[]>;
+
+/** How one file is written, and what the encoder has found. */
+export interface Encoding extends Pick<Sink, "options" | "order"> {
+  escaped: PartFile["escaped"];
+  columns: PartFile["columns"];
+}
 
 /** Turns rows into the bytes of one file. */
-export type Encoder = (batches: Batches, options: WriteCsvOptions) => AsyncGenerator<Uint8Array>;
+export type Encoder = (batches: Batches, encoding: Encoding) => AsyncGenerator<Uint8Array>;
 
 /** A row can't be written without loss. */
 export class BadRowError extends Error {}
@@ -23,10 +29,16 @@ export class Table {
   /** Set if the columns come from the first row, so that a property outside them would be lost. */
   readonly #inferred: ReadonlySet<string> | undefined;
 
-  constructor(columns: WriteCsvOptions["columns"], firstRow: unknown) {
-    this.names = Array.isArray(columns) ? columns : Object.keys(columns ?? asObject(firstRow));
+  constructor({ options: { columns }, order = [] }: Encoding, firstRow: unknown) {
+    const names = Array.isArray(columns) ? columns : Object.keys(columns ?? asObject(firstRow));
+    // An object lists names such as "2024" first, so restore the order of the source.
+    const isReordered = columns === undefined && names.some((name) => /^\d+$/.test(name));
+    const [own, known] = [new Set(names), new Set(order)];
+    this.names = isReordered ? [...order.filter((name) => own.has(name)), ...own.difference(known)] : names;
     this.#inferred = columns === undefined ? new Set(this.names) : undefined;
-    if (this.names.length === 0) throw new BadRowError("the first row has no properties. Pass columns.");
+    if (this.names.length === 0) {
+      throw new BadRowError("the first row has no properties to write. Pass columns.");
+    }
   }
 
   /** Returns a row's values in column order. With given columns, a row may be an array of them. */
@@ -88,7 +100,8 @@ function isRecord(value: unknown): value is Record<string, unknown> {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
 
-function asObject(row: unknown): Record<string, unknown> {
+/** Returns a row that must be an object. */
+export function asObject(row: unknown): Record<string, unknown> {
   if (isRecord(row)) return row;
   const advice = Array.isArray(row) ? "Name its values with the option columns." : "Map it to an object.";
   throw new BadRowError(`a row is ${typeName(row)}. ${advice}`);

@@ -27,8 +27,10 @@ export async function endRows(end: End, batches: Batches, context: PassContext):
     case "rows":
       return output(await collect(batches, end.limit));
     case "write": {
-      const { writePart } = await import("../formats/write.ts");
-      return output(await writePart(end.sink, index, checked(batches)));
+      const write = end.destination.sink.options.singleFile
+        ? (await import("./single_file.ts")).stageRows
+        : (await import("../formats/write.ts")).writePart;
+      return output(await write(end.destination, index, checked(batches)));
     }
     case "piece": {
       const chunks: Chunk[][] = [];

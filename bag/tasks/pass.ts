@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Sink } from "../formats/format.ts";
+import type { Destination } from "../formats/format.ts";
 
 /** A function of the user. */
 export type UserFunction = (...args: unknown[]) => unknown;
@@ -18,13 +18,29 @@ export type Batches = AsyncIterable<unknown[]> | Iterable<unknown[]>;
 export type Piece = Uint8Array;
 
 /**
- * A source, split or list of URLs, serialized by `toBytes`. Workers log the arguments of failed tasks, but
+ * A source or its splits, serialized by `toBytes`. Workers log the arguments of failed tasks, but
  * not bytes, and a URL may have a token in its query.
  */
 export type Hidden = Uint8Array;
 
-/** Number of bad rows that were skipped, by the id of their split. */
-export type Skipped = Readonly<Record<string, number>>;
+/** With `badRows: "skip"`: the numbers of bad and good rows, by the id of their pack. */
+export type Skipped = Readonly<Record<string, readonly [bad: number, good: number]>>;
+
+/** The splits that one task reads. */
+export interface Pack {
+  readonly id: string;
+  /** A `Set` of them, which keeps what they share from being repeated. */
+  readonly splits: Hidden;
+}
+
+/** The partitions of a source. */
+export interface Planned {
+  readonly packs: readonly Pack[];
+  /** About how many bytes the rows have. */
+  readonly size: number;
+  /** See `Sink.order`. */
+  readonly order: readonly string[] | undefined;
+}
 
 /** How a pass makes rows from its input. All kinds but `rows` read the pieces of a shuffle. */
 export type Start =
@@ -64,7 +80,7 @@ export interface Keying {
 export type End =
   | Aggregate // an Output
   | { readonly kind: "rows"; readonly limit: number } // an Output of an array
-  | { readonly kind: "write"; readonly sink: Sink } // an Output of a Part
+  | { readonly kind: "write"; readonly destination: Destination } // an Output of a Part
   | { readonly kind: "piece" } // a Piece
   | { readonly kind: "slices" } // consecutive rows in each of `input.slices` pieces
   | Keying & { readonly kind: "table" } // a Piece with keys
@@ -79,8 +95,8 @@ export interface Pass {
 
 /** The data of a partition. In the client, `P` is the task or Future that will give a piece. */
 export interface Partition<P = Piece> {
-  /** The part of a file that has the rows. */
-  readonly file?: { readonly id: string; readonly split: Hidden };
+  /** The parts of files that have the rows. */
+  readonly pack?: Pack;
   /** Otherwise, the rows. */
   readonly pieces?: readonly P[];
   /** For the start `pairs`: the rows of the right side. */

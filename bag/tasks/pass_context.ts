@@ -5,13 +5,13 @@
  */
 
 import { currentTask } from "../../worker/executor/current_task.ts";
-import type { PassInput, Piece } from "./pass.ts";
+import type { PassInput, Piece, Skipped } from "./pass.ts";
 import { type Batch, chunksIn, fromBytes } from "./pieces.ts";
 
 /** The state of a running pass. */
 export class PassContext {
-  /** Bad rows so far, by split. Counts of one split replace each other, so none is counted twice. */
-  readonly skipped: Record<string, number> = {};
+  /** Rows so far, by pack. Counts of one pack replace each other, so none is counted twice. */
+  readonly skipped: Record<string, Skipped[string]> = {};
   readonly input: PassInput;
 
   constructor(input: PassInput) {
@@ -29,7 +29,7 @@ export class PassContext {
   }
 }
 
-/** Throws if the running task was cancelled or has timed out. Workers can't stop a module's loops. */
+/** Throws if the running task was cancelled or has timed out. This package's loops have no stop checks. */
 export function checkCancelled(): void {
   currentTask().signal.throwIfAborted();
 }

@@ -8,16 +8,16 @@ import type { Split } from "../formats/format.ts";
 import { checkTotal } from "./aggregates.ts";
 import { KeyIndex } from "./keys.ts";
 import { checkNeutral } from "./neutrality.ts";
-import type { Batches, Partition, Piece, Start, UserFunction } from "./pass.ts";
+import type { Batches, Pack, Piece, Start, UserFunction } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
 import { BATCH_ROWS, fromBytes, inBatches } from "./pieces.ts";
 
 /** Returns the rows of a pass's input. */
 export function startRows(start: Start, context: PassContext): Batches {
-  const { file, pieces, right } = context.input;
+  const { pack, pieces, right } = context.input;
   switch (start.kind) {
     case "rows":
-      return file === undefined ? context.read(pieces).map(({ rows }) => rows) : readFile(file, context);
+      return pack === undefined ? context.read(pieces).map(({ rows }) => rows) : readPack(pack, context);
     case "groups": {
       const { index, values } = groupsIn(pieces, context);
       return inBatches(values.map((rows, number) => [index.keys[number], rows]));
@@ -36,13 +36,16 @@ export function startRows(start: Start, context: PassContext): Batches {
   }
 }
 
-async function* readFile(
-  { id, split }: Required<Partition>["file"],
-  { skipped }: PassContext,
-): AsyncGenerator<unknown[]> {
+async function* readPack({ id, splits }: Pack, { skipped }: PassContext): AsyncGenerator<unknown[]> {
   const { readSplit } = await import("../formats/read.ts");
-  let count = 0;
-  yield* readSplit(fromBytes(split) as Split, () => void (skipped[id] = ++count));
+  const counts: [bad: number, good: number] = [0, 0];
+  for (const split of fromBytes(splits) as Set<Split>) {
+    if (split.options.badRows === "skip") skipped[id] = counts;
+    for await (const batch of readSplit(split, () => void counts[0]++)) {
+      counts[1] += batch.length;
+      yield batch;
+    }
+  }
 }
 
 /** A value for each key, at the key's number. */

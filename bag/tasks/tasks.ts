@@ -6,19 +6,30 @@
  * @module
  */
 
-import type { Part, Sink, SkippedRow, Source, Split } from "../formats/format.ts";
+import { createHash } from "node:crypto";
+import { displayUrl } from "../../storage/backend.ts";
+import type { Destination, Part, Sink, SkippedRow, Source, Split } from "../formats/format.ts";
+import type { Outcome } from "../formats/output_folder.ts";
+import type { InferredColumns } from "../formats/parquet_parts.ts";
 import { mergeAggregates } from "./aggregates.ts";
 import { checked, endRows } from "./ends.ts";
-import type { Aggregate, Hidden, Output, Pass, PassInput, Piece } from "./pass.ts";
+import type { Aggregate, Hidden, Output, Pass, PassInput, Piece, Planned } from "./pass.ts";
 import { PassContext } from "./pass_context.ts";
-import { chunksIn, fromBytes, packPieces } from "./pieces.ts";
+import { chunksIn, fromBytes, packPieces, toBytes } from "./pieces.ts";
 import { startRows } from "./starts.ts";
 import { applySteps } from "./steps.ts";
 
-/** Lists the splits of a source's files. */
-export async function plan(_: undefined, source: Hidden): Promise<Split[]> {
-  const { planSplits } = await import("../formats/read.ts");
-  return await planSplits(fromBytes(source) as Source);
+/** Divides the files of a source into partitions. With `keepsFiles`, no two files share one. */
+export async function plan(keepsFiles: boolean, hidden: Hidden): Promise<Planned> {
+  const { columnOrderOf, packSplits, planSplits } = await import("../formats/read.ts");
+  const source = fromBytes(hidden) as Source;
+  const all = await planSplits(source);
+  const packs = (keepsFiles ? all.map((split) => [split]) : packSplits(source, all)).map((own) => {
+    const splits = toBytes(new Set(own), "splits");
+    const [{ file, start }, hash] = [own[0] as Split, createHash("sha256").update(splits).digest("hex")];
+    return { id: `${displayUrl(file.url)} from byte ${start} (${hash.slice(0, 16)})`, splits };
+  });
+  return { packs, size: all.reduce((sum, { size }) => sum + size, 0), order: await columnOrderOf(all[0]) };
 }
 
 /** Runs a pass over one partition. */
@@ -43,23 +54,49 @@ export function merge(end: Aggregate, outputs: readonly Output[]): Output {
   };
 }
 
-/** Refuses a folder whose parts are among the job's input files. */
-export async function checkFolder(sink: Sink, inputs: Hidden): Promise<void> {
-  const { refuseOwnInputs } = await import("../formats/write.ts");
-  await refuseOwnInputs(sink.folder, fromBytes(inputs) as string[]);
+/** Checks the place of an output, given the splits that the job reads. */
+export async function beginOutput(
+  sink: Sink,
+  { job, inputs }: { job: string; inputs: readonly Hidden[] },
+): Promise<Destination> {
+  const urls = inputs.flatMap((splits) =>
+    Array.from(fromBytes(splits) as Set<Split>, ({ file }) => file.url)
+  );
+  return await (await import("../formats/output_folder.ts")).beginOutput(sink, job, [...new Set(urls)]);
 }
 
-/** Deletes the parts that an earlier job left in a folder. */
-export async function cleanFolder(sink: Sink, parts: readonly Part[]): Promise<void> {
-  const { removeOtherParts } = await import("../formats/write.ts");
-  await removeOtherParts(sink, parts);
+/** Writes the staged rows of all partitions as one file. */
+export async function mergeOutput(destination: Destination, paths: readonly string[]): Promise<Part> {
+  return await (await import("./single_file.ts")).mergeRows(destination, paths);
 }
 
-/** Returns file, line and reason of the first bad row of a split. */
-export async function describeSkipped(_: undefined, split: Hidden): Promise<string | undefined> {
+/** Writes a Parquet part again with the columns of all parts. */
+export async function retypeOutput(
+  { destination, columns }: { destination: Destination; columns: InferredColumns },
+  path: string,
+): Promise<void> {
+  await (await import("../formats/write.ts")).retypeFile(destination, path, columns);
+}
+
+/** Replaces the earlier output. */
+export async function commitOutput(destination: Destination, outcome: Outcome): Promise<void> {
+  await (await import("../formats/output_folder.ts")).commitOutput(destination, outcome);
+}
+
+/** Deletes the files of a job that has failed. */
+export async function discardOutput(destination: Destination, _: undefined): Promise<void> {
+  await (await import("../formats/output_folder.ts")).discardOutput(destination);
+}
+
+/** Returns file, line and reason of the first bad row of some splits. */
+export async function describeSkipped(_: undefined, splits: Hidden): Promise<string | undefined> {
   const { readSplit } = await import("../formats/read.ts");
   let first: SkippedRow | undefined;
-  const batches = readSplit(fromBytes(split) as Split, (row) => void (first ??= row));
-  for await (const _ of checked(batches)) if (first !== undefined) break;
+  for (const split of fromBytes(splits) as Set<Split>) {
+    for await (const _ of checked(readSplit(split, (row) => void (first ??= row)))) {
+      if (first !== undefined) break;
+    }
+    if (first !== undefined) break;
+  }
   return await first?.describe();
 }

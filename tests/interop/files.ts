@@ -4,12 +4,11 @@
  * @module
  */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
+import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { sinkOf } from "../../bag/formats/options.ts";
-import { writePart } from "../../bag/formats/write.ts";
 import { installDuckDb } from "../../tools/duckdb.ts";
-import { Folder, readRows } from "../support/files.ts";
+import { Folder, readRows, writeRows } from "../support/files.ts";
 import { runToEnd } from "../support/processes.ts";
 import { pythonProgram } from "../support/python.ts";
 
@@ -27,10 +26,10 @@ const ROWS = [
 
 Deno.test("pyarrow and DuckDB read the files that writePart writes, and readParquet reads theirs", async () => {
   using folder = new Folder();
-  await writePart(sinkOf("parquet", folder.path), 0, [ROWS]);
+  await writeRows("parquet", folder.path, [ROWS]);
   for (const format of ["csv", "ndjson"] as const) {
     for (const compression of [undefined, "gzip", "zstd"] as const) {
-      await writePart(sinkOf(format, folder.path, { compression }), 0, [ROWS]);
+      await writeRows(format, folder.path, [ROWS], { compression });
     }
   }
   const script = fileURLToPath(new URL("files.py", import.meta.url));
@@ -44,4 +43,17 @@ Deno.test("pyarrow and DuckDB read the files that writePart writes, and readParq
   assertEquals(results.length, 14);
   for (const [name, rows] of results) assertEquals(rows, expected, name);
   assertEquals(await readRows("parquet", `${folder.path}/other-*`), new Array(7).fill(ROWS).flat());
+});
+
+Deno.test("readParquet verifies the checksums of pages", async () => {
+  using folder = new Folder();
+  const path = `${folder.path}/a.parquet`;
+  const script =
+    "import pyarrow as pa, pyarrow.parquet as pq, sys; pq.write_table(pa.table({'a': ['marker']}), " +
+    "sys.argv[1], compression='none', write_page_checksum=True)";
+  assertEquals((await runToEnd({ command: [pythonProgram(), "-c", script, path] })).code, 0);
+  assertEquals(await readRows("parquet", path), [{ a: "marker" }]);
+  const bytes = readFileSync(path);
+  bytes.write("M", bytes.indexOf("marker"));
+  await assertRejects(() => readRows("parquet", folder.file("b.parquet", bytes)), Error, "checksum");
 });

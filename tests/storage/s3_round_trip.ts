@@ -1,24 +1,36 @@
 /**
- * Writes parts of each format to the S3 server whose endpoint is the argument, and prints what it reads back.
+ * Writes each format twice to the S3 server whose endpoint is the argument, with a failed job in between, and
+ * prints what it reads back.
  *
  * @module
  */
 
 import { stdout } from "node:process";
 import { sinkOf } from "../../bag/formats/options.ts";
-import { removeOtherParts, writePart } from "../../bag/formats/write.ts";
+import { beginOutput, commitOutput } from "../../bag/formats/output_folder.ts";
+import { writePart } from "../../bag/formats/write.ts";
 import { readRows } from "../support/files.ts";
 
 const [endpoint] = Deno.args;
 if (endpoint === undefined) throw new Error("Usage: s3_round_trip.ts ENDPOINT");
 const s3 = { endpoint };
 for (const format of ["csv", "ndjson", "parquet"] as const) {
-  const sink = sinkOf(format, "s3://bucket/out", { s3 });
-  await writePart(sink, 2, [[{ n: 99 }]]);
-  const parts = [await writePart(sink, 0, [[{ n: 1 }, { n: 2 }]]), await writePart(sink, 1, [[{ n: 3 }]])];
-  await removeOtherParts(sink, parts);
-  const rows = await readRows(format, `s3://bucket/out/*.${format}`, { s3, blockSize: 3 }) as {
-    n: unknown;
-  }[];
-  stdout.write(`${format} ${rows.map(({ n }) => n)}\n`);
+  const folder = `s3://bucket/${format}`;
+  const write = async (partitions: readonly number[][], isFinished: boolean) => {
+    const destination = await beginOutput(sinkOf(format, folder, { s3 }), crypto.randomUUID(), []);
+    const written = await Promise.all(
+      partitions.map((all, i) => writePart(destination, i, [all.map((n) => ({ n }))])),
+    );
+    const parts = written.flatMap(({ files }) => files.map(({ path }) => path));
+    if (isFinished) await commitOutput(destination, { parts, escaped: [] });
+    const read = readRows(format, folder, { s3, blockSize: 3 }) as Promise<{ n: unknown }[]>;
+    return await read.then((rows) => rows.map(({ n }) => n).join(), () => "refused");
+  };
+  const seen = [
+    await write([[0], [0], [0], [0]], false),
+    await write([[7], [8], [9]], true),
+    await write([[0]], false),
+    await write([[1, 2], [3]], true),
+  ];
+  stdout.write(`${format} ${seen.join(" ")}\n`);
 }

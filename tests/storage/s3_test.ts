@@ -110,6 +110,10 @@ Deno.test("S3 works with a real server", { ignore: !HAS_S3_SERVER }, async (t) =
       command: [Deno.execPath(), "run", "--no-prompt", ...flags, script, server.endpoint],
       env: S3_CREDENTIALS,
     });
-    assertEquals(stdout, "csv 1,2,3\nndjson 1,2,3\nparquet 1,2,3\n", stderr);
+    assertEquals(
+      stdout,
+      ["csv", "ndjson", "parquet"].map((format) => `${format} refused 7,8,9 7,8,9 1,2,3\n`).join(""),
+      stderr,
+    );
   });
 });

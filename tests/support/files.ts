@@ -4,9 +4,10 @@
  * @module
  */
 
-import type { SkippedRow, SourceOptions } from "../../bag/formats/format.ts";
-import { sourceOf } from "../../bag/formats/options.ts";
+import type { SinkOptions, SkippedRow, SourceOptions } from "../../bag/formats/format.ts";
+import { sinkOf, sourceOf } from "../../bag/formats/options.ts";
 import { planSplits, readSplit } from "../../bag/formats/read.ts";
+import { writePart } from "../../bag/formats/write.ts";
 
 /** A temporary folder that is deleted when it is disposed. */
 export class Folder implements Disposable {
@@ -48,4 +49,21 @@ export async function readRows<F extends keyof SourceOptions>(
   options?: SourceOptions[F],
 ): Promise<unknown[]> {
   return (await readSplits(format, path, options)).splits.flat();
+}
+
+/**
+ * Writes batches of rows as the first part of a folder, in place and without a manifest. Returns its path.
+ */
+export async function writeRows<F extends keyof SinkOptions>(
+  format: F,
+  folder: string,
+  batches: Iterable<readonly unknown[]>,
+  options?: SinkOptions[F],
+): Promise<string> {
+  const { files } = await writePart(
+    { sink: sinkOf(format, folder, options), job: "", staging: undefined },
+    0,
+    batches,
+  );
+  return `${folder}/${files[0]?.path}`;
 }

@@ -1,0 +1,119 @@
+/**
+ * Runs a job that writes files: checks the destination, writes the parts, checks them as a whole, and only
+ * then replaces the earlier output.
+ *
+ * @module
+ */
+
+import type { Delayed } from "../client/submit/delayed.ts";
+import { wrongArgument } from "../internal/errors.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import { displayUrl, joinUrl } from "../storage/storage.ts";
+import type { ColumnValues, Destination, Part, Sink } from "./formats/format.ts";
+import { commonColumns, isSameSchema } from "./formats/parquet_parts.ts";
+import { quoted } from "./formats/reader.ts";
+import type { Job } from "./job.ts";
+import { passes, type Stage } from "./stages.ts";
+import { taskFunction } from "./task_functions.ts";
+import type { Output, Piece } from "./tasks/pass.ts";
+
+const logger = getLogger("distributed.client");
+
+/** What a Bag has written. */
+export interface Written {
+  /** Paths or URLs of the files, in the order of their partitions. */
+  readonly files: string[];
+  /** Number of rows in all files. */
+  readonly rows: number;
+}
+
+/** The options of tasks that touch the output. The files may have changed since an equal task. */
+const IMPURE = { pure: false } as const;
+
+/** Writes the rows of a stage. */
+export async function writeOutput(job: Job, stage: Stage, given: Sink): Promise<Written> {
+  const sink = { ...given, order: job.columnOrder };
+  // A worker checks the destination, because its links and permissions may differ from the client's.
+  const begin = taskFunction("beginOutput", { name: "checkOutput", shared: sink, options: IMPURE });
+  const inputs = Array.from(job.packs.values(), ({ splits }) => splits);
+  const destination = await job.runQuietly(begin({ job: crypto.randomUUID(), inputs }));
+  const group = { shared: destination, options: IMPURE };
+  try {
+    let parts = (await job.run(writeTasks(job, stage, destination))).map((output) => job.valueOf(output));
+    await job.checkSkipped();
+    if (sink.options.singleFile) {
+      const merge = taskFunction("mergeOutput", { name: "writeFile", ...group });
+      parts = await job.run([merge(parts.flatMap(({ files }) => files.map(({ path }) => path)))]);
+    }
+    checkNames(sink, parts);
+    await unifyTypes(job, destination, parts);
+    const files = parts.flatMap((part) => part.files);
+    await job.runQuietly(
+      taskFunction("commitOutput", { name: "replaceOutput", ...group })({
+        parts: files.map(({ path }) => path),
+        escaped: files.filter(({ escaped }) => escaped > 0).map(({ path }) => path),
+        folderTypes: folderTypesOf(parts),
+      }),
+    );
+    reportEscapes(sink, files.reduce((sum, { escaped }) => sum + escaped, 0));
+    return {
+      files: sink.options.singleFile ? [sink.path] : files.map(({ path }) => joinUrl(sink.path, path)),
+      rows: parts.reduce((sum, { rows }) => sum + rows, 0),
+    };
+  } catch (error) {
+    await job.cleanUp(taskFunction("discardOutput", { name: "discardOutput", ...group })(undefined));
+    throw error;
+  }
+}
+
+/**
+ * Returns a task for each part. With a cache, the user's functions run in other tasks, whose rows are stored.
+ */
+function writeTasks(job: Job, stage: Stage, destination: Destination): Delayed<Output<Part>>[] {
+  const end = { kind: "write", destination } as const;
+  if (!job.isCached) return passes(job, stage, "write", end, IMPURE);
+  const shared = { start: { kind: "rows" }, steps: [], end } as const;
+  const write = taskFunction("runPass", { name: "write", shared, options: IMPURE });
+  return passes<Piece>(job, stage, "rows", { kind: "piece" })
+    .map((piece, index) => write({ pieces: [piece], index }) as Delayed<Output<Part>>);
+}
+
+function checkNames({ path }: Sink, parts: readonly Part[]): void {
+  const filled = parts.filter(({ rows }) => rows > 0);
+  const name = filled[0]?.unseen.find((name) => filled.every(({ unseen }) => unseen.includes(name)));
+  if (name === undefined) return;
+  throw wrongArgument(
+    `Cannot write ${displayUrl(path)}: no row has the property ${
+      quoted(name)
+    }. Correct that name in the options.`,
+  );
+}
+
+/** Has the Parquet files written again whose inferred columns differ from those of all files. */
+async function unifyTypes(job: Job, destination: Destination, parts: readonly Part[]): Promise<void> {
+  const files = parts.flatMap((part) => part.files);
+  const common = commonColumns(files.map(({ columns = [] }) => columns));
+  const others = files.filter(({ columns }) => columns !== undefined && !isSameSchema(columns, common));
+  if (others.length === 0) return;
+  const shared = { destination, columns: common };
+  const retype = taskFunction("retypeOutput", { name: "unifyTypes", shared, options: IMPURE });
+  await job.run(others.map(({ path }) => retype(path)));
+}
+
+function folderTypesOf(parts: readonly Part[]): Record<string, keyof ColumnValues> {
+  const types = new Map<string, keyof ColumnValues>();
+  for (const [name, type] of parts.flatMap(({ folderTypes }) => folderTypes)) {
+    types.set(name, (types.get(name) ?? type) === type ? type : "string");
+  }
+  return Object.fromEntries(types);
+}
+
+function reportEscapes({ path, options }: Sink, count: number): void {
+  if (count === 0 || options.escapeFormulas === true) return;
+  logger.warning(
+    `Put ' before ${count} ${count === 1 ? "cell" : "cells"} in ${
+      displayUrl(path)
+    } that a spreadsheet would ` +
+      "run as a formula. readCsv removes it again. For other programs, pass { escapeFormulas: false }",
+  );
+}

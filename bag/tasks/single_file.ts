@@ -1,0 +1,39 @@
+/**
+ * Writes all partitions into one file. Each stages its rows in the form of a piece, and one task streams
+ * those through the format's encoder.
+ *
+ * @module
+ */
+
+import { Storage } from "../../storage/storage.ts";
+import type { Destination, Part } from "../formats/format.ts";
+import { splitUrl } from "../formats/manifest.ts";
+import { lostPart, stagedUrl, writeSingleFile } from "../formats/write.ts";
+import type { Batches } from "./pass.ts";
+import { PassContext } from "./pass_context.ts";
+import { chunksOfRows, pieceOf } from "./pieces.ts";
+
+/** Stages the rows of the partition at `index`. */
+export async function stageRows(destination: Destination, index: number, batches: Batches): Promise<Part> {
+  const { sink } = destination;
+  const path = `rows/${index}`;
+  const chunks = async function* () {
+    for await (const rows of batches) yield pieceOf(chunksOfRows(rows));
+  };
+  await new Storage(sink.options).write(stagedUrl(destination, path), chunks(), { like: sink.path });
+  return { files: [{ path, escaped: 0, columns: undefined }], rows: 0, unseen: [], folderTypes: [] };
+}
+
+/** Writes the staged rows at `paths` as the staged form of the one file. */
+export function mergeRows(destination: Destination, paths: readonly string[]): Promise<Part> {
+  const storage = new Storage(destination.sink.options);
+  const context = new PassContext({ index: 0 });
+  const batches = async function* () {
+    for (const url of paths.map((path) => stagedUrl(destination, path))) {
+      const file = await storage.stat(url);
+      if (file === undefined) throw lostPart(url);
+      for (const { rows } of context.read([await storage.readBytes(file)])) yield rows;
+    }
+  };
+  return writeSingleFile(destination, splitUrl(destination.sink.path)[1], batches());
+}
