@@ -149,6 +149,13 @@ export class Job implements Disposable {
     return (await this.fetch(this.submit([task])))[0] as T;
   }
 
+  /** Runs a task that must not be interrupted. Once it is submitted, the job's signal is ignored. */
+  async runToEnd(task: Delayed<unknown>): Promise<void> {
+    this.#options.signal?.throwIfAborted();
+    using last = new Job(this.#submitter, {});
+    await last.runQuietly(task);
+  }
+
   /** After a failure: cancels the job's tasks, and gives one more task a few seconds. Never throws. */
   async cleanUp(task: Delayed<unknown>): Promise<void> {
     this[Symbol.dispose]();

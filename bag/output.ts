@@ -48,11 +48,12 @@ export async function writeOutput(job: Job, stage: Stage, given: Sink): Promise<
     checkNames(sink, parts);
     await unifyTypes(job, destination, parts);
     const files = parts.flatMap((part) => part.files);
-    await job.runQuietly(
+    await job.runToEnd(
       taskFunction("commitOutput", { name: "replaceOutput", ...group })({
         parts: files.map(({ path }) => path),
         escaped: files.filter(({ escaped }) => escaped > 0).map(({ path }) => path),
         folderTypes: folderTypesOf(parts),
+        needsManifest: files.some(({ needsManifest }) => needsManifest),
       }),
     );
     reportEscapes(sink, files.reduce((sum, { escaped }) => sum + escaped, 0));

@@ -7,14 +7,14 @@
 import { resolve, sep } from "node:path";
 import { StorageError } from "./backend.ts";
 import { escapeGlob, Pattern, WILDCARD } from "./pattern.ts";
-import { absoluteUrl, type FileInfo, schemeOf, type Storage } from "./storage.ts";
+import { absoluteUrl, type FileInfo, joinUrl, schemeOf, type Storage } from "./storage.ts";
 
 /** The files that a path names. */
 export interface Found {
   /** Sorted by URL. */
   readonly files: FileInfo[];
-  /** Whether the path is a folder or a glob, and not the name of one file. */
-  readonly isSearch: boolean;
+  /** The folder that was searched, with a final slash; undefined if the path names one file. */
+  readonly root?: string;
 }
 
 /**
@@ -32,13 +32,13 @@ export async function findFiles(storage: Storage, path: string, directory = ".")
   let refusal: StorageError | undefined;
   try {
     const exact = await storage.stat(located(path));
-    if (exact !== undefined) return { files: [exact], isSearch: false };
+    if (exact !== undefined) return { files: [exact] };
   } catch (error) {
     // A policy for "team/*" refuses the key "team". And unlike a refused HEAD, a refused listing says why.
     if (!(error instanceof StorageError) || error.status === undefined) throw error;
     refusal = error;
   }
-  if (scheme === "http" || scheme === "https") return { files: [], isSearch: false };
+  if (scheme === "http" || scheme === "https") return { files: [] };
 
   const parts = withSlashes(path).split("/");
   const folderOf = (count: number) => located(count === 0 ? "." : `${parts.slice(0, count).join("/")}/`);
@@ -48,7 +48,7 @@ export async function findFiles(storage: Storage, path: string, directory = ".")
     : undefined;
   const files = await search(storage, folderOf(plain).replace(/\/\/$/, "/"), globs ?? ["**"]);
   if (files.length === 0 && globs === undefined && refusal !== undefined) throw refusal;
-  return { files: files.sort((a, b) => a.url < b.url ? -1 : 1), isSearch: true };
+  return { files: files.sort((a, b) => a.url < b.url ? -1 : 1), root: joinUrl(folderOf(plain), "") };
 }
 
 /** Returns the number of parts before the first glob. The names of existing folders are not globs. */

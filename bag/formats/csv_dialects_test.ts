@@ -65,6 +65,8 @@ Deno.test("readCsv reads the forms that have one reading", async () => {
   for (const text of ["a,b\n1,2,\n", "a,b,\n1,2\n", "a\x01b\n1\x012\n"]) assertEquals(await read(text), AB);
   await assertRejects(() => read("a,b\n1,2\n1,x,\n"), Error, "3 fields");
   assertEquals(await read("name\nname\nAnn Lee\n"), [{ name: "name" }, { name: "Ann Lee" }]);
+  assertEquals(await read("my phone\nPixel 8\n"), [{ "my phone": "Pixel 8" }]);
+  assertEquals(await read(",name\nx,name\n", { columns: { name: "string" } }), [{ name: "name" }]);
   assertEquals(await read('a,b\n1,"x\ny"\n'), [{ a: "1", b: "x\ny" }]);
   assertEquals(
     await read("v\n1\n\n#N/A\n(3.5)\n", { columns: { v: "number?" } }),

@@ -149,7 +149,7 @@ function refuseDoubtfulHeader(head: Head, { names, line, dataLine, dialect, reco
     const [syntax, wanted] = [new CsvSyntax(dialect), Object.keys(columns)];
     const own = nameSearch(names);
     // A title has empty or numeric fields where a later line, which also has the wanted names, has none.
-    const better = names.every(isName)
+    const better = names.every((name, index) => isName(name) || index === 0 && name === "")
       ? -1
       : head.lines.slice(dataLine, line + TITLE_LINES).findIndex((text) => {
         const fields = syntax.fieldsOf(text)?.map((field) => field.trim()) ?? [];
@@ -180,7 +180,8 @@ function refuseDoubtfulHeader(head: Head, { names, line, dataLine, dialect, reco
   const isSpaced = delimiter === undefined && names.length === 1 && words(names[0]).length > 1 &&
     records().length > 0 &&
     records().every(([field]) =>
-      words(field).length === words(names[0]).length && words(field).some(isNumeric)
+      words(field).length === words(names[0]).length &&
+      words(field).filter(isNumeric).length >= (words(field).length > 2 ? 1 : 2)
     );
   if (isSpaced) {
     throw refusal(

@@ -27,7 +27,8 @@ export const csvReader: Reader = {
 
   unify: unifyCsv,
 
-  namesOf: ({ layout }) => (layout as CsvLayout).columns.map(({ name }) => name),
+  columnsOf: ({ layout }) =>
+    (layout as CsvLayout).columns.map(({ name, type, index }) => ({ name, type, isInFile: index >= 0 })),
 
   async *read(storage, split, onSkip) {
     const layout = split.layout as CsvLayout;

@@ -18,7 +18,7 @@ export function unifyCsv(splits: readonly Split[], folderColumns: readonly strin
   const planned = [...new Set(splits.map(({ layout }) => layout as CsvLayout))];
   const [first] = splits;
   if (first?.options.columns !== undefined) checkPresent(first, planned, folderColumns);
-  const complete = first?.options.columns === undefined ? withAllColumns(planned, folderColumns) : planned;
+  const complete = first?.options.columns === undefined ? withAllColumns(planned) : planned;
   const withCommas = new Set(
     complete.flatMap(({ columns, delimiter }) =>
       columns.filter(({ numbers }) => numbers.decimal === ",").map(({ name }) => delimiter + name)
@@ -52,7 +52,7 @@ function checkPresent(
 }
 
 /** Adds the columns that only other files have, as empty ones. All get the spelling that came first. */
-function withAllColumns(layouts: readonly CsvLayout[], folderColumns: readonly string[]): CsvLayout[] {
+function withAllColumns(layouts: readonly CsvLayout[]): CsvLayout[] {
   const all: { name: string }[] = [];
   const placed = layouts.map(({ columns }) =>
     new Map(
@@ -64,10 +64,12 @@ function withAllColumns(layouts: readonly CsvLayout[], folderColumns: readonly s
   );
   return layouts.map((layout, l) => ({
     ...layout,
-    columns: all.flatMap(({ name }, place): CsvColumn[] => {
-      const own = placed[l]?.get(place);
-      if (own !== undefined) return [{ ...own, name }];
-      return folderColumns.includes(name) ? [] : [{ name, index: -1, type: "string", numbers: {} }];
-    }),
+    columns: all.map(({ name }, place): CsvColumn => ({
+      index: -1,
+      type: "string",
+      numbers: {},
+      ...placed[l]?.get(place),
+      name,
+    })),
   }));
 }

@@ -222,6 +222,8 @@ export interface PartFile {
   readonly path: string;
   /** Number of cells with an escaped formula. */
   readonly escaped: number;
+  /** Whether `readCsv` would have doubts about it, or keep its escapes, without a manifest. */
+  readonly needsManifest: boolean;
   /** For Parquet without `columns`: the types of its rows. */
   readonly columns: InferredColumns | undefined;
 }

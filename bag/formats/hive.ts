@@ -8,14 +8,21 @@ import type { FileInfo } from "../../storage/storage.ts";
 import { BadValue, nameSearch } from "./columns.ts";
 import { converterOf } from "./csv_values.ts";
 import type { ColumnType, ColumnValues, Source } from "./format.ts";
-import { BadFileError, quoted } from "./reader.ts";
+import { BadFileError, type FileColumn, quoted } from "./reader.ts";
 import { BadRowError, typeName } from "./writer.ts";
 
 /** Matches the name of such a folder. */
 export const HIVE_FOLDER = /^([^=]+)=([^=]*)$/;
 const NULL = "__HIVE_DEFAULT_PARTITION__";
-/** The types of Parquet's `columns` that text does not have, and those that stand for them. */
-const SIMILAR: Readonly<Record<string, keyof ColumnValues>> = { int32: "number", day: "date" };
+/** The type in which the text is read, for each type of a column that does not stay text. */
+const PLAIN_TYPES: Readonly<Record<string, keyof ColumnValues>> = {
+  number: "number",
+  int32: "number",
+  bigint: "bigint",
+  boolean: "boolean",
+  date: "date",
+  day: "date",
+};
 
 /** A file, with the text of each column in its path; `null` for a missing value. */
 export interface HiveFile {
@@ -43,47 +50,73 @@ function decoded(text: string): string {
   }
 }
 
+/** Returns the columns that a file's folders give, under the names that rows have for them. */
+export function folderColumnsOf(
+  { texts }: HiveFile,
+  { options: { columns } }: Source,
+): Map<string, string | null> {
+  if (columns === undefined || texts.size === 0) return new Map(texts);
+  const [search, values] = [nameSearch([...texts.keys()]), [...texts.values()]];
+  return new Map(
+    Object.keys(columns).flatMap((name) => search(name).slice(0, 1).map((i) => [name, values[i] ?? null])),
+  );
+}
+
 /**
- * Returns the values that folders give to the rows of each file. A column has one type in all files.
- *
- * @throws {BadFileError} If a value does not fit its type in `columns`.
+ * Returns a function that gives the values of a file's folders, for the columns that the file itself lacks. A
+ * column has one type in all files. The function throws a `BadFileError` if a value does not fit it.
  */
 export function folderValues(
   files: readonly HiveFile[],
-  { format, options: { columns } }: Source,
-): Record<string, unknown>[] {
-  const names = [...new Set(files.flatMap(({ texts }) => [...texts.keys()]))];
-  const search = nameSearch(names);
-  const wanted = columns === undefined
-    ? names.map((name) => ({ name, from: name, type: `${defaultType(name, files, format)}?` }))
-    : Object.entries(columns).flatMap(([name, type]) =>
-      search(name).slice(0, 1).map((index) => ({ name, from: names[index] as string, type: String(type) }))
-    );
-  const converters = wanted.map(({ name, from, type }) => {
-    const base = type.replace("?", "");
-    const plain = SIMILAR[base] ?? (/^(?:number|bigint|boolean|date)$/.test(base) ? base : "string");
-    // The fields of a CSV file are strings unless `columns` says otherwise, so a missing one is empty.
-    const isNullable = type.endsWith("?") && !(format === "csv" && columns === undefined);
-    const convert = converterOf(`${plain}${isNullable ? "?" : ""}` as ColumnType, { decimal: "." });
-    return {
-      name,
-      from,
-      convert: (text: string | null) => plain === "string" && text !== null ? text : convert(text ?? ""),
-    };
-  });
-  return files.map(({ file, texts }) =>
-    Object.fromEntries(converters.flatMap(({ name, from, convert }) => {
-      if (!texts.has(from) && columns !== undefined) return []; // the file must have it, or allow null
-      const text = texts.get(from) ?? null;
-      const value = convert(text);
-      if (!(value instanceof BadValue)) return [[name, value]];
+  source: Source,
+): (file: HiveFile, columns: readonly FileColumn[]) => Record<string, unknown> {
+  const { format, options } = source;
+  const names = [...new Set(files.flatMap((file) => [...folderColumnsOf(file, source).keys()]))];
+  const converters = new Map<string, Converter>();
+  return (file, columns) => {
+    const [texts, search] = [folderColumnsOf(file, source), nameSearch(columns.map(({ name }) => name))];
+    return Object.fromEntries(names.flatMap((name) => {
+      const own = columns[search(name)[0] ?? -1];
+      if (own?.isInFile === true || (own !== undefined && !texts.has(name))) return [];
+      if (!converters.has(name)) {
+        converters.set(
+          name,
+          textConverter(
+            own?.type ?? `${defaultType(name, files, format)}${format === "csv" ? "" : "?"}`,
+            options,
+          ),
+        );
+      }
+      const text = texts.get(name) ?? null;
+      const value = converters.get(name)?.(text);
+      if (!(value instanceof BadValue)) return [[own?.name ?? name, value]];
       throw new BadFileError(
-        file,
+        file.file,
         undefined,
-        `${quoted(text ?? NULL)} in the folder ${quoted(from)} ${value.message}`,
+        `${quoted(text ?? NULL)} in the folder ${quoted(name)} ${value.message}`,
       );
-    }))
-  );
+    }));
+  };
+}
+
+type Converter = (text: string | null) => unknown;
+
+/** @param type A type of CSV, or the kind of one of Parquet. */
+function textConverter(type: string, { dateFormat, nulls }: Source["options"]): Converter {
+  const [base, mark] = [type.replace("?", ""), type.endsWith("?") ? "?" : ""];
+  const as = (plain: string): Converter => {
+    const convert = converterOf(`${plain}${mark}` as ColumnType, { decimal: ".", dateFormat, nulls });
+    return (text) => plain === "string" && text === "" ? text : convert(text ?? "");
+  };
+  if (!base.startsWith("timestamp")) return as(PLAIN_TYPES[base] ?? "string");
+  const toDate = as("date");
+  return (text) => {
+    if (text !== null && /^-?\d+$/.test(text)) return BigInt(text);
+    const [date, fraction = ""] = [toDate(text), /:\d\d\.\d{3}(\d{1,6})/.exec(text ?? "")?.[1]];
+    return date instanceof Date
+      ? BigInt(date.getTime()) * 1_000_000n + BigInt(fraction.padEnd(6, "0"))
+      : date;
+  };
 }
 
 /** Returns the type of a column without `columns`. For Parquet, that is DuckDB's. */

@@ -25,11 +25,16 @@ import {
 import { lostPart, stagedUrl } from "./write.ts";
 
 const STAGING = ".dask-staging";
+/** The file in the staging folder that has the id of the job that began last. Only that job may commit. */
+const OWNER = "owner";
 /** Matches the paths that `write.ts` gives to parts. */
 const OWN_PART = /(?:^|\/)part-\d{5,}(?:-\d+)?\.(?:txt|ndjson|csv|parquet)(?:\.gz|\.zst)?$/;
 
 /** The output of a job, as its manifest will describe it. */
-export type Outcome = Pick<Manifest, "parts" | "escaped" | "folderTypes">;
+export interface Outcome extends Pick<Manifest, "parts" | "escaped" | "folderTypes"> {
+  /** Whether a single file needs a manifest to be read back. Default: false. */
+  readonly needsManifest?: boolean;
+}
 
 /**
  * Checks that a job may write its output, and deletes what failed jobs have staged.
@@ -44,6 +49,7 @@ export async function beginOutput(sink: Sink, job: string, inputs: readonly stri
   await removeTree(storage, stagingOf(sink));
   const isWorthKeeping = parts.length > 0 && manifest?.isComplete !== false;
   if (schemeOf(sink.path) === undefined || sink.options.singleFile || isWorthKeeping) {
+    await storage.write(joinUrl(stagingOf(sink), OWNER), [new TextEncoder().encode(job)]);
     return { sink, job, staging: joinUrl(stagingOf(sink), job) };
   }
   await writeManifest(storage, manifestUrl(sink), { job, isComplete: false, parts, escaped: [] });
@@ -51,21 +57,26 @@ export async function beginOutput(sink: Sink, job: string, inputs: readonly stri
 }
 
 /** Replaces the earlier output. It may be called again after it was interrupted. */
-export async function commitOutput(destination: Destination, outcome: Outcome): Promise<void> {
+export async function commitOutput(
+  destination: Destination,
+  { needsManifest, ...outcome }: Outcome,
+): Promise<void> {
   const { sink, job, staging } = destination;
   const storage = new Storage(sink.options);
   const { manifest, parts: earlier } = await survey(storage, sink);
   const [folder, url] = [sink.options.singleFile ? splitUrl(sink.path)[0] : sink.path, manifestUrl(sink)];
   const hasBegun = manifest?.job === job;
-  if (staging === undefined && manifest !== undefined && !hasBegun) throw lostPart(url);
+  if (!hasBegun && (staging === undefined ? manifest !== undefined : !await isOwner(storage, destination))) {
+    throw refusal(sink, "another job has begun to write there, or the workers don't share it");
+  }
 
   const staged = staging === undefined ? [] : await mapConcurrently(outcome.parts, async (path) => {
     if (await storage.stat(stagedUrl(destination, path)) !== undefined) return [path];
     if (hasBegun) return [];
     throw lostPart(stagedUrl(destination, path));
   });
-  // One file is replaced atomically, so it needs a manifest only for its escapes.
-  const isListed = !sink.options.singleFile || outcome.escaped.length > 0;
+  // One file is replaced atomically, so it needs no manifest for that.
+  const isListed = !sink.options.singleFile || needsManifest === true;
   const like = staging && outcome.parts[0] && joinUrl(folder, outcome.parts[0]);
   if (staging !== undefined && !hasBegun && (isListed || manifest !== undefined)) {
     const parts = [...new Set([...earlier, ...outcome.parts])];
@@ -83,11 +94,18 @@ export async function commitOutput(destination: Destination, outcome: Outcome): 
 }
 
 /** Deletes what a job has staged. */
-export async function discardOutput({ sink, staging }: Destination): Promise<void> {
+export async function discardOutput(destination: Destination): Promise<void> {
+  const { sink, staging } = destination;
   if (staging === undefined) return;
   const storage = new Storage(sink.options);
   await removeTree(storage, staging);
+  if (await isOwner(storage, destination)) await storage.remove(joinUrl(stagingOf(sink), OWNER));
   await storage.removeFolder(stagingOf(sink));
+}
+
+async function isOwner(storage: Storage, { sink, job }: Destination): Promise<boolean> {
+  const file = await storage.stat(joinUrl(stagingOf(sink), OWNER));
+  return file !== undefined && new TextDecoder().decode(await storage.readBytes(file)) === job;
 }
 
 function manifestUrl({ path, options }: Sink): string {
@@ -127,10 +145,20 @@ async function survey(
   const manifest = files.includes(MANIFEST) ? await read() : undefined;
   const parts = files.filter((file) => splitUrl(file)[1].startsWith("part-"));
   const listed = new Set(manifest?.parts);
-  const other = parts.find((part) =>
+  const others = parts.filter((part) =>
     !listed.has(part) && !(manifest?.isComplete === false && OWN_PART.test(part))
   );
-  if (other === undefined || options.overwrite === true) return { manifest, parts };
+  const [[other], real] = [others, joinUrl(await realUrl(path), "")];
+  for (const folder of new Set(others.map((part) => splitUrl(part)[0]))) {
+    if (joinUrl(await realUrl(joinUrl(path, folder)), "").startsWith(real)) continue;
+    throw refusal(
+      sink,
+      `${folder} is a link to a folder with other parts. Remove the link, or write to another folder`,
+    );
+  }
+  // A job that has written into a sub-folder has left its own manifest there.
+  const inner = files.filter((file) => file.endsWith(`/${MANIFEST}`));
+  if (other === undefined || options.overwrite === true) return { manifest, parts: [...parts, ...inner] };
   throw refusal(
     sink,
     `it has ${other}, which no Bag has listed there. Write to another folder, or pass { overwrite: true } to ` +

@@ -17,14 +17,14 @@ import { BadFileError, describeFault, quoted, type Reader, SKIP_ADVICE } from ".
 const BATCH_ROWS = 2048;
 
 /** A column of a file. `isEmpty` is set if the file's statistics say that it has only nulls. */
-interface FileColumn extends Field<Stored> {
+interface StoredColumn extends Field<Stored> {
   readonly isEmpty: boolean;
 }
 
 /** The layout that `plan` gives, and a file that has it. */
 interface FileSchema {
   readonly file: FileInfo;
-  readonly columns: readonly FileColumn[];
+  readonly columns: readonly StoredColumn[];
 }
 
 /** The layout that `unify` gives: the columns of the rows, with their names in the file if it has them. */
@@ -57,14 +57,17 @@ export const parquetReader: Reader = {
   unify(splits, folderColumns) {
     const schemas = new Map<unknown, FileSchema>();
     for (const { file, layout } of splits) {
-      if (!schemas.has(layout)) schemas.set(layout, { file, columns: layout as FileColumn[] });
+      if (!schemas.has(layout)) schemas.set(layout, { file, columns: layout as StoredColumn[] });
     }
     const layouts = layoutsOf([...schemas.values()], splits[0]?.options.columns, folderColumns);
     const byPlan = new Map([...schemas.keys()].map((planned, i) => [planned, layouts[i]]));
     return splits.map((split): Split => ({ ...split, layout: byPlan.get(split.layout) }));
   },
 
-  namesOf: ({ layout }) => (layout as ParquetLayout).map(({ name }) => name),
+  columnsOf: ({ layout }) =>
+    (layout as ParquetLayout).map(({ name, type, column }) => (
+      { name, type: type.kind + (type.isNullable ? "?" : ""), isInFile: column !== undefined }
+    )),
 
   async *read(storage, { file, options, start, end, layout }, onSkip) {
     const source = await ParquetFile.open(storage, file);
@@ -110,7 +113,7 @@ export const parquetReader: Reader = {
 interface Match {
   readonly name: string;
   readonly declared?: Declared;
-  readonly sources: (FileColumn | undefined)[];
+  readonly sources: (StoredColumn | undefined)[];
 }
 
 /** Returns the final layout for each schema. */

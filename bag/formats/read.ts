@@ -8,7 +8,7 @@ import { NoRangesError } from "../../storage/backend.ts";
 import { displayUrl, type FileInfo, Storage } from "../../storage/storage.ts";
 import { mapConcurrently } from "./concurrency.ts";
 import type { SkippedRow, Source, Split } from "./format.ts";
-import { folderValues } from "./hive.ts";
+import { folderColumnsOf, folderValues } from "./hive.ts";
 import { BadFileError, quoted, type Reader } from "./reader.ts";
 import { type SourceFile, sourceFiles } from "./source_files.ts";
 
@@ -38,7 +38,7 @@ export async function planSplits(source: Source): Promise<Split[]> {
   const reader = await READERS[format]();
   const files = await sourceFiles(storage, source);
   const blockSize = blockSizeOf(source, files.reduce((sum, { file }) => sum + file.size, 0));
-  const values = folderValues(files, source);
+  const folderNames = new Set<string>();
   const layouts = new Map<string, unknown>();
   const plan = async (
     index: number,
@@ -46,8 +46,8 @@ export async function planSplits(source: Source): Promise<Split[]> {
     file = files[index]?.file as FileInfo,
   ): Promise<Split[]> => {
     const { isOwn, isEscaped } = files[index] as SourceFile;
-    const fromFolders = values[index] ?? {};
-    const folderColumns = Object.keys(fromFolders);
+    const folderColumns = [...folderColumnsOf(files[index] as SourceFile, source).keys()];
+    for (const name of folderColumns) folderNames.add(name);
     try {
       const ranges = await reader.plan({
         storage,
@@ -62,8 +62,7 @@ export async function planSplits(source: Source): Promise<Split[]> {
       // Most files are alike, and then share one layout.
       const id = JSON.stringify(ranges[0]?.layout);
       if (!layouts.has(id)) layouts.set(id, ranges[0]?.layout);
-      const rest = { layout: layouts.get(id), ...folderColumns.length > 0 && { fromFolders } };
-      return ranges.map((range) => ({ format, file, options, ...range, ...rest }));
+      return ranges.map((range) => ({ format, file, options, ...range, layout: layouts.get(id) }));
     } catch (error) {
       if (!(error instanceof NoRangesError)) throw error;
       return await plan(index, firstLayout, { ...file, size: Infinity });
@@ -77,12 +76,18 @@ export async function planSplits(source: Source): Promise<Split[]> {
     (index) => plan(index, first[0]?.layout),
   );
   const splits = [first, ...others].flat();
-  return reader.unify?.(splits, [...new Set(values.flatMap(Object.keys))]) ?? splits;
+  const unified = reader.unify?.(splits, [...folderNames]) ?? splits;
+  if (folderNames.size === 0) return unified;
+  const [valuesOf, byUrl] = [folderValues(files, source), new Map(files.map((one) => [one.file.url, one]))];
+  return unified.map((split) => ({
+    ...split,
+    fromFolders: valuesOf(byUrl.get(split.file.url) as SourceFile, reader.columnsOf?.(split) ?? []),
+  }));
 }
 
 /** Returns the names of a split's columns, if objects would list them in another order. */
 export async function columnOrderOf(split: Split | undefined): Promise<string[] | undefined> {
-  const names = split && (await READERS[split.format]()).namesOf?.(split);
+  const names = split && (await READERS[split.format]()).columnsOf?.(split).map(({ name }) => name);
   return names?.some((name) => /^\d+$/.test(name)) ? names : undefined;
 }
 
@@ -117,19 +122,17 @@ export async function* readSplit(
   }
 }
 
-/** Adds the columns of the folders where a row has no such value, and the path if that is wanted. */
+/** Adds the columns of the folders where a row lacks them, and the path if that is wanted. */
 function withPathColumns(batch: unknown[], { format, file, options, fromFolders }: Split): unknown[] {
   const { includePath = false } = options;
   if (fromFolders === undefined && includePath === false) return batch;
   const [name, path] = [includePath === true ? "path" : includePath, displayUrl(file.url)];
-  const columns = Object.entries(fromFolders ?? {});
+  const [columns, hasSchema] = [Object.entries(fromFolders ?? {}), format === "csv" || format === "parquet"];
   return batch.map((given) => { // hot: per row
     const row = (format === "text" ? { line: given } : given) as Record<string, unknown>;
     const isObject = typeof row === "object" && row !== null && !Array.isArray(row);
-    if (isObject) {
-      for (const [key, value] of columns) {
-        row[key] ??= value instanceof Date ? new Date(value) : value;
-      }
+    for (const [key, value] of isObject ? columns : []) {
+      if (hasSchema || !Object.hasOwn(row, key)) row[key] = value instanceof Date ? new Date(value) : value;
     }
     if (name === false) return row;
     if (isObject && !(name in row)) return (row[name] = path, row);

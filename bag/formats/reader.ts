@@ -30,6 +30,15 @@ export interface PlanRequest {
 /** A part of a file, as its format plans it. All parts of a file have the same layout. */
 export type Range = Pick<Split, "start" | "end" | "size" | "layout">;
 
+/** A column of the rows that a reader gives. */
+export interface FileColumn {
+  readonly name: string;
+  /** Its type in CSV, or the kind of its type in Parquet; with `?` if it allows null. */
+  readonly type: string;
+  /** False if only other files or folders have it. */
+  readonly isInFile: boolean;
+}
+
 /** A format that can be read. */
 export interface Reader {
   /** Divides a file into splits. A file without rows may have none. */
@@ -39,8 +48,8 @@ export interface Reader {
    * order, with their final layouts.
    */
   unify?(splits: readonly Split[], folderColumns: readonly string[]): Split[];
-  /** Returns the names of the columns, in order. */
-  namesOf?(split: Split): string[];
+  /** Returns the columns of a split's rows, in order. */
+  columnsOf?(split: Split): FileColumn[];
   /** Reads a split as batches of rows. */
   read(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void): AsyncGenerator<unknown[]>;
 }

@@ -43,9 +43,10 @@ export async function sourceFiles(
 ): Promise<SourceFile[]> {
   const manifests = new Manifests(storage);
   const matches = await mapConcurrently(paths, async (path) => {
-    const { files, isSearch } = await findFiles(storage, path, directory);
+    const { files, root } = await findFiles(storage, path, directory);
     if (files.length === 0) await checkEmptyOutput(manifests, absoluteUrl(path, directory));
-    if (isSearch && format === "parquet") await refuseTables(storage, files);
+    if (root !== undefined && format === "parquet") await refuseTables(storage, files, root);
+    if (root === joinUrl(absoluteUrl(path, directory), "")) await checkComplete(manifests, root, files);
     return files.map((file) => ({
       file,
       isRelative: absoluteUrl(path, directory) !== path && schemeOf(path) === undefined,
@@ -59,12 +60,12 @@ export async function sourceFiles(
     const sidecars = format === "csv"
       ? await sidecarsIn(storage, folder, files.map(({ file }) => file.url))
       : [];
-    const urls = [...foldersOfTable(folder).map((one) => one + MANIFEST), ...sidecars];
+    const urls = [...sidecars, ...foldersOfTable(folder).map((one) => one + MANIFEST)]; // the nearest counts
     for (const url of urls) {
       const listing = await manifests.at(url);
       for (const { file } of listing ? files : []) {
         const path = withSlashes(file.url.slice(listing?.folder.length));
-        if (listing?.parts.has(path)) listed.set(file.url, listing);
+        if (listing?.parts.has(path) && !listed.has(file.url)) listed.set(file.url, listing);
         if (
           listing?.manifest.isComplete === false &&
           (listing.parts.has(path) || /(?:^|\/)part-[^/]*$/.test(path) && url.endsWith(`/${MANIFEST}`))
@@ -163,6 +164,22 @@ async function checkEmptyOutput(manifests: Manifests, url: string): Promise<void
   );
 }
 
+/** Throws if a folder that is read as a whole lacks a part that its manifest lists. */
+async function checkComplete(manifests: Manifests, root: string, files: readonly FileInfo[]): Promise<void> {
+  const listing = await manifests.at(root + MANIFEST);
+  if (listing?.manifest.isComplete !== true) return;
+  const [missing] = listing.parts.difference(
+    new Set(files.map(({ url }) => withSlashes(url.slice(root.length)))),
+  );
+  if (missing === undefined) return;
+  throw new StorageError(
+    `Cannot read ${
+      displayUrl(root)
+    }: it lacks ${missing}, which its manifest lists. Workers must share the ` +
+      `folder. If you have deleted parts on purpose, read the rest as ${displayUrl(root)}**.`,
+  );
+}
+
 function unfinished(folder: string): StorageError {
   return new StorageError(
     `Cannot read ${
@@ -172,9 +189,14 @@ function unfinished(folder: string): StorageError {
   );
 }
 
-async function refuseTables(storage: Storage, files: readonly FileInfo[]): Promise<void> {
+async function refuseTables(storage: Storage, files: readonly FileInfo[], searched: string): Promise<void> {
   const folders = new Set(files.map(({ url }) => splitUrl(url)[0]));
   const roots = new Set(Array.from(folders, (folder) => foldersOfTable(folder).at(-1) as string));
+  for (const root of roots) { // also visits the folders that it adds
+    if (root.length > searched.length) {
+      roots.add(foldersOfTable(splitUrl(root.slice(0, -1))[0]).at(-1) as string);
+    }
+  }
   await mapConcurrently([...roots], async (root) => {
     const has = (folder: string) => ifPermitted(folder, () => storage.isFolder(folder));
     const [above, name] = splitUrl(root.slice(0, -1));

@@ -31,13 +31,17 @@ export async function* encodeNdjson(batches: Batches): AsyncGenerator<Uint8Array
 /** Writes a header and one record per row. */
 export async function* encodeCsv(batches: Batches, encoding: Encoding): AsyncGenerator<Uint8Array> {
   const { delimiter = ",", escapeFormulas = true, columns } = encoding.options;
+  encoding.needsManifest = delimiter !== ","; // 1.234 could then have a separator of thousands
   const fieldOf = (value: unknown): string => {
     let text = textOf(value);
     if (escapeFormulas && typeof value !== "number" && needsEscape(text)) {
       text = `'${text}`;
       encoding.escaped++;
+      encoding.needsManifest = true;
     }
-    return NEEDS_QUOTES.test(text) || text.includes(delimiter) ? `"${text.replaceAll('"', '""')}"` : text;
+    if (!NEEDS_QUOTES.test(text) && !text.includes(delimiter)) return text;
+    encoding.needsManifest ||= text.includes("\n");
+    return `"${text.replaceAll('"', '""')}"`;
   };
   const recordOf = (values: readonly unknown[]): string => {
     const record = values.map(fieldOf).join(delimiter);

@@ -10,6 +10,7 @@ import { displayUrl, joinUrl, Storage } from "../../storage/storage.ts";
 import { compress } from "./compression.ts";
 import type { Columns, ColumnValues, Destination, Part, PartFile, Sink } from "./format.ts";
 import { folderOf } from "./hive.ts";
+import { declaredFields } from "./parquet_columns.ts";
 import type { InferredColumns } from "./parquet_parts.ts";
 import { asObject, BadRowError, type Batches, type Encoder, type Encoding } from "./writer.ts";
 
@@ -47,7 +48,7 @@ export function writePart(destination: Destination, index: number, batches: Rows
     if (partitionBy === undefined) return [await write(nameOf(0), rows)];
     const files: PartFile[] = [];
     let round = 0;
-    for await (const groups of byFolder(rows, partitionBy, folderTypes)) {
+    for await (const groups of byFolder(rows, destination.sink, folderTypes)) {
       for (const [path, group] of groups) files.push(await write(path + nameOf(round), [group]));
       round++;
     }
@@ -143,14 +144,25 @@ async function writeFile(
   const own = Array.isArray(columns)
     ? columns.filter(isOwn)
     : columns && Object.fromEntries(Object.entries(columns).filter(([name]) => isOwn(name))) as Columns;
-  const encoding: Encoding = { options: { ...options, columns: own }, order, escaped: 0, columns: undefined };
+  const encoding: Encoding = {
+    options: { ...options, columns: own },
+    order,
+    escaped: 0,
+    needsManifest: false,
+    columns: undefined,
+  };
   const bytes = (await ENCODERS[format]())(rows, encoding);
   await new Storage(options).write(
     stagedUrl(destination, path),
     compression ? compress(bytes, compression) : bytes,
     { like },
   );
-  return { path, escaped: encoding.escaped, columns: encoding.columns };
+  return {
+    path,
+    escaped: encoding.escaped,
+    needsManifest: encoding.needsManifest,
+    columns: encoding.columns,
+  };
 }
 
 /** The type of each column of `partitionBy`; `"string"` if its values differ in that. */
@@ -159,16 +171,23 @@ type Types = Map<string, keyof ColumnValues>;
 /** Yields rows by their folder, such as `year=2024/`, and without the columns that it holds. */
 async function* byFolder(
   batches: Batches,
-  names: readonly string[],
+  { format, options: { columns, partitionBy: names = [] } }: Sink,
   types: Types,
 ): AsyncGenerator<Map<string, object[]>> {
   let groups = new Map<string, object[]>();
   let held = 0;
+  const listed: readonly string[] = Array.isArray(columns) ? columns : Object.keys(columns ?? {});
+  const { encoderOf } = format === "parquet" ? await import("./parquet_encoders.ts") : {};
+  const checks = new Map(
+    encoderOf && declaredFields(columns ?? {}).map(({ name, type }) => [name, encoderOf(name, type)]),
+  );
   for await (const batch of batches) {
     for (const given of batch) { // hot: per row
-      const row = asObject(given);
+      const isList = Array.isArray(given) && given.length === listed.length;
+      const row = isList ? Object.fromEntries(listed.map((name, i) => [name, given[i]])) : asObject(given);
       let path = "";
       for (const name of names) {
+        checks.get(name)?.(row[name]);
         const [folder, type] = folderOf(name, row[name]);
         if (type !== undefined) types.set(name, (types.get(name) ?? type) === type ? type : "string");
         path += `${folder}/`;

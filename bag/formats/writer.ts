@@ -14,6 +14,7 @@ export type Batches = AsyncIterable<readonly unknown[]> | Iterable<readonly unkn
 /** How one file is written, and what the encoder has found. */
 export interface Encoding extends Pick<Sink, "options" | "order"> {
   escaped: PartFile["escaped"];
+  needsManifest: boolean;
   columns: PartFile["columns"];
 }
 

@@ -21,7 +21,12 @@ export async function stageRows(destination: Destination, index: number, batches
     for await (const rows of batches) yield pieceOf(chunksOfRows(rows));
   };
   await new Storage(sink.options).write(stagedUrl(destination, path), chunks(), { like: sink.path });
-  return { files: [{ path, escaped: 0, columns: undefined }], rows: 0, unseen: [], folderTypes: [] };
+  return {
+    files: [{ path, escaped: 0, needsManifest: false, columns: undefined }],
+    rows: 0,
+    unseen: [],
+    folderTypes: [],
+  };
 }
 
 /** Writes the staged rows at `paths` as the staged form of the one file. */

@@ -61,6 +61,38 @@ Deno.test("Writers", async (t) => {
     },
   );
 
+  await step(
+    "delete nothing through a link, and readers miss no listed part",
+    async (client, out, folder) => {
+      const { files: [first = ""] } = await from(client, [1, 2]).writeNdjson(out);
+      Deno.removeSync(first);
+      await assertRejects(() => readNdjson(client, out).count(), Error, "lacks part-00000.ndjson");
+      assertEquals(await readNdjson(client, `${out}/**`).toArray(), [2]);
+      folder.file("archive/part-00000.csv", "");
+      Deno.symlinkSync(`${folder.path}/archive`, `${out}/year=2020`);
+      await assertRejects(
+        () => from(client, [1]).writeNdjson(out, { overwrite: true }),
+        TypeError,
+        "is a link",
+      );
+    },
+  );
+
+  await step(
+    "write CSV that reads back from one file, and from a rewritten sub-folder",
+    async (client, out) => {
+      const rows = [{ n: 1.234, text: "a\nb\tc" }];
+      await from(client, rows).writeCsv(`${out}.tsv`, { singleFile: true, delimiter: "\t" });
+      assertEquals(
+        await readCsv(client, `${out}.tsv`, { columns: { n: "number", text: "string" } }).toArray(),
+        rows,
+      );
+      await from(client, [["a", "x"]]).writeCsv(out, { columns: ["k", "v"], partitionBy: ["k"] });
+      await from(client, [{ v: "=1" }]).writeCsv(`${out}/k=a`, { overwrite: true });
+      assertEquals(await readCsv(client, out).toArray(), [{ v: "=1", k: "a" }]);
+    },
+  );
+
   await step("write an empty result that can be read", async (client, out) => {
     const none = from<object>(client, []);
     await none.writeParquet(out);
@@ -158,6 +190,18 @@ Deno.test("Readers refuse a folder that is half replaced, and a second commit or
     assertEquals(await readRows("ndjson", folder.path), ["new", "new"]);
     assertEquals(filesIn(folder.path), [".dask-manifest", "part-00000.ndjson", "part-00001.ndjson"]);
   }
+});
+
+Deno.test("Of two jobs that write to one folder, only the later one commits", async () => {
+  using folder = new Folder();
+  const begin = (job: string) => beginOutput(sinkOf("ndjson", folder.path), job, []);
+  const jobs = [await begin("first"), await begin("second")];
+  for (const destination of jobs) await writePart(destination, 0, [[destination.job]]);
+  const commits = jobs.map((destination) =>
+    commitOutput(destination, { parts: ["part-00000.ndjson"], escaped: [] })
+  );
+  assertEquals((await Promise.allSettled(commits)).map(({ status }) => status), ["rejected", "fulfilled"]);
+  assertEquals(await readRows("ndjson", folder.path), ["second"]);
 });
 
 Deno.test("A manifest of format 1 is read", async () => {

@@ -28,6 +28,19 @@ Deno.test("Folders such as year=2024 give columns, and includePath the file", as
   await assertRejects(() => readRows("csv", first, { includePath: "v" }), Error, "another name");
 });
 
+Deno.test("A file's own column wins over its folder, and both give one type", async () => {
+  using folder = new Folder();
+  const csv = folder.file("day=2024-01/a.csv", "v,day\n1,2024-01-31\n2,\n");
+  assertEquals(await readRows("csv", csv, { columns: { day: "date?" } }), [{ day: new Date("2024-01-31") }, {
+    day: null,
+  }]);
+  await writeRows("parquet", `${folder.path}/p`, [[{ v: 1, year: 2023 }]]);
+  await writeRows("parquet", `${folder.path}/p/year=2024`, [[{ v: 2 }]]);
+  assertEquals(await readRows("parquet", `${folder.path}/p`), [{ v: 1, year: 2023 }, { v: 2, year: 2024 }]);
+  const timed = await writeRows("parquet", `${folder.path}/at=1970-01-01 00%3A00%3A00.001002`, [[{ v: 1 }]]);
+  assertEquals(await readRows("parquet", timed, { columns: { at: "timestamp(us)" } }), [{ at: 1_002_000n }]);
+});
+
 Deno.test("A column that only some files have is in all rows", async () => {
   using folder = new Folder();
   folder.file("c/1.csv", "a\n1\n");
@@ -59,6 +72,9 @@ Deno.test("The folder of a table format is refused by name, but a file in it can
       await assertRejects(() => readRows("parquet", path), Error, name);
     }
     assertEquals(await readRows("parquet", file), [{ v: 1, day: 1n }]);
+    if (name === "Iceberg") continue;
+    Deno.renameSync(data, `${folder.path}/3f`);
+    await assertRejects(() => readRows("parquet", folder.path), Error, name);
   }
 });
 
