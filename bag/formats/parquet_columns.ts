@@ -37,6 +37,7 @@ export type ParquetType =
 
 /** Names of Parquet columns, or of the fields of a struct, with their types. */
 export interface ParquetColumns {
+  /** The type of the column or field of this name. */
   readonly [name: string]: ParquetType;
 }
 
