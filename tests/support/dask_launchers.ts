@@ -6,7 +6,7 @@
  * @module
  */
 
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { parse } from "@std/yaml/parse";
 import { runToEnd, TestProcess } from "./processes.ts";
 
@@ -21,12 +21,14 @@ export interface Image {
 }
 
 interface Probe {
-  readonly httpGet: { readonly path: string; readonly port: number };
+  readonly httpGet: { readonly path: string; readonly port: number | string };
 }
 
 interface Container {
   readonly args: readonly string[];
   readonly env: readonly { readonly name: string; readonly value: string }[];
+  readonly ports?: readonly { readonly name: string; readonly containerPort: number }[];
+  readonly startupProbe?: Probe;
   readonly livenessProbe: Probe;
   readonly readinessProbe: Probe;
 }
@@ -64,11 +66,12 @@ class Pod extends TestProcess {
 
   /** Asserts that the container's probes succeed. */
   async probe(): Promise<void> {
-    const { args, livenessProbe, readinessProbe } = this.#container;
-    for (const [{ httpGet }, answer] of [[livenessProbe, "ok"], [readinessProbe, "ready"]] as const) {
+    const { args, ports = [], livenessProbe, readinessProbe, startupProbe = livenessProbe } = this.#container;
+    const probes = [[startupProbe, "ok"], [livenessProbe, "ok"], [readinessProbe, "ready"]] as const;
+    for (const [{ httpGet }, answer] of probes) {
       assertEquals(
         args.findLast((word) => word.includes("dashboard-address"))?.split(":").at(-1),
-        `${httpGet.port}`,
+        `${ports.find(({ name }) => name === httpGet.port)?.containerPort ?? httpGet.port}`,
       );
       assertEquals(await this.ask(httpGet.path), answer, this.stderr);
     }
@@ -104,6 +107,11 @@ export async function runOperator(image: Image, manifest: string): Promise<void>
     spec: Record<"scheduler" | "worker", { spec: { containers: [Container] } }>;
   };
   const [[scheduler], [worker]] = [spec.scheduler.spec.containers, spec.worker.spec.containers];
+  for (const { ports = [], startupProbe, livenessProbe, readinessProbe } of [scheduler, worker]) {
+    for (const { httpGet: { port } } of [startupProbe ?? livenessProbe, livenessProbe, readinessProbe]) {
+      assert(ports.some(({ name }) => name === port), `The operator's CRD needs a port's name, not ${port}`);
+    }
+  }
   const volume = await Deno.makeTempDir({ dir: image.cwd });
   const mounted = (word: string) => word.replace("=/journal", `=${volume}`);
   await using first = new Pod(image, {

@@ -35,9 +35,13 @@ spec:
             - { name: tcp-comm, containerPort: 8786 }
             - { name: http-dashboard, containerPort: 8787 }
           # The port opens after the journal is restored, which may take 10 minutes here.
-          startupProbe: { httpGet: { path: /health, port: 8787 }, periodSeconds: 2, failureThreshold: 300 }
-          livenessProbe: { httpGet: { path: /health, port: 8787 } }
-          readinessProbe: { httpGet: { path: /health/ready, port: 8787 }, periodSeconds: 2 }
+          # The operator's CRD takes the port of a probe only by name.
+          startupProbe:
+            httpGet: { path: /health, port: http-dashboard }
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe: { httpGet: { path: /health, port: http-dashboard } }
+          readinessProbe: { httpGet: { path: /health/ready, port: http-dashboard }, periodSeconds: 2 }
     service:
       type: ClusterIP
       selector: { dask.org/cluster-name: simple, dask.org/component: scheduler }
@@ -57,5 +61,5 @@ spec:
               value: --allow-env=DASK_* --allow-sys=systemMemoryInfo --allow-write=/tmp
           ports:
             - { name: http-dashboard, containerPort: 8788 }
-          livenessProbe: { httpGet: { path: /health, port: 8788 } }
-          readinessProbe: { httpGet: { path: /health/ready, port: 8788 } }
+          livenessProbe: { httpGet: { path: /health, port: http-dashboard } }
+          readinessProbe: { httpGet: { path: /health/ready, port: http-dashboard } }
