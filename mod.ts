@@ -14,6 +14,8 @@
  * @module
  */
 
+import type {} from "./dask.ts"; // for `deno cache`, which then fetches all that tasks may load
+
 export { type Actor, type ActorMaker } from "./client/actors.ts";
 export { ActorLostError } from "./protocol/messages/requests/actor_handles.ts";
 export { Client } from "./client/client.ts";

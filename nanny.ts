@@ -12,7 +12,7 @@
 
 import { runRole } from "./cli/run_as_process.ts";
 import { startNannies } from "./cli/worker.ts";
-import type {} from "./client/worker_client.ts"; // for `deno install`: see `internal/modules/package_files.ts`
+import type {} from "./dask.ts"; // for `deno cache`, which then fetches all that tasks may load
 
 export { Nanny, type NannyOptions } from "./worker/nanny/nanny.ts";
 export type { NannyPlugin, PluginNanny } from "./runtime/plugins/plugins.ts";

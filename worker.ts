@@ -11,7 +11,7 @@
 
 import { runRole } from "./cli/run_as_process.ts";
 import { startWorkers } from "./cli/worker.ts";
-import type {} from "./client/worker_client.ts"; // for `deno install`: see `internal/modules/package_files.ts`
+import type {} from "./dask.ts"; // for `deno cache`, which then fetches all that tasks may load
 
 export type { PluginWorker, TransitionDetails, WorkerPlugin } from "./runtime/plugins/plugins.ts";
 export { Security } from "./security/security.ts";

@@ -6,7 +6,6 @@
  */
 
 import { runtime } from "../internal/js_runtime_compat.ts";
-import type {} from "../client/worker_client.ts"; // see `internal/modules/package_files.ts`
 import { setCommandName } from "./command_name.ts";
 import { UsageError } from "./flags.ts";
 import { printText, runProgram, runRole, VERSION } from "./run_as_process.ts";

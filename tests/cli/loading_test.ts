@@ -1,6 +1,10 @@
-/** Which modules each entry point loads at start-up. Each module adds a third of a millisecond. */
+/**
+ * Which modules each entry point loads at start-up, where each adds a third of a millisecond, and which ones
+ * `deno cache` fetches for it.
+ */
 
 import { assert, assertEquals } from "@std/assert";
+import { publishedFiles, readManifest } from "../../tools/package.ts";
 import { runToEnd } from "../support/processes.ts";
 
 const ROOT = new URL("../../", import.meta.url).href;
@@ -11,10 +15,15 @@ interface Module {
   readonly dependencies?: readonly { readonly code?: { readonly specifier: string }; isDynamic?: boolean }[];
 }
 
+/** Returns the modules that Deno fetches for `entry`. */
+async function graphOf(entry: string): Promise<readonly Module[]> {
+  const { stdout } = await runToEnd({ command: [Deno.execPath(), "info", "--json", ROOT + entry] });
+  return (JSON.parse(stdout) as { modules: readonly Module[] }).modules;
+}
+
 /** Returns the modules that `entry` leads to without `import()`; those of this package by their paths. */
 async function loadedBy(entry: string): Promise<string[]> {
-  const { stdout } = await runToEnd({ command: [Deno.execPath(), "info", "--json", ROOT + entry] });
-  const { modules } = JSON.parse(stdout) as { modules: readonly Module[] };
+  const modules = await graphOf(entry);
   const imports = new Map(modules.map(({ specifier, dependencies = [] }) => [specifier, dependencies]));
   const found = new Set([ROOT + entry]);
   for (const module of found) {
@@ -66,5 +75,13 @@ for (const [entry, [needed, ...unneeded]] of Object.entries(ENTRIES)) {
     const loaded = await loadedBy(entry);
     assert(loaded.includes(needed), loaded.join());
     assertEquals(loaded.filter((module) => unneeded.some((start) => module.startsWith(start))), []);
+  });
+}
+
+for (const entry of ["dask.ts", "worker.ts", "nanny.ts", "mod.ts"]) {
+  Deno.test(`${entry} makes Deno fetch the whole package, since tasks may load any part of it`, async () => {
+    const fetched = new Set((await graphOf(entry)).map(({ specifier }) => specifier.replace(ROOT, "")));
+    const published = await publishedFiles(await readManifest());
+    assertEquals(published.filter((path) => path.endsWith(".ts") && !fetched.has(path)), []);
   });
 }

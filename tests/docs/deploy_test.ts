@@ -3,10 +3,13 @@
 import { assert, assertEquals } from "@std/assert";
 import { parse } from "@std/yaml/parse";
 import { rm } from "node:fs/promises";
+import { from, readCsv, readJson, readNdjson, readParquet, readText } from "../../bag.ts";
+import { Client } from "../../mod.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
 import { type Image, runHelmChart, runOperator } from "../support/dask_launchers.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 import { checkoutPackages, startRegistry } from "../support/registry/registry.ts";
+import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/s3_server.ts";
 import { readManifest } from "../../tools/package.ts";
 
 const folder = new URL("../../docs/deploy/", import.meta.url);
@@ -194,6 +197,11 @@ Deno.test({
     const daskCluster = await read("kubernetes/operator-cluster.yaml");
     const image = { command: `${bin}/dask`, cwd: machine.cwd, env };
     await t.step("runs the containers of dask.yaml, which pass their probes", () => runManifests(image));
+    await t.step({
+      name: "runs Bags with every format, compression and S3, without a download",
+      ignore: !HAS_S3_SERVER,
+      fn: () => runBags(image),
+    });
     await t.step("runs under Dask's Helm chart", () => runHelmChart(image, helmValues));
     await t.step("runs under Dask's Kubernetes operator", () => runOperator(image, daskCluster));
   },
@@ -265,4 +273,35 @@ async function runManifests({ command, cwd, env }: Image): Promise<void> {
   second.kill("SIGTERM");
   assertEquals((await second.ended).code, 0, second.stderr);
   assertEquals(await probe(worker, second), ["", "", ""], "The probes find a worker that has ended");
+}
+
+async function runBags({ command, cwd, env }: Image): Promise<void> {
+  const data = await Deno.makeTempDir({ dir: cwd });
+  await Deno.mkdir(`${data}/bucket`);
+  await using s3 = await startS3Server(data);
+  await using scheduler = new TestProcess({
+    command: [command, "scheduler", "--protocol=tcp", ...HERE],
+    cwd,
+    env,
+  });
+  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(\S+)/, { deadline: 120 });
+  const DENO_FLAGS = `--allow-write=${data} --allow-env=AWS_*`;
+  await using worker = new TestProcess({
+    command: [command, "worker", address, "--nthreads=1"],
+    cwd,
+    env: { ...env, ...S3_CREDENTIALS, AWS_ENDPOINT_URL: s3.endpoint, DENO_FLAGS },
+  });
+  await worker.line(/Registered to:/, { deadline: 120 });
+  await using client = await Client.connect(address);
+
+  const rows = [{ city: "Oslo" }];
+  await Deno.writeTextFile(`${data}/in.json`, JSON.stringify(rows));
+  await readJson(client, `${data}/in.json`).writeNdjson(`${data}/ndjson`, { compression: "gzip" });
+  await readNdjson<{ city: string }>(client, `${data}/ndjson`).writeCsv(`${data}/csv`, {
+    compression: "zstd",
+  });
+  await readCsv(client, `${data}/csv`).writeParquet("s3://bucket/parquet");
+  assertEquals(await readParquet(client, "s3://bucket/parquet").toArray(), rows);
+  await from(client, ["Oslo"]).writeText(`${data}/out.txt`, { singleFile: true });
+  assertEquals(await readText(client, `${data}/out.txt`).toArray(), ["Oslo"]);
 }
