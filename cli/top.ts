@@ -13,7 +13,7 @@ import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../comm/rpc/send_recv.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
-import { durationMs } from "./flags.ts";
+import { durationMs, type Flags } from "./flags.ts";
 import { parseCommand, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { watch, WATCH_FLAGS } from "./periodic_redraw.ts";
@@ -26,7 +26,7 @@ export const TOP: Subcommand = {
   about: "What is busy now: functions, workers, and the tasks that run longest; until Ctrl-C",
   run: async (args) => {
     const { interval } = WATCH_FLAGS;
-    const flags = interval === undefined ? {} : { interval };
+    const flags: Flags = interval === undefined ? {} : { interval };
     const question = await parseCommand("top", `${TOP.about}.`, args, { flags });
     if (question === undefined) return;
     let before: Sample | undefined;
