@@ -162,15 +162,93 @@ interface Container {
   readonly args: readonly string[];
   readonly env?: readonly { readonly name: string; readonly value?: string }[];
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
+  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
   readonly startupProbe: Probe;
   readonly readinessProbe: Probe;
   readonly livenessProbe: Probe;
 }
 
-interface Manifest {
-  readonly kind: string;
-  readonly spec: { readonly template?: { readonly spec: { readonly containers: readonly Container[] } } };
+interface Pod {
+  readonly metadata: { readonly labels: Readonly<Record<string, string>> };
+  readonly spec: {
+    readonly containers: readonly [Container];
+    readonly volumes: readonly {
+      readonly name: string;
+      readonly secret?: { readonly secretName: string };
+      readonly persistentVolumeClaim?: { readonly claimName: string };
+    }[];
+  };
 }
+
+/** The parts of each kind of object that are read. */
+interface Specs {
+  Service: { ports: { port: number; targetPort: string }[] };
+  StatefulSet: { template: Pod };
+  Deployment: { replicas?: number; template: Pod };
+  PodDisruptionBudget: { maxUnavailable: number; selector: { matchLabels: Record<string, string> } };
+  PersistentVolumeClaim: { accessModes: string[] };
+  TriggerAuthentication: { secretTargetRef: [{ name: string; key: string }] };
+  ScaledObject: {
+    scaleTargetRef: { name: string };
+    minReplicaCount: number;
+    advanced: {
+      horizontalPodAutoscalerConfig: {
+        behavior: { scaleDown: { policies: { type: string; value: number }[] } };
+      };
+    };
+    triggers: [{ metadata: { url: string; valueLocation: string } }];
+  };
+}
+
+/** The objects of a kustomization by kind. */
+type Objects = { [Kind in keyof Specs]: { metadata: { name: string }; spec: Specs[Kind] } };
+
+interface Kustomization {
+  readonly resources: readonly string[];
+  readonly components?: readonly string[];
+  readonly patches?: readonly { readonly target: { readonly kind: string }; readonly patch: string }[];
+}
+
+/**
+ * Builds a folder as `kubectl kustomize` does, for the features that it uses: one object of each kind, and
+ * JSON patches that append to a list or remove a field.
+ */
+async function kustomize(path = "kubernetes", objects: Record<string, object> = {}): Promise<Objects> {
+  const { resources, components = [], patches = [] } = parse(
+    await read(`${path}/kustomization.yaml`),
+  ) as Kustomization;
+  for (const file of resources) {
+    for (const text of (await read(`${path}/${file}`)).split(/^---$/m)) {
+      const object = parse(text) as { kind: string };
+      objects[object.kind] = object;
+    }
+  }
+  for (const component of components) await kustomize(`${path}/${component}`, objects);
+  for (const { target, patch } of patches) {
+    for (const { op, path, value } of parse(patch) as { op: string; path: string; value?: unknown }[]) {
+      const steps = path.split("/").slice(1);
+      const last = steps.pop() ?? "";
+      const parent = steps.reduce((object, step) => Reflect.get(object, step), objects[target.kind] ?? {});
+      if (op === "add" && last === "-") (parent as unknown[]).push(value);
+      else assert(op === "remove" && last in parent && Reflect.deleteProperty(parent, last), path);
+    }
+  }
+  return objects as Objects;
+}
+
+Deno.test("docs/deploy/kubernetes/ removes one worker at a time, in a drain and when it scales in", async () => {
+  const { Deployment: workers, PodDisruptionBudget: budget, ScaledObject: scaler } = await kustomize();
+  assertEquals(budget.spec, {
+    maxUnavailable: 1,
+    selector: { matchLabels: workers.spec.template.metadata.labels },
+  });
+  const { scaleTargetRef, minReplicaCount, advanced } = scaler.spec;
+  const { policies } = advanced.horizontalPodAutoscalerConfig.behavior.scaleDown;
+  assertEquals(scaleTargetRef.name, workers.metadata.name);
+  assertEquals(policies.map(({ type, value }) => [type, value]), [["Pods", 1]]);
+  assert(minReplicaCount > 0, "KEDA ignores the policy when it scales to zero");
+  assertEquals(workers.spec.replicas, undefined, "Each apply would reset the number of workers");
+});
 
 Deno.test({
   name: "the image of docs/deploy/container/, built on the day of its release",
@@ -196,7 +274,10 @@ Deno.test({
     const helmValues = await read("kubernetes/helm-values.yaml");
     const daskCluster = await read("kubernetes/operator-cluster.yaml");
     const image = { command: `${bin}/dask`, cwd: machine.cwd, env };
-    await t.step("runs the containers of dask.yaml, which pass their probes", () => runManifests(image));
+    await t.step(
+      "runs the containers of the kustomization, which pass their probes",
+      () => runManifests(image),
+    );
     await t.step({
       name: "runs Bags with every format, compression and S3, without a download",
       ignore: !HAS_S3_SERVER,
@@ -209,15 +290,20 @@ Deno.test({
 
 async function runManifests({ command, cwd, env }: Image): Promise<void> {
   await using certificates = await Certificates.make();
-  const manifests = (await read("kubernetes/dask.yaml")).split(/^---$/m).map((one) =>
-    parse(one)
-  ) as Manifest[];
-  assertEquals(manifests.map(({ kind }) => kind), ["Service", "StatefulSet", "Deployment"]);
-  const [scheduler, worker] = manifests.flatMap(({ spec }) => spec.template?.spec.containers ?? []);
-  assert(scheduler !== undefined && worker !== undefined);
+  const objects = await kustomize();
+  const [schedulerPod, workerPod] = [objects.StatefulSet.spec.template, objects.Deployment.spec.template];
+  const [[scheduler], [worker]] = [schedulerPod.spec.containers, workerPod.spec.containers];
+  const [spill, data] = [await Deno.makeTempDir({ dir: cwd }), await Deno.makeTempDir({ dir: cwd })];
+  const [secret] = objects.TriggerAuthentication.spec.secretTargetRef;
+  const token = crypto.randomUUID();
+  await Deno.writeTextFile(`${cwd}/${secret.key}`, token);
+  const claim = objects.PersistentVolumeClaim;
+  assertEquals(claim.spec.accessModes, ["ReadWriteMany"]);
   const places: [string, string][] = [
     ["/tls/", `${certificates.folder}/`],
-    ["/spill", cwd],
+    ["=/spill", `=${spill}`],
+    [`,${mountPathOf(workerPod, claim.metadata.name)}`, `,${data}`],
+    [`=${mountPathOf(schedulerPod, secret.name)}/`, `=${cwd}/`],
     ["=/journal", `=${await Deno.makeTempDir({ dir: cwd })}`],
     ["$(POD_NAME)", "worker-1"],
     ["$(CPUS)", "1"],
@@ -256,9 +342,29 @@ async function runManifests({ command, cwd, env }: Image): Promise<void> {
   ]);
   assertEquals(await probe(scheduler, first), ["ok", "ready", "ok"]);
 
+  /** Returns the metric as KEDA reads it, through the service. */
+  const desiredWorkers = async () => {
+    const [{ metadata: { url, valueLocation } }] = objects.ScaledObject.spec.triggers;
+    const { host, hostname, port } = new URL(url);
+    assertEquals(hostname.split(".")[0], objects.Service.metadata.name);
+    const target = objects.Service.spec.ports.find((one) => `${one.port}` === port)?.targetPort;
+    assertEquals(target, scheduler.livenessProbe.httpGet.port);
+    const [, real = ""] = await first.line(/health at:\s+https:\/\/([^/]+)/);
+    const headers = ["-H", `Host: ${host}`, "-H", `Authorization: Bearer ${token}`];
+    const { stdout } = await runToEnd({ command: ["curl", "-skf", ...headers, url.replace(host, real)] });
+    return new RegExp(`^${valueLocation} (.*)$`, "m").exec(stdout)?.[1];
+  };
+
   await using second = run(worker);
   await second.line(/Registered to:\s+tls:/, { deadline: 120 });
   assertEquals(await probe(worker, second), ["ok", "ready", "ok"]);
+  {
+    await using client = await Client.connect(address, { security: certificates.security });
+    await from(client, ["Oslo"]).writeText(`${data}/out`);
+    assertEquals(await readText(client, `${data}/out`).toArray(), ["Oslo"]);
+    await using _held = await client.scatter(1);
+    assertEquals(await desiredWorkers(), "1");
+  }
 
   first.kill("SIGTERM");
   assertEquals((await first.ended).code, 0, first.stderr);
@@ -275,6 +381,16 @@ async function runManifests({ command, cwd, env }: Image): Promise<void> {
   assertEquals(await probe(worker, second), ["", "", ""], "The probes find a worker that has ended");
 }
 
+/** Returns where a pod's container has the secret or claim with this name. */
+function mountPathOf({ spec: { containers: [container], volumes } }: Pod, source: string): string {
+  const volume = volumes.find((one) =>
+    source === (one.secret?.secretName ?? one.persistentVolumeClaim?.claimName)
+  );
+  const mount = container.volumeMounts.find(({ name }) => name === volume?.name);
+  assert(mount !== undefined, `${container.name} does not mount ${source}`);
+  return mount.mountPath;
+}
+
 async function runBags({ command, cwd, env }: Image): Promise<void> {
   const data = await Deno.makeTempDir({ dir: cwd });
   await Deno.mkdir(`${data}/bucket`);
@@ -285,7 +401,9 @@ async function runBags({ command, cwd, env }: Image): Promise<void> {
     env,
   });
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(\S+)/, { deadline: 120 });
-  const DENO_FLAGS = `--allow-write=${data} --allow-env=AWS_*`;
+  const [{ env: variables = [] }] = (await kustomize()).Deployment.spec.template.spec.containers;
+  const flags = variables.find(({ name }) => name === "DENO_FLAGS")?.value ?? "";
+  const DENO_FLAGS = flags.replace(",/data", `,${data}`);
   await using worker = new TestProcess({
     command: [command, "worker", address, "--nthreads=1"],
     cwd,

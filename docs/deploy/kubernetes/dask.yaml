@@ -5,7 +5,7 @@
 #   kubectl create secret generic dask-worker-tls \
 #     --from-file=certs/ca.pem --from-file=certs/worker.pem --from-file=certs/worker.key
 #   kubectl apply -f dask.yaml
-# The image is that of ../container/Containerfile.
+# The image is that of ../container/Containerfile. kustomization.yaml adds autoscaling and a shared volume.
 apiVersion: v1
 kind: Service
 metadata:
@@ -121,7 +121,8 @@ spec:
             - --tls-key=/tls/worker.key
             - --probe-address=:8080
           env:
-            - { name: DENO_FLAGS, value: --allow-write=/spill --allow-env=DASK_* }
+            # Bags need /data for the shared volume, and AWS_* for S3.
+            - { name: DENO_FLAGS, value: "--allow-write=/spill,/data --allow-env=DASK_*,AWS_*" }
             # Below the volume's sizeLimit: the worker then pauses, where Kubernetes would evict its pod.
             - { name: DASK_DISTRIBUTED__WORKER__MEMORY__MAX_SPILL, value: 18GiB }
             - name: POD_NAME
@@ -156,3 +157,13 @@ spec:
           secret: { secretName: dask-worker-tls, defaultMode: 0440 }
         - name: spill
           emptyDir: { sizeLimit: 20Gi }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: dask-worker
+  labels: { app: dask, role: worker }
+spec:
+  maxUnavailable: 1 # a drain evicts one worker at a time, so that the others can take its results
+  selector:
+    matchLabels: { app: dask, role: worker }

@@ -18,7 +18,7 @@ worker:
   # The chart passes --no-dashboard, which here also turns off /health and /metrics.
   extraArgs: [--protocol=tcp, --dashboard, "--dashboard-address=http://0.0.0.0:8790"]
   env:
-    - { name: DENO_FLAGS, value: --allow-write=/tmp --allow-env=DASK_* }
+    - { name: DENO_FLAGS, value: "--allow-write=/tmp --allow-env=DASK_*,AWS_*" }
   resources:
     limits: { cpu: 1, memory: 3Gi }
   livenessProbe: { httpGet: { path: /health, port: 8790 } }

@@ -58,7 +58,7 @@ spec:
           args: [dask-worker, --name=$(DASK_WORKER_NAME), "--dashboard-address=http://0.0.0.0:8788"]
           env:
             - name: DENO_FLAGS
-              value: --allow-env=DASK_* --allow-sys=systemMemoryInfo --allow-write=/tmp
+              value: --allow-env=DASK_*,AWS_* --allow-sys=systemMemoryInfo --allow-write=/tmp
           ports:
             - { name: http-dashboard, containerPort: 8788 }
           livenessProbe: { httpGet: { path: /health, port: http-dashboard } }
