@@ -1,6 +1,6 @@
 /**
- * Resolves the bare specifiers in a function's `import()` calls as the program does, because a worker need
- * not have the program's import map or packages.
+ * Resolves the bare specifiers and packages in a function's `import()` calls as the program does, because a
+ * worker need not have the program's import map or packages.
  *
  * @module
  */
@@ -10,11 +10,11 @@ import { isOwnEntry, occurrencesOf } from "./call_sites.ts";
 import { graphOfImport } from "./module_body.ts";
 import { resolveInProgram } from "./program_imports.ts";
 
-/** A bare specifier in a function's source: the offsets of its literal, and its value. */
+/** A bare specifier or a package in a function's source: the offsets of its literal, and its value. */
 export type BareImport = readonly [start: number, end: number, name: string];
 
 /**
- * Returns the bare specifiers that a function imports, in the order of the source.
+ * Returns the bare specifiers and packages that a function imports, in the order of the source.
  *
  * @param shift Offset in the parsed string at which the sent source starts.
  */
@@ -23,7 +23,7 @@ export function findBareImports(fn: SyntaxNode, shift: number): BareImport[] {
     const literal = node.type === "ImportExpression" ? asNode(node["source"]) : undefined;
     const name = literal && valueOf(literal);
     if (literal === undefined || typeof name !== "string") return [];
-    return URL.canParse(name) || /^\.{0,2}\//.test(name)
+    return (URL.canParse(name) && !/^(?:npm|jsr):/.test(name)) || /^\.{0,2}\//.test(name)
       ? []
       : [[literal.start - shift, literal.end - shift, name]];
   }).sort(([a], [b]) => a - b);
@@ -48,6 +48,7 @@ export function resolveImports(imports: readonly BareImport[], text: string, cal
   return imports.flatMap(([start, end, name]) => {
     const url = resolveInProgram(name, occurrence?.file ?? caller);
     if (url === undefined || isOwnEntry(url)) return [];
-    return [[start, end, { url, ...graphOfImport(url) }]];
+    const graph = graphOfImport(url);
+    return url === name && graph === undefined ? [] : [[start, end, { url, ...graph }]];
   });
 }

@@ -13,7 +13,7 @@ const logger = getLogger("distributed.client");
 const VERSION = /\d+\.\d+\.\d+|\b[0-9a-f]{40}\b/;
 
 /** The lock entries for remote modules that are sent to workers (`docs/wire.md`). */
-export interface WebPins extends Lock {
+export interface WebPins extends Pick<Lock, "specifiers" | "remote" | "redirects"> {
   /** URLs of the remote modules that the program or a local module imports directly. */
   readonly roots: readonly string[];
 }
@@ -33,7 +33,9 @@ export function webPins(url: string, importer?: string): WebPins {
   const lock = locksFor(importer).find(({ remote, redirects }) =>
     Object.hasOwn(remote, redirects[url] ?? url)
   );
-  if (lock !== undefined) return { ...lock, roots: [url] };
+  if (lock !== undefined) {
+    return { specifiers: lock.specifiers, remote: lock.remote, redirects: lock.redirects, roots: [url] };
+  }
   const { pathname, search } = new URL(url);
   if (!VERSION.test(pathname + search)) {
     logger.warning(

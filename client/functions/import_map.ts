@@ -62,19 +62,20 @@ export function readScopes(): ScopedNames {
 }
 
 /**
- * Returns the `npm:` specifier for `name`, if Deno resolves `name` to a file of an npm package.
+ * Returns the `npm:` or `jsr:` specifier for `name`, if Deno resolves `name` to a file of such a package.
  *
- * Workers can't use the URL of such a file. Other machines don't have this machine's cache. Also, without
- * this program's configuration, Deno does not treat `node_modules` as packages, so CommonJS modules would not
- * load.
+ * Workers can't use the URL of such a file. They may use a mirror of JSR, and other machines don't have this
+ * machine's cache. Also, without this program's configuration, Deno does not treat `node_modules` as
+ * packages, so CommonJS modules would not load.
  *
  * Returns undefined for a file in `node_modules` if its version is unknown, or if it may belong to a linked
  * package, which no registry has.
  */
 function cachedPackage(name: string, root: Config, scope: Scope, importer: string): string | undefined {
   const target = lookUp(name, scope);
-  if (target?.startsWith("npm:") !== true) return undefined;
+  if (target === undefined || !/^(?:npm|jsr):/.test(target)) return undefined;
   const found = tryResolveHere(name) ?? "";
+  if (target.startsWith("jsr:")) return /^https?:/.test(found) ? target : undefined;
   if (!found.startsWith("file:")) return undefined;
   if (!found.includes("/node_modules/")) return target;
   return root.fields["links"] === undefined ? exactPackage(target, importer) : undefined;

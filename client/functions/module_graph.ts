@@ -11,12 +11,16 @@ import { pathToFileURL } from "node:url";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { resolveHere } from "../../internal/modules/import_module.ts";
-import { readBytes, readText, stringFromUtf8, type Unread } from "../../internal/modules/local_files.ts";
+import type { Packages } from "../../internal/modules/installed_packages.ts";
+import { packageId } from "../../internal/modules/package_versions.ts";
+import { readBytes, readText, stringFromUtf8 } from "../../internal/modules/local_files.ts";
 import { isRequiredPath } from "../../internal/modules/require_specifiers.ts";
 import { compiledModule, isTypeScript } from "../../internal/modules/source_maps.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
 import { syntaxOf } from "./module_syntax.ts";
+import { describePackages } from "./package_tree.ts";
+import { installedPackage } from "./program_imports.ts";
 import { adviceFor, exactPackage } from "./package_versions.ts";
 import { absolute, readScopes, remapped } from "./import_map.ts";
 import { guessRequired, requiredIn } from "./require_calls.ts";
@@ -46,8 +50,8 @@ export interface ModuleGraph {
   readonly typescript?: true;
   /** The lock file's entries for remote (HTTP) modules, if one is imported. */
   readonly web?: WebPins;
-  /** URLs of the imported files that this program can't read, and whose versions are therefore unknown. */
-  readonly unread?: readonly string[];
+  /** The packages that the modules import, directly or not. */
+  readonly packages?: Packages;
 }
 
 /** The specifiers that a file loads. */
@@ -87,26 +91,28 @@ const ABSENT: File = {
 const scans = new Map<string, Scanned>();
 
 /**
- * Reads the module at `url` and the local modules that it imports. Returns undefined if the module is neither
- * remote nor a file, or can't be read here: workers then import whatever they find.
+ * Reads the module at `url` and the local modules that it imports. Returns undefined if the module has no
+ * version, or none beyond its URL.
  *
  * @param resolve Resolves a specifier by the program's import map; throws if it is not mapped.
  * @param isUploaded Whether the sources are sent to the workers.
- * @throws {TypeError} If a source can't be sent, or the version of a package can't be determined.
+ * @throws {TypeError} If a source can't be read or sent, or the version of a package can't be determined.
  */
 export function readModuleGraph(
   url: string,
   resolve: (name: string) => string = resolveHere,
   isUploaded = false,
 ): ModuleGraph | undefined {
-  if (isFromWeb(url)) return { files: {}, imports: {}, web: webPins(url) };
-  if (!url.startsWith("file:")) return undefined;
+  if (!url.startsWith("file:")) {
+    const pinned = pinsOf([url], isFromWeb(url) ? [webPins(url)] : []);
+    return Object.keys(pinned).length === 0 ? undefined : { files: {}, imports: {}, ...pinned };
+  }
   const files = new Map<string, File>();
   const imports: Record<string, string> = {};
   const scopes: Record<string, Record<string, string>> = {};
   const scoped = readScopes();
   const fromWeb = new Map<string, string>();
-  const unknown = new Set<string>();
+  const targets = new Set<string>();
   const stack = [url];
   for (let at = stack.pop(); at !== undefined && files.size < FILES_MAX; at = stack.pop()) {
     if (files.has(at)) continue;
@@ -114,12 +120,12 @@ export function readModuleGraph(
     if (!(bytes instanceof Uint8Array)) {
       // Record a missing import in the version, so that the version changes once the file is created.
       // Otherwise workers would keep the source that they loaded first.
-      if (bytes.isAbsent && at !== url) files.set(at, ABSENT);
-      else if (!isUploaded || at !== url) warnOfUnreadable(at, bytes);
-      unknown.add(at);
+      if (!bytes.isAbsent || at === url) {
+        throw wrongArgument(`Cannot use the module "${at}", whose source fixes its version: ${bytes.why}`);
+      }
+      files.set(at, ABSENT);
       continue;
     }
-    unread.delete(at);
     const scanned = scan(at, bytes);
     const file: File = { bytes, scanned, imported: new Set(), needs: scanned.content };
     files.set(at, file);
@@ -130,19 +136,22 @@ export function readModuleGraph(
       stack.push(target.url);
     }
     for (const name of names) {
-      const own = scoped(name, at) ?? remapped(absolute(name, at));
+      const own = scoped(name, at) ?? remapped(absolute(name, at)) ??
+        (URL.canParse(absolute(name, at)) ? undefined : installedPackage(name, at));
       const table = own === undefined ? imports : Object.assign(scopes[at] ??= {}, { [name]: own });
       const target = own === undefined ? resolveFrom(at, name, imports, resolve) : localFile(own);
       pinPackage(at, name, table, scanned.areSure);
       const mapped = Object.hasOwn(table, name) ? table[name] : undefined;
-      if (mapped !== undefined) file.needs += ` ${name} ${mapped}`;
+      if (mapped !== undefined) {
+        file.needs += ` ${name} ${mapped} ${JSON.stringify(describePackages([mapped], url))}`;
+        targets.add(mapped);
+      }
       if (isFromWeb(mapped ?? name)) fromWeb.set(mapped ?? name, at);
       if (target === undefined) continue;
       file.imported.add(target);
       stack.push(target);
     }
   }
-  if (!files.has(url)) return undefined;
   const present = Array.from(files).filter(([, file]) => file !== ABSENT);
   const texts = isUploaded &&
     Object.fromEntries(
@@ -150,16 +159,34 @@ export function readModuleGraph(
         [at, { scanned, bytes }],
       ) => [at, scanned.runnable ??= runnable(at, stringFromUtf8(bytes))]),
     );
-  const pins = Array.from(fromWeb, ([target, importer]) => webPins(target, importer));
+  const pinned = pinsOf(
+    [...targets],
+    Array.from(fromWeb, ([target, importer]) => webPins(target, importer)),
+    url,
+  );
   return {
     files: versionsOf(files),
     imports,
     ...Object.keys(scopes).length > 0 && { scopes },
     ...texts && { texts },
     ...texts && runtime.compile === undefined && { typescript: true },
-    ...pins.length > 0 && { web: joined(pins) },
-    ...unknown.size > 0 && { unread: [...unknown] },
+    ...pinned,
   };
+}
+
+/** Returns what fixes the versions of the packages among `targets`, and of remote modules. */
+function pinsOf(
+  targets: string[],
+  pins: WebPins[],
+  importer?: string,
+): Pick<ModuleGraph, "web" | "packages"> {
+  const web = pins.length > 0 ? joined(pins) : undefined;
+  // A remote module may import any package of the lock file.
+  const ofWeb = Object.entries(web?.specifiers ?? {}).map(([range, version]) =>
+    packageId(range, String(version))
+  );
+  const packages = describePackages([...targets, ...ofWeb], importer);
+  return { ...web && { web }, ...packages && { packages } };
 }
 
 function scan(url: string, bytes: Uint8Array): Scanned {
@@ -273,18 +300,6 @@ function importsOfWasm(bytes: Uint8Array): Imports {
   }
 }
 
-const unread = new Set<string>();
-
-/** Warns once that the version of a file can't be determined. */
-function warnOfUnreadable(url: string, { why }: Unread): void {
-  if (unread.has(url)) return;
-  unread.add(url);
-  logger.warning(
-    `Cannot read "${url}": ${why}. While the file is unreadable, its version is unknown, so each worker ` +
-      "runs the source that it saw first, even after the file has changed",
-  );
-}
-
 const computing = new Set<string>();
 
 /** Warns once that a module has dynamic imports with computed specifiers. */
@@ -309,9 +324,8 @@ function textOf(node: SyntaxNode | undefined): string | undefined {
 function pinPackage(importer: string, name: string, imports: Record<string, string>, isSure: boolean): void {
   const wanted = (Object.hasOwn(imports, name) ? imports[name] : undefined) ?? name;
   const exact = exactPackage(wanted, importer);
-  if (exact === wanted) return;
   if (exact !== undefined) {
-    imports[name] = exact;
+    if (/^(?:npm|jsr):/.test(exact)) imports[name] = exact; // workers download what is listed
     return;
   }
   const text = `"${importer}" imports "${name}"${wanted === name ? "" : `, which is "${wanted}"`}: ` +

@@ -73,7 +73,7 @@ Deno.test("readModuleGraph resolves names by the program's import map", async ()
   });
   const map: Record<string, string> = { "lib": "npm:lib@1.2.3", "~/b.ts": files.url("b.ts") };
   const graph = readModuleGraph(files.url("a.ts"), (name) => map[name] ?? "");
-  assertEquals(graph?.imports, map);
+  assertEquals(graph?.imports, { ...map, "npm:x@1.0.0": "npm:x@1.0.0" });
   assert(files.url("b.ts") in (graph?.files ?? {}));
 });
 
@@ -108,7 +108,9 @@ export const later = () => import("npm:lib@8.x");`,
     "npm:lib@^8.1/sub.js": "npm:lib@8.20.0/sub.js",
     "npm:lib@^0.3.0": "npm:lib@0.3.4",
     "npm:lib": "npm:lib@9.0.0",
+    "npm:lib@1.0.0": "npm:lib@1.0.0",
     "b/c": "jsr:@a/b@1.0.5/c",
+    "jsr:@dask/distributed/task": "jsr:@dask/distributed/task",
     "npm:lib@8.x": "npm:lib@8.19.0",
   });
   files.put("deno.lock", LOCK.replace("8.20.0", "8.21.0"));
@@ -201,11 +203,33 @@ Deno.test("readModuleGraph warns about a computed require specifier", async () =
   assertStringIncludes(line, `"${files.url("a.cjs")}" computes the name of a module`);
 });
 
-Deno.test("readModuleGraph leaves unreadable modules to the workers, and warns about files", () => {
-  const warnings = (url: string) => captureLog(() => assertEquals(readModuleGraph(url), undefined));
-  assertStringIncludes(warnings("file:///no/such/module.ts")[0] ?? "", "there is no such file");
-  assertEquals(warnings("file:///no/such/module.ts"), []);
-  assertEquals(warnings("npm:lib@1.2.3"), []);
+Deno.test("readModuleGraph describes a package that is only in the lock file, dependencies first", async () => {
+  const npm = {
+    "@a/peer@1.0.0": { integrity: "p" },
+    "lib@1.0.0_@a+peer@1.0.0": {
+      integrity: "l",
+      dependencies: ["@a/peer", "snake_case@2.0.0", "old@npm:snake_case@1.0.0"],
+      optionalDependencies: ["lib-darwin"],
+    },
+    "lib-darwin@1.0.0": { os: ["darwin"] },
+    "snake_case@1.0.0": { integrity: "1" },
+    "snake_case@2.0.0": { integrity: "2" },
+  };
+  await using files = await write({
+    "a.ts": 'import "npm:lib@1.0.0/sub";',
+    "deno.lock": JSON.stringify({ npm }),
+  });
+  const dependencies = {
+    "@a/peer": "npm:@a/peer@1.0.0",
+    snake_case: "npm:snake_case@2.0.0",
+    old: "npm:snake_case@1.0.0",
+  };
+  assertEquals(Object.entries(readModuleGraph(files.url("a.ts"))?.packages?.npm ?? {}), [
+    ["npm:@a/peer@1.0.0", { dependencies: {}, integrity: "p" }],
+    ["npm:snake_case@2.0.0", { dependencies: {}, integrity: "2" }],
+    ["npm:snake_case@1.0.0", { dependencies: {}, integrity: "1" }],
+    ["npm:lib@1.0.0", { dependencies, integrity: "l" }],
+  ]);
 });
 
 Deno.test("readModuleGraph includes the lock file's entries for remote modules", async () => {

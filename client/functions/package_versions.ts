@@ -1,18 +1,21 @@
 /**
  * Pins package versions, so that all workers import the same one. If a specifier has a range, such as
- * `npm:acorn@^8`, the version is that in the program's lock file, or else the one that it has loaded.
+ * `npm:acorn@^8`, the version is the one that the program has loaded, or else that in its lock file.
  *
  * @module
  */
 
 import { tryResolveHere } from "../../internal/modules/import_module.ts";
+import { packageOf } from "../../internal/modules/installed_packages.ts";
 import { locksFor } from "../../internal/modules/lock_file.ts";
 import {
   isRange,
   loadedPackage,
   lockedPackage,
   packageName,
+  packageParts,
 } from "../../internal/modules/package_versions.ts";
+import { noteInstalled } from "./package_tree.ts";
 
 /**
  * Returns a package specifier with its exact version, and other specifiers unchanged. Returns undefined if
@@ -22,6 +25,8 @@ import {
  */
 export function exactPackage(specifier: string, importer?: string): string | undefined {
   if (!isRange(specifier)) return specifier;
+  const installed = specifier.startsWith("npm:") ? packageOf(specifier) : undefined;
+  if (installed !== undefined) return noteInstalled(installed) + packageParts(specifier).path;
   return locksFor(importer).map(({ specifiers }) => lockedPackage(specifier, specifiers)).find(Boolean) ??
     loadedPackage(specifier, tryResolveHere(specifier) ?? "");
 }

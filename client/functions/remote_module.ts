@@ -50,8 +50,9 @@ export type RemoteModule<M> = {
  * version is fixed by this call: the source of the module, and of all local modules that it imports, is part
  * of the tasks' keys, and a worker that finds different source fails the task. So call this again after a
  * change. Specifiers from the program's import map are resolved for the workers. Packages (`npm:`, `jsr:`)
- * are imported in the exact version that the specifier or the program's `deno.lock` gives. Modules from
- * `https:` URLs must match their hash in `deno.lock`; if it has none, put a version in the URL.
+ * are imported in the exact version that the specifier or the program's `deno.lock` gives. Their own
+ * dependencies have the program's versions too. Modules from `https:` URLs must match their hash in
+ * `deno.lock`; if it has none, put a version in the URL.
  *
  * Each call reads the files, so don't call it for each task.
  *
@@ -64,8 +65,8 @@ export type RemoteModule<M> = {
  * console.log(await client.submit(tasks.basename, "/data/log.txt").result()); // log.txt
  * ```
  *
- * @throws {TypeError} If `url` is not absolute, has a scheme that workers can't import, or can't be uploaded;
- * or if the exact version of a package can't be determined.
+ * @throws {TypeError} If `url` is not absolute, has a scheme that workers can't import, or can't be read or
+ * uploaded; or if the exact version of a package can't be determined.
  */
 export function remoteModule<M extends object>(
   url: string | URL,

@@ -78,8 +78,7 @@ export function warnNotCached(fn: NamedFunctionBody): void {
       (module === undefined
         ? "the cache could not tell when an input changes. Inputs must be scattered values or results of " +
           'this client\'s pure tasks, with no "key" option, actor or Python function before them'
-        : `the version of "${module}" is unknown. Use remoteModule() with files that this program can read, ` +
-          "or a package with an exact version"),
+        : `the version of "${module}" is unknown. Import it from a module, or give the package an exact version`),
   );
 }
 
@@ -100,12 +99,12 @@ function* unversionedIn(body: Uint8Array): Generator<string, undefined> {
   const fields = decodeMsgpack(body) as Record<string, unknown>;
   const { source, specifiers, links, bodies, classes } = fields;
   const targets = [fields, ...listOf(specifiers).map((specifier) => listOf(specifier)[2])].filter(isRecord);
-  for (const { url, files, unread } of targets) {
-    if (typeof url === "string" && files === undefined && mayChange(url)) yield url;
-    yield* listOf(unread).map(String);
+  for (const { url } of targets) {
+    if (typeof url === "string" && isRange(url)) yield url;
   }
-  for (const [, name = ""] of typeof source === "string" ? source.matchAll(IMPORT) : []) {
-    if (mayChange(name)) yield name;
+  const replaced = new Set(listOf(specifiers).map((specifier) => listOf(specifier)[1]));
+  for (const { 0: text, 1: name = "", index } of typeof source === "string" ? source.matchAll(IMPORT) : []) {
+    if (mayChange(name) && !replaced.has(index + text.length)) yield name;
   }
   const ofClasses = classes instanceof Uint8Array ? listOf(decodeMsgpack(classes)).flat() : [];
   for (const inner of [...listOf(links), ...listOf(bodies), ...ofClasses]) {

@@ -15,6 +15,21 @@ export interface Lock {
   readonly remote: Readonly<Record<string, string>>;
   /** Redirect targets, by URL. */
   readonly redirects: Readonly<Record<string, string>>;
+  /** The npm packages, by `NAME@VERSION`. */
+  readonly npm: Readonly<Record<string, LockedPackage>>;
+  /** The JSR packages, likewise. */
+  readonly jsr: Readonly<Record<string, LockedPackage>>;
+}
+
+/** A package in a lock file. */
+export interface LockedPackage {
+  /** The hash of its archive. */
+  readonly integrity?: string;
+  readonly dependencies?: readonly string[];
+  readonly optionalDependencies?: readonly string[];
+  /** The platforms that it is for. */
+  readonly os?: readonly string[];
+  readonly cpu?: readonly string[];
 }
 
 /**
@@ -46,8 +61,8 @@ let last: { readonly text: string; readonly lock: Lock } | undefined;
 
 function lockOf(text: string): Lock {
   if (last?.text !== text) {
-    const { specifiers = {}, remote = {}, redirects = {} } = parsed(text) ?? {};
-    last = { text, lock: { specifiers, remote, redirects } };
+    const { specifiers = {}, remote = {}, redirects = {}, npm = {}, jsr = {} } = parsed(text) ?? {};
+    last = { text, lock: { specifiers, remote, redirects, npm, jsr } };
   }
   return last.lock;
 }

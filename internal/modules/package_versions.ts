@@ -20,6 +20,27 @@ export function packageName(specifier: string): string {
   return `${scheme}:${name}`;
 }
 
+/** Splits an `npm:` or `jsr:` specifier. `version` may be a range; it and `path` may be empty. */
+export function packageParts(specifier: string): Readonly<Record<"name" | "version" | "path", string>> {
+  const [, , name = "", version = "", path = ""] = PACKAGE.exec(specifier) ?? [];
+  return { name, version, path };
+}
+
+/**
+ * Returns the specifier of a package without a path, such as `npm:acorn@8.19.0`.
+ *
+ * @param version Replaces the specifier's own. It may end with the versions of peers, as in a lock file.
+ */
+export function packageId(specifier: string, version: string = packageParts(specifier).version): string {
+  return packageName(specifier) + (version && `@${version.replace(/^=?v?(?=\d)|_.*/g, "")}`);
+}
+
+/** Splits a bare specifier into the name of a package and the path inside it. */
+export function splitBareName(specifier: string): [name: string, path: string] {
+  const [, name = "", path = ""] = /^((?:@[^/]+\/)?[^/]+)(.*)$/.exec(specifier) ?? [];
+  return [name, path];
+}
+
 /** Whether a specifier names an npm or JSR package without an exact version. */
 export function isRange(specifier: string): boolean {
   const [, scheme, name, wanted = ""] = PACKAGE.exec(specifier) ?? [];

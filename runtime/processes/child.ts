@@ -94,7 +94,9 @@ export class Child implements AsyncDisposable {
    */
   static start(options: ChildOptions): Child {
     const { module, flags, args = [], env = {}, through } = options;
-    const own = ["run", "--no-prompt", ...flags, module, ...args];
+    // Deno would add the packages of all tasks to whatever lock file it finds above `module`.
+    const lock = flags.some((flag) => /^--(?:no-)?lock\b/.test(flag)) ? [] : ["--no-lock"];
+    const own = ["run", "--no-prompt", ...lock, ...flags, module, ...args];
     const [program, ...rest] = through?.(own) ?? [Deno.execPath(), ...own];
     try {
       return new Child(options, spawn(program, rest, env));

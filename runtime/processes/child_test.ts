@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { Folder } from "../../tests/support/files.ts";
 import { runToEnd, TestProcess } from "../../tests/support/processes.ts";
 import { Child, type ChildOptions, type OutputLine } from "./child.ts";
 
@@ -43,6 +44,20 @@ Deno.test("Child gives a process its task, and passes messages both ways", async
   assertEquals(await started.child.ended, { code: 137, signal: "SIGKILL" });
   started.child.send("nobody reads this");
   started.child.kill();
+});
+
+Deno.test("Child writes only to a lock file that it was given", async () => {
+  using folder = new Folder();
+  folder.file("deno.json", "{}");
+  const module = folder.file("main.js", 'import "npm:acorn@8.19.0";');
+  const filesAfter = async (...flags: string[]) => {
+    await using started = new Started({}, { module, flags });
+    assertEquals((await started.child.ended).code, 0);
+    return Array.from(Deno.readDirSync(folder.path), ({ name }) => name).filter((name) =>
+      name.endsWith(".lock")
+    );
+  };
+  assertEquals([await filesAfter(), await filesAfter(`--lock=${folder.path}/own.lock`)], [[], ["own.lock"]]);
 });
 
 Deno.test("Child passes on lines of both outputs, cuts long ones, and finds messages between them", async () => {

@@ -12,7 +12,6 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { remoteModule, TaskError } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";
 
 const URL_OF_TASKS = import.meta.resolve("../support/fixtures/tasks.ts");
@@ -53,7 +52,7 @@ Deno.test("remoteModule: a failed import or a missing export fails the task with
     TaskError,
     "exports no function by that name",
   );
-  const nowhere = remoteModule<{ f: () => void }>(import.meta.resolve("./nowhere.ts"));
+  const nowhere = remoteModule<{ f: () => void }>("node:nowhere");
   await assertRejects(() => client.submit(nowhere.f).result(), TaskError, "Cannot import");
 });
 
@@ -262,28 +261,27 @@ Deno.test("remoteModule: after a file is deleted, tasks fail instead of running 
   modules.write('export const version = "v3 ";');
   assertEquals(await answer(), "v3 true");
   await Deno.remove(new URL(modules.url));
-  using log = new LogWatch();
-  await assertRejects(answer, TaskError, `Module not found "${modules.url}"`);
-  assertMatch(log.lines[0] ?? "", /Cannot read "file:.*tasks\.ts": there is no such file/);
+  assertThrows(answer, TypeError, "there is no such file");
 });
 
-Deno.test("remoteModule warns once about a file that the client lacks permission to read, and names the flag", async () => {
+Deno.test("remoteModule refuses a file that the client lacks permission to read, and names the flag", async () => {
   await using modules = await makeModules("");
   const [main, tasks] = [new URL("main.ts", modules.url), fileURLToPath(modules.url)];
   await Deno.writeTextFile(tasks, 'import "./helper.ts";');
   await Deno.writeTextFile(
     main,
     `import { remoteModule } from "${import.meta.resolve("../../mod.ts")}";
-for (let i = 0; i < 2; i++) remoteModule("${modules.url}");`,
+remoteModule("${modules.url}");`,
   );
   const config = fileURLToPath(import.meta.resolve("../../deno.json"));
   for (const [flags, name] of [[[], "tasks"], [[`--allow-read=${tasks}`], "helper"]] as const) {
     const { stderr } = await runToEnd({
       command: [Deno.execPath(), "run", "--no-lock", "--config", config, ...flags, main.href],
     });
-    const warnings = stderr.split("\n").filter((line) => line.includes("WARNING"));
-    assertEquals(warnings.length, 1, stderr);
-    assertMatch(stderr, new RegExp(`${name}\\.ts": this program may not.* --allow-read=${dirname(tasks)}`));
+    assertMatch(
+      stderr,
+      new RegExp(`TypeError: .*${name}\\.ts".*: this program may not.* --allow-read=${dirname(tasks)}`),
+    );
   }
 });
 
@@ -500,7 +498,7 @@ Deno.test("remoteModule with upload: errors give the line in the source file", a
 Deno.test("remoteModule refuses to upload anything but a readable file", () => {
   const upload = (url: string) => () => remoteModule(url, { upload: true });
   assertThrows(upload("npm:acorn@8.19.0"), TypeError, "it must be a file that this program can read");
-  assertThrows(upload("file:///nowhere/tasks.ts"), TypeError, "it must be a file that this program can read");
+  assertThrows(upload("file:///nowhere/tasks.ts"), TypeError, "there is no such file");
 });
 
 Deno.test("A function that imports a specifier that its worker can't resolve fails with advice", async () => {

@@ -8,7 +8,6 @@
 
 import type { Config } from "../../runtime/config/config.ts";
 import { relayedLine } from "../../runtime/config/logging.ts";
-import { warnOfUnknownRegistries } from "../../runtime/config/npm_registries.ts";
 import { needsPackageFiles, packageModule } from "../../internal/modules/package_files.ts";
 import { checkVariable } from "../../internal/environment_variables.ts";
 import { preloadsOf } from "../../runtime/plugins/preload.ts";
@@ -60,7 +59,6 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     unlessAll: await executorFlags(options, config),
     given: options.denoFlags ?? [],
   });
-  warnOfUnknownRegistries();
   const env = guarded(await environmentOf(options, config));
   return { flags, env, preparation: preparationOf(options, config) };
 }

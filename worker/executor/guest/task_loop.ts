@@ -29,7 +29,7 @@ import { MEASURE_MS } from "./memory/thread_governor.ts";
 import { shareCapturedBy } from "./functions/closure_function.ts";
 import { callImportedBy, classesOf, inputUseOfFunction } from "./functions/load_function.ts";
 import { LoadedFunctions } from "./functions/function_cache.ts";
-import { explainImportError } from "./modules/import_errors.ts";
+import { explainImportError, isFailedDownload } from "./modules/import_errors.ts";
 import { explainPermissionError } from "./guards/missing_permission.ts";
 import { type IoPauses, LONG_MS } from "./yield_for_io.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
@@ -643,8 +643,18 @@ export class TaskLoop<Large> {
       explainPermissionError(error, this.#settings.permissions, this.#settings.localCluster);
       explainImportError(error);
       this.#outcomes.failure(job.slot, job.start, stop, error);
+      if (isFailedDownload(error) && this.#isExpendable(job)) {
+        this.#markUnusable("a download failed", undefined);
+      }
     }
     this.#end(job, error);
+  }
+
+  /** Whether replacing the thread after `job` would lose no state and no other task. */
+  #isExpendable(job: Job): boolean {
+    const { keepsState, isIrreplaceable } = this.#settings;
+    return !keepsState && !isIrreplaceable &&
+      [...this.#awaited, ...this.#seceded].every((one) => one === job);
   }
 
   /**

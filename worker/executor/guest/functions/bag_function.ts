@@ -35,7 +35,7 @@ export async function importBagFunction(body: Readonly<Record<string, unknown>>)
     const [why] = String(cause).split(/\n|, run again/, 1); // without Deno's hints for user modules
     throw new FunctionLoadError(
       `Cannot run a Bag on this worker, which could not load ${TASKS} (${why}). Install the whole package ` +
-        'there, or cache its entry "bag", and let tasks read or import it (--allow-read, --task-permissions)',
+        "there, and let tasks read or import it (--allow-read, --task-permissions)",
       { cause },
     );
   }

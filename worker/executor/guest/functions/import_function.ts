@@ -4,12 +4,12 @@
  * @module
  */
 
-import { importModule } from "../../../../internal/modules/import_module.ts";
+import { importModule, resolveHere } from "../../../../internal/modules/import_module.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import { suggestReadFolder } from "../guards/missing_permission.ts";
 import { fetchModule } from "../modules/fetch_module.ts";
 import { explainImportError } from "../modules/import_errors.ts";
-import { findLockedName } from "../modules/lock_file_imports.ts";
+import { lockedName } from "../modules/lock_file_imports.ts";
 import {
   checkPresent,
   importFailure,
@@ -18,6 +18,7 @@ import {
   versionedUrl,
   withoutVersions,
 } from "../modules/module_versions.ts";
+import { isPackages, NO_PACKAGES, preparePackage, resolvePackage } from "../modules/package_pins.ts";
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "../modules/remote_module_hashes.ts";
 import { noteEvaluated } from "../programs/import_effects.ts";
 import { FunctionLoadError } from "./load_error.ts";
@@ -55,13 +56,16 @@ export function allChecks(imports: readonly Pick<Imported, "check">[]): Imported
 }
 
 function versionsOf(body: Readonly<Record<string, unknown>>, what: string): ModuleVersions | undefined {
-  const { files, imports, scopes, texts, typescript, web } = body;
+  const { files, imports, scopes, texts, typescript, web, packages } = body;
   const hasVersions = isRecord(files) && isRecord(imports);
   if (web !== undefined && !(hasVersions && isWebPins(web))) {
     throw new FunctionLoadError(
       `Cannot load ${what}: the function's field "web" must have the maps "remote", "redirects" and ` +
         `"specifiers" and the list "roots", and come with "files" and "imports"`,
     );
+  }
+  if (packages !== undefined && !(hasVersions && isPackages(packages))) {
+    throw new FunctionLoadError(`Cannot load ${what}: the function's field "packages" is damaged`);
   }
   return hasVersions
     ? {
@@ -70,6 +74,7 @@ function versionsOf(body: Readonly<Record<string, unknown>>, what: string): Modu
       ...isRecord(scopes) && { scopes },
       ...isRecord(texts) && { texts, typescript: typescript === true },
       ...web !== undefined && { web },
+      ...packages !== undefined && { packages },
     } as ModuleVersions
     : undefined;
 }
@@ -98,12 +103,17 @@ export interface Located extends Pick<Imported, "check"> {
 
 async function locate(url: string, versions: ModuleVersions | undefined): Promise<Located> {
   if (versions === undefined) checkPresent(url);
-  const web = versions?.web;
+  const { web, packages = NO_PACKAGES } = versions ?? {};
+  setHooks();
+  if (/^(?:npm|jsr):/.test(url)) {
+    await preparePackage(url, packages);
+    resolvePackage(url, packages, (name) => ({ url: resolveHere(name) }));
+    return { specifier: lockedName(url) };
+  }
   // Prepare remote modules before calling `versionedUrl`, which may fetch them. The versions of a remote
   // module's packages are fixed when it is fetched.
-  setHooks();
-  if (web !== undefined) await prepareWebModules(web);
-  const specifier = versions === undefined ? await findLockedName(url) : await versionedUrl(url, versions);
+  if (web !== undefined) await prepareWebModules(web, packages);
+  const specifier = versions === undefined ? url : await versionedUrl(url, versions);
   if (web === undefined) return { specifier };
   checkImport(import.meta.url, specifier, web);
   const check = importsCheck(specifier, web);

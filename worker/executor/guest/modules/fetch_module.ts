@@ -17,6 +17,33 @@ export function isFetcher(url: string): boolean {
   return url.startsWith(PREFIX);
 }
 
+/** Starts the modules that {@linkcode download} makes. */
+const DOWNLOADER = moduleUrl("/* download */");
+const DOWNLOADED = "downloaded, and not loaded";
+
+/** For the hook `resolve`: throws if the importer is a module that {@linkcode download} has made. */
+export function stopDownloader(importer: string): void {
+  if (importer.startsWith(DOWNLOADER)) throw new Error(DOWNLOADED);
+}
+
+const downloaded = new Set<string>();
+
+/**
+ * Downloads packages and what they depend on. Unlike {@linkcode fetchModule}, it loads no module, so imports
+ * can still be redirected. Deno downloads before it calls the hooks, which then end the import.
+ */
+export async function download(specifiers: readonly string[]): Promise<void> {
+  const fresh = specifiers.filter((name) => !downloaded.has(name));
+  if (fresh.length === 0) return;
+  const imports = fresh.map((name) => `import ${JSON.stringify(name)};`).join("");
+  try {
+    await importModule(DOWNLOADER + encodeURIComponent(`${imports} // ${attempts++}`));
+  } catch (failure) {
+    if (!String(failure).includes(DOWNLOADED)) throw failure;
+  }
+  for (const name of fresh) downloaded.add(name);
+}
+
 const fetched = new Set<string>();
 /** Makes the wrapper module of each attempt unique, as Deno caches failed imports. */
 let attempts = 0;

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { packageIn } from "../../../../internal/modules/installed_packages.ts";
 import { rewriteError } from "../guards/missing_permission.ts";
 import { explainImportSource } from "./wasm_module.ts";
 
@@ -22,18 +23,57 @@ export function noteResolved(name: string, parent: string, url: string): void {
   if (URL.canParse(name, parent) && new URL(name, parent).href === url) taken.set(url, name);
 }
 
+/**
+ * Matches Deno's errors for a module that it could not download. While hooks are registered, it reports only
+ * that an npm package is not in its list, or that a file of it is missing.
+ */
+const NO_DOWNLOAD =
+  /Failed loading \S+ for package|Could not find constraint|Import 'https?:[^']*' failed|JSR package (?:version )?manifest for '[^']*' failed/;
+const NO_ARCHIVE = /Failed caching npm package|Cannot find module '(file:[^']*\/\d+\.\d+\.\d+[^/']*\/)/;
+
+/** Starts the message of a failed download. */
+export const NOT_DOWNLOADED = "This worker could not download";
+/** The cures of a failed download. */
+export const CHECK_REGISTRY = "Check the name and the version, and that the worker can reach the registry";
+/** Deno remembers this failure for the whole process. */
+export const AFTER_ARCHIVE =
+  "If an archive has failed to download, restart workers that run tasks in threads";
+
+/**
+ * Whether an explained error or its cause is a failed download of a module. The thread would repeat that
+ * error.
+ */
+export function isFailedDownload(error: unknown): boolean {
+  let isFailed = false;
+  rewriteError(error, (text) => {
+    isFailed ||= text.includes(NOT_DOWNLOADED);
+    return text;
+  });
+  return isFailed;
+}
+
 /** Adds advice to import errors in an error and its causes. */
 export function explainImportError(error: unknown): void {
   rewriteError(
     error,
     (text) =>
-      explainImportSource(text).replace(UNKNOWN, (_, name: string) => adviceFor(name)).replace(
-        NO_FILE,
-        (match, url: string) => {
-          const name = taken.get(url);
-          return name === undefined ? match : adviceFor(name);
-        },
-      ),
+      explainDownload(explainImportSource(text)).replace(UNKNOWN, (_, name: string) => adviceFor(name))
+        .replace(
+          NO_FILE,
+          (match, url: string) => {
+            const name = taken.get(url);
+            return name === undefined ? match : adviceFor(name);
+          },
+        ),
+  );
+}
+
+function explainDownload(text: string): string {
+  if (text.includes(NOT_DOWNLOADED)) return text;
+  const start = `${NOT_DOWNLOADED} a module. ${CHECK_REGISTRY}.`;
+  return text.replace(NO_DOWNLOAD, (match) => `${start} ${match}`).replace(
+    NO_ARCHIVE,
+    (match, folder?: string) => folder && packageIn(folder) ? match : `${start} ${AFTER_ARCHIVE}. ${match}`,
   );
 }
 

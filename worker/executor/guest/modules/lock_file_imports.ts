@@ -9,8 +9,9 @@
  */
 
 import { resolveHere } from "../../../../internal/modules/import_module.ts";
-import { isAt, rangeFor } from "../../../../internal/modules/package_versions.ts";
-import { fetchModule } from "./fetch_module.ts";
+import { type Lock, ownLock } from "../../../../internal/modules/lock_file.ts";
+import { isAt, packageId, rangeFor } from "../../../../internal/modules/package_versions.ts";
+import { download } from "./fetch_module.ts";
 
 /** Range specifiers by exact specifier. Has only ranges that Deno was seen to resolve to that version. */
 const ranges = new Map<string, string>();
@@ -24,6 +25,17 @@ export function noteProgram(url: string): void {
   program = url;
 }
 
+/** Returns the lock file that Deno finds for this process, if there is one. */
+export function workerLocks(): Lock[] {
+  const lock = program === "" ? undefined : ownLock(program);
+  return lock === undefined ? [] : [lock];
+}
+
+/** Whether that lock file has this specifier of a package. */
+export function isLocked(specifier: string): boolean {
+  return workerLocks().some(({ specifiers }) => Object.hasOwn(specifiers, packageId(specifier)));
+}
+
 /** Returns the range that {@linkcode findLockedName} found for `specifier`, or else `specifier` itself. */
 export function lockedName(specifier: string): string {
   return ranges.get(specifier) ?? specifier;
@@ -34,15 +46,12 @@ export function lockedName(specifier: string): string {
  * `specifier`.
  */
 export async function findLockedName(specifier: string): Promise<string> {
-  if (program === "" || !/^(?:npm|jsr):/.test(specifier) || ranges.has(specifier)) {
-    return lockedName(specifier);
-  }
-  const { ownLock } = await import("../../../../internal/modules/lock_file.ts"); // most threads never need it
-  const range = rangeFor(specifier, ownLock(program)?.specifiers ?? {});
+  if (ranges.has(specifier)) return lockedName(specifier);
+  const range = rangeFor(specifier, workerLocks()[0]?.specifiers ?? {});
   if (range === undefined) return specifier;
   // Verify the range, as `--lock` may name another lock file. If the fetch fails, the exact import reports
   // why.
-  const isSame = await fetchModule(range).then(() => isAt(specifier, resolveHere(range))).catch(() => false);
+  const isSame = await download([range]).then(() => isAt(specifier, resolveHere(range))).catch(() => false);
   if (isSame) ranges.set(specifier, range);
   return lockedName(specifier);
 }

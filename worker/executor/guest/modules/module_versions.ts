@@ -11,16 +11,17 @@ import type { ResolveHookSync } from "node:module";
 import { messageOf } from "../../../../internal/errors.ts";
 import { setImportHooks } from "../../../../internal/modules/import_hooks.ts";
 import { importModule } from "../../../../internal/modules/import_module.ts";
+import type { Packages } from "../../../../internal/modules/installed_packages.ts";
 import { readText } from "../../../../internal/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../../../internal/modules/source_maps.ts";
 import { noteModuleState } from "../guards/cancellation_checks.ts";
-import { fetchModule } from "./fetch_module.ts";
+import { fetchModule, stopDownloader } from "./fetch_module.ts";
 import { trackImport, trackRequire } from "./import_tracking.ts";
-import { findLockedName, lockedName } from "./lock_file_imports.ts";
 import { prepareModuleChecks, withModuleChecks } from "./module_checks.ts";
 import { noteResolved } from "./import_errors.ts";
 import { requireByVersion, type VersionedFile } from "./versioned_require.ts";
-import { pinnedName } from "./remote_package_pins.ts";
+import { redirectedImport, redirectRequire } from "./package_checks.ts";
+import { NO_PACKAGES, pinOf, preparePackage, resolvePackage } from "./package_pins.ts";
 import { checkImport, noteImport, noteLoad, type WebPins } from "./remote_module_hashes.ts";
 import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
@@ -38,6 +39,8 @@ export interface ModuleVersions {
   readonly typescript?: boolean;
   /** The lock file's entries, which remote modules must match. */
   readonly web?: WebPins;
+  /** The packages that the modules import. */
+  readonly packages?: Packages;
 }
 
 interface Upload {
@@ -73,10 +76,8 @@ export async function versionedUrl(url: string, versions: ModuleVersions): Promi
   setHooks();
   // Hooks are synchronous and can't fetch packages, so fetch them in advance.
   for (const target of [versions.imports, ...Object.values(versions.scopes ?? {})].flatMap(Object.values)) {
-    if (target.startsWith("file:")) continue;
-    await fetchModule(await findLockedName(target)).catch((failure) => {
-      if (!/^https?:/.test(target)) throw failure; // a remote module fails later, when it is imported
-    });
+    if (/^https?:/.test(target)) await fetchModule(target).catch(() => {}); // fails again when it is imported
+    else await preparePackage(target, versions.packages ?? NO_PACKAGES);
   }
   for (const [file, [, content]] of Object.entries(versions.files)) {
     const name = withVersion(file, versions);
@@ -133,10 +134,12 @@ export function withoutVersions(text: string): string {
 export function setHooks(): void {
   if (areHooksSet) return;
   areHooksSet = true;
+  redirectRequire();
   trackRequire();
   requireByVersion((url) => versionedFiles.has(url), requiredFile);
   setImportHooks({
     resolve: (name, context, next) => {
+      stopDownloader(context.parentURL ?? "");
       const found = resolveVersion(name, context, next);
       trackImport(context.parentURL ?? "", found.url);
       return found;
@@ -168,7 +171,11 @@ const resolveVersion: ResolveHookSync = (name, context, next) => {
   const { parentURL = "" } = context;
   const parent = known.get(parentURL);
   if (parent === undefined) {
-    const found = next(pinnedName(parentURL, name), context);
+    const redirected = redirectedImport(name, parentURL);
+    // Deno takes no `npm:` specifier from a file in a package.
+    if (redirected !== undefined) return next(redirected, { ...context, parentURL: import.meta.url });
+    const pin = pinOf(parentURL, name);
+    const found = pin ? resolvePackage(...pin, (one) => next(one, context)) : next(name, context);
     noteResolved(name, parentURL, found.url);
     if (/^https?:/.test(parentURL)) {
       checkImport(parentURL, found.url);
@@ -178,7 +185,7 @@ const resolveVersion: ResolveHookSync = (name, context, next) => {
   }
   const { versions } = parent;
   const wanted = mappedName(name, parent);
-  const found = next(lockedName(wanted), context);
+  const found = resolvePackage(wanted, versions.packages ?? NO_PACKAGES, (one) => next(one, context));
   noteResolved(wanted, parentURL, found.url);
   const url = withVersion(found.url, versions);
   checkImport(parentURL, url, versions.web);

@@ -5,12 +5,12 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
-import { importModule } from "../../../../internal/modules/import_module.ts";
+import type { Packages } from "../../../../internal/modules/installed_packages.ts";
 import { lockedPackage } from "../../../../internal/modules/package_versions.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import { fetchModule } from "./fetch_module.ts";
-import { checkPackage, pinPackage } from "./remote_package_pins.ts";
+import { checkPin, pinPackage } from "./package_pins.ts";
+import { forgetText, knownText, targetOf, type Text, textOf } from "./remote_sources.ts";
 
 /** The entries of the client's lock file; see `client/functions/http_modules.ts`. */
 export interface WebPins {
@@ -31,31 +31,12 @@ export function isWebPins(value: unknown): value is WebPins {
     value["roots"].every((root) => typeof root === "string");
 }
 
-/** Matches probable imports of URLs and packages. */
-const IMPORT = /\b(?:from|import)\s*\(?\s*["'`]((?:\.{0,2}\/|https?:|npm:|jsr:)[^"'`$\n]*)["'`]/g;
-/** Matches lines whose imports never run: comments and type-only imports. */
-const NO_CODE = /^[ \t]*(?:\/\/.*|\* (?!as\b|\/).*|(?:im|ex)port type \{[^}]*\}\s*from)/gm;
-
-/** A summary of a module's source. */
-interface Text {
-  /** SHA-256 of the source. */
-  readonly content: string;
-  /** Whether the source starts with WebAssembly's magic bytes. */
-  readonly isBinary: boolean;
-  /** URLs and packages that the module may import. */
-  readonly targets: readonly string[];
-}
-
 /** For each module URL: the URLs that the module imports, and what each resolved to. */
 const imported = new Map<string, Map<string, string>>();
 /** URLs of the modules that this thread has loaded. Their source can no longer change. */
 const loaded = new Set<string>();
 /** Number of changes of {@linkcode imported} and {@linkcode loaded}. */
 let changes = 0;
-/** Each module's source in Deno's cache, by URL. `text` is set once the read has finished. */
-const texts = new Map<string, { readonly reading: Promise<Text>; text?: Text }>();
-/** Makes the URL of each read unique, as Deno caches text imports. */
-let readings = 0;
 /**
  * For each module URL, the lock file entries of the latest function that may import the module. Import hooks
  * use these, because they don't know which task is importing.
@@ -78,16 +59,8 @@ export function noteImport(importer: string, name: string, found: string): void 
 export function noteLoad(url: string): void {
   if (loaded.has(url)) return;
   loaded.add(url);
-  texts.delete(url);
+  forgetText(url);
   changes++;
-}
-
-/**
- * Resolves a specifier to a URL. Package specifiers stay as written, as URL parsing could escape their
- * ranges.
- */
-function targetOf(name: string, importer: string): string {
-  return /^(?:npm|jsr):/.test(name) ? name : URL.parse(name, importer)?.href ?? name;
 }
 
 /**
@@ -95,15 +68,15 @@ function targetOf(name: string, importer: string): string {
  * can't do that, as they are synchronous. Mismatches are not errors yet, because a scanned specifier may
  * never be imported.
  */
-export async function prepareWebModules(pins: WebPins): Promise<void> {
+export async function prepareWebModules(pins: WebPins, { npm }: Packages): Promise<void> {
   const tried = new Set<string>();
   for (;;) {
-    const fresh = (await followNames(pins)).filter((url) => !loaded.has(url) && !tried.has(url));
+    const fresh = (await followNames(pins, npm)).filter((url) => !loaded.has(url) && !tried.has(url));
     if (fresh.length === 0) return;
     // Loading may fetch newer source, so discard what was read: stale source must not fail an import.
     for (const url of fresh) {
       tried.add(url);
-      texts.delete(url);
+      forgetText(url);
     }
     // Sequentially, because the first fetch usually loads most of the others.
     for (const url of fresh) if (!loaded.has(url)) await fetchModule(url).catch(() => {});
@@ -111,7 +84,7 @@ export async function prepareWebModules(pins: WebPins): Promise<void> {
 }
 
 /** Reads the source of all reachable modules, and pins their packages. Returns the modules' URLs. */
-async function followNames(pins: WebPins): Promise<string[]> {
+async function followNames(pins: WebPins, npm: Packages["npm"]): Promise<string[]> {
   const { remote, redirects, specifiers, roots } = pins;
   const reached = new Set<string>();
   const visit = async (named: string): Promise<void> => {
@@ -122,10 +95,9 @@ async function followNames(pins: WebPins): Promise<string[]> {
     const text = await textOf(at).catch(() => undefined);
     if (text === undefined) return;
     if (isAsLocked(at, text, remote)) lastPins.set(at, pins);
-    await Promise.all(text.targets.map((target) => {
-      const exact = lockedPackage(target, specifiers);
-      return exact === undefined ? visit(target) : pinPackage(at, target, exact);
-    }));
+    await Promise.all(
+      text.targets.flatMap((target) => [visit(target), pinPackage(at, target, { npm, specifiers })]),
+    );
   };
   await Promise.all(roots.map(visit));
   return [...reached];
@@ -146,7 +118,7 @@ export function checkImport(
   if (pins === undefined) return;
   const reached = new Set([pins.redirects[url] ?? url]);
   for (const at of reached) {
-    const text = texts.get(at)?.text;
+    const text = knownText(at);
     if (text !== undefined && Object.hasOwn(pins.remote, at)) checkText(at, text, pins.remote);
     for (const found of imported.get(at)?.values() ?? []) reached.add(found);
   }
@@ -172,7 +144,7 @@ async function checkImports(url: string, { remote, redirects, specifiers }: WebP
     if (isPinned) checkText(at, await textOf(at), remote);
     for (const [named, found] of imported.get(at) ?? []) {
       const exact = isPinned ? lockedPackage(named, specifiers) : undefined;
-      if (exact !== undefined) await checkPackage(at, named, found, exact);
+      if (exact !== undefined) await checkPin(at, named, found, exact);
       const wanted = redirects[named] ?? (Object.hasOwn(remote, named) ? named : found);
       if (wanted !== found) {
         throw new Error(
@@ -201,25 +173,4 @@ function checkText(url: string, text: Text, remote: WebPins["remote"]): void {
     `"${url}" differs on this worker from the hash in the client's deno.lock: start the worker with ` +
       `"deno run --reload=${url}", or run "deno cache --reload" for the program; a version in the URL avoids this`,
   );
-}
-
-async function textOf(url: string): Promise<Text> {
-  const known = texts.get(url) ?? { reading: readText(url) };
-  texts.set(url, known);
-  try {
-    return known.text = await known.reading;
-  } catch (failure) {
-    if (texts.get(url) === known) texts.delete(url);
-    throw failure;
-  }
-}
-
-async function readText(url: string): Promise<Text> {
-  const text = String((await importModule(`${url}#${readings++}`, "text"))["default"]);
-  const targets = Array.from(
-    text.replace(NO_CODE, "").matchAll(IMPORT),
-    ([, name = ""]) => targetOf(name, url),
-  );
-  const content = createHash("sha256").update(text).digest("hex");
-  return { content, isBinary: text.startsWith("\0asm"), targets };
 }

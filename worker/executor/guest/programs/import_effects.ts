@@ -46,6 +46,11 @@ export function noteDependency(parent: string, url: string): void {
   for (const program of programs.values()) if (program.modules.has(parent)) include(program, url);
 }
 
+/** Whether a module in the folder at this URL has imported or required something. */
+export function hasImportsBelow(folder: string): boolean {
+  return imports.keys().some((url) => url.startsWith(folder));
+}
+
 /** Records that the calling code is about to import `url`. `isNested` says that the code is a module's. */
 export function noteUse(url: string, isNested: boolean): void {
   const program = callingProgram();
