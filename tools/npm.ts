@@ -60,7 +60,12 @@ export function npmPackage({ name, version, exports, files }: RegistryPackage): 
     ),
   };
   packed.set("package.json", JSON.stringify(manifest, null, 2));
-  return { name: manifest.name, version, dependencies, tarball: Uint8Array.from(gzipSync(tar(packed))) };
+  return { name: manifest.name, version, dependencies, tarball: tarballOf(packed) };
+}
+
+/** Returns the archive of a package with these files, by path. */
+export function tarballOf(files: ReadonlyMap<string, string | Uint8Array>): Uint8Array<ArrayBuffer> {
+  return Uint8Array.from(gzipSync(tar(files)));
 }
 
 const compilerOptions: ts.CompilerOptions = {

@@ -31,14 +31,17 @@ export interface Registry extends AsyncDisposable {
 }
 
 /** Serves packages until it is disposed of. */
-export async function startRegistry(packages: readonly RegistryPackage[]): Promise<Registry> {
+export async function startRegistry(
+  packages: readonly RegistryPackage[],
+  hostname = "127.0.0.1",
+): Promise<Registry> {
   const answers = new Map<string, Uint8Array<ArrayBuffer>>();
   for (const one of packages) {
     const versions = packages.filter(({ name }) => name === one.name);
     await addPackage(answers, one, versions);
   }
   const requests: string[] = [];
-  const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, (request) => {
+  const server = Deno.serve({ hostname, port: 0, onListen: () => {} }, (request) => {
     const path = decodeURIComponent(new URL(request.url).pathname);
     requests.push(path);
     const body = answers.get(path);
@@ -46,7 +49,7 @@ export async function startRegistry(packages: readonly RegistryPackage[]): Promi
     return new Response(body, { headers: { "content-type": contentType(path) } });
   });
   return {
-    url: `http://127.0.0.1:${server.addr.port}/`,
+    url: `http://${hostname}:${server.addr.port}/`,
     requests,
     [Symbol.asyncDispose]: () => server.shutdown(),
   };
