@@ -310,11 +310,16 @@ export class Bag<out T> implements AsyncIterable<T> {
   async *values(options: IterateOptions = {}): AsyncGenerator<T, undefined> {
     checkOptions("Bag.values", options, ITERATE_OPTIONS);
     using job = new Job(this.#submitter, options);
-    const stage = await lastStage(job, this.#plan);
-    for await (const rows of partitionRows(job, stage, Infinity, options.prefetch ?? 8)) {
-      yield* rows as T[];
+    try {
+      const stage = await lastStage(job, this.#plan);
+      for await (const rows of partitionRows(job, stage, Infinity, options.prefetch ?? 8)) {
+        yield* rows as T[];
+      }
+      await job.finishReading();
+    } catch (error) {
+      await job.explainFailure();
+      throw error;
     }
-    await job.reportSkipped();
   }
 
   /** Same as {@linkcode Bag.values}, for `for await`. */
@@ -398,9 +403,14 @@ export class Bag<out T> implements AsyncIterable<T> {
   async #run<R>(what: string, options: JobOptions, run: (job: Job, stage: Stage) => Promise<R>): Promise<R> {
     checkOptions(what, options, JOB_OPTIONS);
     using job = new Job(this.#submitter, options);
-    const result = await run(job, await lastStage(job, this.#plan));
-    await job.reportSkipped();
-    return result;
+    try {
+      const result = await run(job, await lastStage(job, this.#plan));
+      await job.finishReading();
+      return result;
+    } catch (error) {
+      await job.explainFailure();
+      throw error;
+    }
   }
 }
 

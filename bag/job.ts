@@ -15,6 +15,7 @@ import type { Validators } from "../internal/options/options.ts";
 import { FUNCTION, SIGNAL } from "../internal/options/validators.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Source } from "./formats/format.ts";
+import { SharedStorage } from "./shared_storage.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { Output, Pack, Planned, Skipped } from "./tasks/pass.ts";
 import { toBytes } from "./tasks/pieces.ts";
@@ -69,6 +70,8 @@ export class Job implements Disposable {
   readonly packs: Map<string, SourcePack> = new Map();
   /** See `Sink.order`. */
   columnOrder: readonly string[] | undefined = undefined;
+  /** Checks the local paths of the job. */
+  readonly storage: SharedStorage;
   readonly #submitter: Submitter;
   readonly #options: JobOptions;
   readonly #planned = new Map<Source, Promise<Planned>>();
@@ -82,13 +85,16 @@ export class Job implements Disposable {
     // With a cache, a new file would otherwise change the partitions of all files after it.
     this.keepsPartitions = this.isCached || rate !== undefined || timeout !== undefined;
     this.#options = options;
+    this.storage = new SharedStorage(submitter, options.signal);
   }
 
   /** Lists the files of a source as they are now, once per job, and divides them into partitions. */
   async plan(source: Source): Promise<Planned> {
     if (!this.#planned.has(source)) {
       const group = { name: "listFiles", shared: this.keepsPartitions, options: { pure: false } };
-      this.#planned.set(source, this.runQuietly(taskFunction("plan", group)(toBytes(source, "source"))));
+      const list = (checked: Source) =>
+        this.runQuietly(taskFunction("plan", group)(toBytes(checked, "source")));
+      this.#planned.set(source, this.storage.checkSource(source).then(list));
     }
     const planned = await this.#planned.get(source) as Planned;
     for (const pack of planned.packs) this.packs.set(pack.id, { ...pack, source });
@@ -163,6 +169,13 @@ export class Job implements Disposable {
     await last.runQuietly(task).catch(() => {});
   }
 
+  /** After a failure: throws if a worker that has joined during the job does not share its files. */
+  async explainFailure(): Promise<void> {
+    await this.storage.finish().catch((error) => {
+      if (error?.code === "NOT_SHARED") throw error;
+    });
+  }
+
   /** Returns the value of an output, and notes its skipped rows. */
   valueOf<V>({ value, skipped }: Output<V>): V {
     for (const [id, counts] of Object.entries(skipped)) this.#skipped.set(id, counts);
@@ -182,8 +195,9 @@ export class Job implements Disposable {
     }
   }
 
-  /** Tells the user about the skipped rows of all outputs so far. */
-  async reportSkipped(): Promise<void> {
+  /** Checks the workers that have joined, and tells the user about the skipped rows of all outputs. */
+  async finishReading(): Promise<void> {
+    await this.storage.finish();
     await this.checkSkipped();
     const skipped = await this.#describe([...this.packs.values()]);
     if (skipped === undefined) return;

@@ -39,6 +39,7 @@ export async function writeOutput(job: Job, stage: Stage, given: Sink): Promise<
   const destination = await job.runQuietly(begin({ job: crypto.randomUUID(), inputs }));
   const group = { shared: destination, options: IMPURE };
   try {
+    if (destination.owner !== undefined) await job.storage.checkSink(sink, destination.owner);
     let parts = (await job.run(writeTasks(job, stage, destination))).map((output) => job.valueOf(output));
     await job.checkSkipped();
     if (sink.options.singleFile) {
@@ -48,6 +49,7 @@ export async function writeOutput(job: Job, stage: Stage, given: Sink): Promise<
     checkNames(sink, parts);
     await unifyTypes(job, destination, parts);
     const files = parts.flatMap((part) => part.files);
+    await job.storage.finish();
     await job.runToEnd(
       taskFunction("commitOutput", { name: "replaceOutput", ...group })({
         parts: files.map(({ path }) => path),
@@ -62,7 +64,8 @@ export async function writeOutput(job: Job, stage: Stage, given: Sink): Promise<
       rows: parts.reduce((sum, { rows }) => sum + rows, 0),
     };
   } catch (error) {
-    await job.cleanUp(taskFunction("discardOutput", { name: "discardOutput", ...group })(undefined));
+    const discard = taskFunction("discardOutput", { name: "discardOutput", ...group });
+    await job.explainFailure().finally(() => job.cleanUp(discard(undefined)));
     throw error;
   }
 }

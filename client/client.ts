@@ -1119,6 +1119,7 @@ export class Client implements Submitter, AsyncDisposable {
     if (this.#cluster !== undefined) return await this.#cluster.close(cancel, () => this.#disconnect());
     try {
       await finishUnawaited(this.#session, cancel);
+      await this.#session.cacheFolders.finish();
     } finally {
       await this.#disconnect();
     }

@@ -160,6 +160,9 @@ export let withoutOptions: (
   names: readonly (keyof TaskOptions)[],
 ) => [rest: Submitter, removed: TaskOptions];
 
+/** Returns the session that a submitter belongs to. */
+export let sessionOf: (submitter: Submitter) => Session;
+
 /** Implements {@linkcode Submitter} on a session. */
 export class SessionSubmitter implements Submitter {
   readonly #session: Session;
@@ -176,6 +179,7 @@ export class SessionSubmitter implements Submitter {
   }
 
   static {
+    sessionOf = (submitter) => (submitter.with() as SessionSubmitter).#session;
     withoutOptions = (submitter, names) => {
       const own = submitter.with() as SessionSubmitter;
       const only = (isNamed: boolean): TaskOptions =>

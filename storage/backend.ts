@@ -21,6 +21,8 @@ export interface FileInfo {
    * between the workers' copies of a file.
    */
   readonly changeTime?: number;
+  /** The modification times of a local file's copies on other machines, which have the same bytes. */
+  readonly otherVersions?: readonly string[];
 }
 
 /** Where `s3:` URLs are. It holds no credentials: each process reads those from its own environment. */
@@ -103,11 +105,19 @@ export interface Backend {
 
 /** A file was changed or deleted between `stat` and the end of `read`. */
 export class FileChangedError extends DistributedError {
-  constructor(url: string) {
+  /** @param isSameSize Whether only the modification time is known to differ. */
+  constructor(url: string, isSameSize = false) {
     super(
       "FILE_CHANGED",
-      `${displayUrl(url)} was changed or deleted while the job was reading it, or differs between workers. ` +
-        "Run the job again when the file is complete, on storage that all workers share.",
+      isSameSize
+        ? `${
+          displayUrl(url)
+        } has another modification time than when the job began: it was changed, or this ` +
+          "worker has joined since with a copy of its own. Run the job again."
+        : `${
+          displayUrl(url)
+        } was changed or deleted while the job was reading it, or differs between workers. ` +
+          "Run the job again when the file is complete, on storage that all workers share.",
     );
   }
 }

@@ -47,8 +47,9 @@ export const local: Backend = {
         const { bytesRead } = await handle.read(buffer, 0, buffer.length, position);
         // Checked after every read, because the caller may stop at any chunk.
         const { size, version } = infoOf(file.url, await handle.stat());
-        if (bytesRead === 0 || size !== file.size || version !== file.version) {
-          throw new FileChangedError(file.url);
+        if (bytesRead === 0 || size !== file.size) throw new FileChangedError(file.url);
+        if (version !== file.version && !file.otherVersions?.includes(version)) {
+          throw new FileChangedError(file.url, true);
         }
         position += bytesRead;
         yield buffer.subarray(0, bytesRead);

@@ -76,6 +76,8 @@ export interface ServedWorker {
   security(): SecurityFacts | undefined;
   /** Runs a function for `Client.run`, outside of any task. */
   run(request: Run, signal: AbortSignal): Promise<RunReply>;
+  /** The local paths that tasks may read, if those are fewer than the worker may. */
+  readonly readablePaths: readonly string[] | undefined;
   /** Calls a method of an actor. */
   callActor(request: ActorExecute, signal: AbortSignal): AsyncIterable<ActorReplies>;
   /** Admits large scattered values. */
@@ -140,6 +142,11 @@ export function workerOperations(
       return store.catchUp?.(sum(Object.values(taken.nbytes), (size) => size))?.then(() => reply) ?? reply;
     },
     run: (request, _comm, signal) => started().run(request, signal),
+    list_files: async (request, _comm, signal) => {
+      const { listFiles, PROCESS_ID } = await import("../runtime/file_listing.ts");
+      if (request.process === PROCESS_ID) return { isInClientProcess: true };
+      return await listFiles(request, signal, [started().readablePaths, request.readable]);
+    },
     actor_execute: (request, _comm, signal) => started().callActor(request, signal),
     call_stack: ({ keys }) => started().diagnostics.callStacks(keys),
     profile: (request) => started().diagnostics.profile(request),

@@ -414,6 +414,11 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     return this.#runThreads.run(request, signal);
   }
 
+  /** See {@linkcode ServedWorker.readablePaths}. */
+  get readablePaths(): readonly string[] | undefined {
+    return this.#executor.readablePaths;
+  }
+
   /** See {@linkcode ServedWorker.callActor}. */
   callActor(request: ActorExecute, signal: AbortSignal): AsyncIterable<ActorReplies> {
     return this.#actors.call(request.actor, request.calls, signal, request.result_bytes);

@@ -168,6 +168,8 @@ export interface Source {
   readonly paths: readonly string[];
   /** The program's working directory, if a path is relative. */
   readonly directory?: string | undefined;
+  /** See `FileInfo.otherVersions`; by path. */
+  readonly copies?: Readonly<Record<string, readonly string[]>>;
   /** The options of the format. Those of CSV include all others. */
   readonly options: ReadCsvOptions;
 }
@@ -202,6 +204,8 @@ export interface Sink {
   readonly format: keyof SinkOptions;
   /** An absolute path, or a URL. */
   readonly path: string;
+  /** Whether the program has given a relative path. Default: false. */
+  readonly isRelative?: boolean;
   readonly options: WriteCsvOptions;
   /** The columns of the job's source, if objects can't keep their order because some are numbers. */
   readonly order?: readonly string[] | undefined;
@@ -210,6 +214,8 @@ export interface Sink {
 /** Where the tasks of one job write. */
 export interface Destination {
   readonly sink: Sink;
+  /** The file that names the job which began last, if there is one. */
+  readonly owner?: string;
   /** The id of the job. */
   readonly job: string;
   /** The folder that holds the files until the job's end; undefined if they are written in place. */

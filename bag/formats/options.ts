@@ -146,7 +146,7 @@ export function sourceOf<F extends keyof SourceOptions>(
   if (own.delimiter !== undefined && [own.quote, own.escape].includes(own.delimiter)) {
     throw wrongArgument(`${what}: the options "quote" and "escape" must differ from "delimiter"`);
   }
-  const isRelative = list.some((path) => schemeOf(path) === undefined && !isAbsolute(path));
+  const isRelative = list.some(isRelativePath);
   return {
     format,
     paths: list,
@@ -174,7 +174,7 @@ export function sinkOf<F extends keyof SinkOptions>(
   if (own.singleFile === true && (own.partitionBy !== undefined || /[/\\]$/.test(folder))) {
     throw wrongArgument(`${what}: the option "singleFile" needs the path of a file, and no "partitionBy"`);
   }
-  return { format, path: absoluteUrl(folder), options: own };
+  return { format, path: absoluteUrl(folder), isRelative: isRelativePath(folder), options: own };
 }
 
 /**
@@ -192,6 +192,10 @@ function labelOf(given: string): string | undefined {
       return false;
     }
   });
+}
+
+function isRelativePath(path: string): boolean {
+  return schemeOf(path) === undefined && !isAbsolute(path);
 }
 
 function capitalized(word: string): string {

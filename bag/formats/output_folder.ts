@@ -27,6 +27,7 @@ import { lostPart, stagedUrl } from "./write.ts";
 const STAGING = ".dask-staging";
 /** The file in the staging folder that has the id of the job that began last. Only that job may commit. */
 const OWNER = "owner";
+const NOT_OWNER = "another job has begun to write there, or the workers don't share it";
 /** Matches the paths that `write.ts` gives to parts. */
 const OWN_PART = /(?:^|\/)part-\d{5,}(?:-\d+)?\.(?:txt|ndjson|csv|parquet)(?:\.gz|\.zst)?$/;
 
@@ -49,11 +50,19 @@ export async function beginOutput(sink: Sink, job: string, inputs: readonly stri
   await removeTree(storage, stagingOf(sink));
   const isWorthKeeping = parts.length > 0 && manifest?.isComplete !== false;
   if (schemeOf(sink.path) === undefined || sink.options.singleFile || isWorthKeeping) {
-    await storage.write(joinUrl(stagingOf(sink), OWNER), [new TextEncoder().encode(job)]);
-    return { sink, job, staging: joinUrl(stagingOf(sink), job) };
+    const owner = joinUrl(stagingOf(sink), OWNER);
+    await storage.write(owner, [new TextEncoder().encode(job)]);
+    return { sink, job, owner, staging: joinUrl(stagingOf(sink), job) };
   }
   await writeManifest(storage, manifestUrl(sink), { job, isComplete: false, parts, escaped: [] });
   return { sink, job, staging: undefined };
+}
+
+/** Throws before a task writes to a local folder that is not the job's, as on a worker with its own disk. */
+export async function checkOwner(destination: Destination): Promise<void> {
+  const { sink, owner } = destination;
+  if (owner === undefined || schemeOf(owner) !== undefined) return;
+  if (!await isOwner(new Storage(), destination)) throw refusal(sink, NOT_OWNER);
 }
 
 /** Replaces the earlier output. It may be called again after it was interrupted. */
@@ -67,7 +76,7 @@ export async function commitOutput(
   const [folder, url] = [sink.options.singleFile ? splitUrl(sink.path)[0] : sink.path, manifestUrl(sink)];
   const hasBegun = manifest?.job === job;
   if (!hasBegun && (staging === undefined ? manifest !== undefined : !await isOwner(storage, destination))) {
-    throw refusal(sink, "another job has begun to write there, or the workers don't share it");
+    throw refusal(sink, NOT_OWNER);
   }
 
   const staged = staging === undefined ? [] : await mapConcurrently(outcome.parts, async (path) => {

@@ -39,7 +39,7 @@ const TABLE_MARKS = [["_delta_log", "a Delta Lake"], [".hoodie", "an Apache Hudi
  */
 export async function sourceFiles(
   storage: Storage,
-  { format, paths, directory }: Source,
+  { format, paths, directory, copies }: Source,
 ): Promise<SourceFile[]> {
   const manifests = new Manifests(storage);
   const matches = await mapConcurrently(paths, async (path) => {
@@ -81,8 +81,9 @@ export async function sourceFiles(
     const named = isRelative && file.url.startsWith(directory ?? "")
       ? file.url.slice(directory?.length)
       : file.url;
+    const otherVersions = copies?.[file.url];
     return {
-      file,
+      file: otherVersions?.includes(file.version) ? { ...file, otherVersions } : file,
       texts: textsIn(format === "text" ? "" : withSlashes(displayUrl(named))),
       types: listing?.manifest.folderTypes,
       isOwn: listing !== undefined,

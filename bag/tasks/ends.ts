@@ -27,6 +27,7 @@ export async function endRows(end: End, batches: Batches, context: PassContext):
     case "rows":
       return output(await collect(batches, end.limit));
     case "write": {
+      await (await import("../formats/output_folder.ts")).checkOwner(end.destination);
       const write = end.destination.sink.options.singleFile
         ? (await import("./single_file.ts")).stageRows
         : (await import("../formats/write.ts")).writePart;

@@ -32,6 +32,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { Credentials } from "../../security/live/certificate_watcher.ts";
+import { UnsharedFolders } from "../cache/unshared_folders.ts";
 import { LostEntries } from "../cache/lost_entries.ts";
 import { CancelledError, SchedulerClosed } from "../futures/errors.ts";
 import { taskError } from "../futures/task_error.ts";
@@ -118,6 +119,8 @@ export class Session implements FutureOwner {
   readonly #values: TaskValues;
   /** Resources to dispose of when the session ends; undefined afterwards. */
   #owned: Set<Disposable> | undefined = new Set();
+  /** The local cache folders in use. */
+  readonly cacheFolders: UnsharedFolders = new UnsharedFolders(this);
   readonly #noWorkerWarning = new NoWorkerWarning(this);
   #closing: Promise<void> | undefined;
   /** Aborted when the client closes or is halted. */
@@ -286,8 +289,9 @@ export class Session implements FutureOwner {
   }
 
   /** See `SubmitHost.useCache`. */
-  useCache(): void {
+  useCache(folder: string): void {
     this.refuseOnDask('does not support the option "cache": use this package\'s scheduler');
+    this.cacheFolders.add(folder);
     if (this.#driver.intercept !== undefined) return;
     const retry = (keys: readonly Key[]) =>
       this.ask(SCHEDULER_OPERATIONS.retry, { keys, client: this.id }, undefined, "retry");

@@ -45,7 +45,12 @@ class Host implements SubmitHost {
   future<T>(state: KeyState): Future<T> {
     const drop = (dropped: KeyState) => this.release([dropped]);
     return makeFuture<T>(
-      { schedulerAddress: ADDRESS, platform: this.platform, drop } as unknown as FutureOwner,
+      {
+        schedulerAddress: ADDRESS,
+        platform: this.platform,
+        drop,
+        unawaited: { onCollected() {} },
+      } as unknown as FutureOwner,
       state,
     );
   }
@@ -97,7 +102,11 @@ Deno.test("A graph task can have more inputs than a function call can take as ar
 
 Deno.test("GraphSubmission keeps no task of a graph that has a task that can't be sent", () => {
   const host = new Host();
-  const owner = { schedulerAddress: "tls://127.0.0.1:8787", platform: systemPlatform };
+  const owner = {
+    schedulerAddress: "tls://127.0.0.1:8787",
+    platform: systemPlatform,
+    unawaited: { onCollected() {} },
+  };
   const foreign = makeFuture<number>(owner as unknown as FutureOwner, host.desire("x" as Key));
   const wrong = sum([one(1), foreign]);
   assertThrows(() => new GraphSubmission(host, {}).submit([one(0), wrong]), TypeError, "args[0][1]");

@@ -107,7 +107,7 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
    *
    * @throws {DistributedError} If the scheduler is Dask's.
    */
-  useCache(): void;
+  useCache(folder: string): void;
   /** Releases key references for which no Future was created. */
   release(states: readonly KeyState[]): void;
   /** Registers a Future of a key that is on the cluster. */
@@ -147,7 +147,7 @@ export class TaskSubmitter {
     this.#key = options.key;
     this.pure = options.pure;
     this.#cache = options.cache ? absoluteFolder(options.cache) : undefined;
-    if (this.#cache !== undefined) host.useCache();
+    if (this.#cache !== undefined) host.useCache(this.#cache);
     const annotations: GraphAnnotations = { ...annotationsOf(options), ...isActor && { actor: true } };
     const names = Object.keys(annotations);
     this.#options = names.some((name) => name !== "pure") ? annotations : undefined;

@@ -90,6 +90,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "logs": "A",
     "profile": "OSA",
     "proxy": "A",
+    "list_files": "SA",
     "register_nanny_plugin": "A",
     "register_scheduler_plugin": "A",
     "register_worker_plugin": "A",
@@ -146,6 +147,7 @@ Deno.test("WORKER_OPERATIONS grants each operation to the intended peers", () =>
     "plugin-remove": "As",
     "profile": "OSAs",
     "run": "As",
+    "list_files": "SAs",
     "actor_execute": "SAs",
     "terminate": "As",
     "update_data": "SAs",
@@ -174,8 +176,14 @@ Deno.test("The tables close the operations that run code outside of tasks to san
   const closed = (table: OperationTable) =>
     Object.values(table).filter(({ access }) => access.leavesSandbox).map(({ op }) => op).toSorted();
   assertEquals([SCHEDULER_OPERATIONS, WORKER_OPERATIONS, NANNY_OPERATIONS].map(closed), [
-    ["broadcast", "proxy", "register_nanny_plugin", "register_scheduler_plugin", "register_worker_plugin"],
-    ["plugin-add", "run"],
+    [
+      "broadcast",
+      "proxy",
+      "register_nanny_plugin",
+      "register_scheduler_plugin",
+      "register_worker_plugin",
+    ],
+    ["list_files", "plugin-add", "run"],
     ["plugin_add"],
   ]);
 });

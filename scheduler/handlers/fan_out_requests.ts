@@ -53,6 +53,17 @@ export class FanOutRequests {
         );
         return answers[worker];
       },
+      list_files: ({ workers, ...request }, { peerInfo }, signal) => {
+        const { read = [] } = peerInfo.javascript?.sandbox ?? { read: true };
+        const asked = new Set(workers);
+        const recipients = broadcast.ofRuntime("deno", false).filter(({ worker }) => asked.has(worker));
+        return broadcast.askAll(
+          { ...request, ...read !== true && { readable: read } },
+          recipients,
+          "ignore",
+          signal,
+        );
+      },
       versions: ({ packages }, comm, signal) =>
         runtimeOfPeer(comm) === "deno" ? ownVersions() : this.#versions(packages, signal),
       worker_logs: ({ n, workers, nanny }, _comm, signal) => this.#logs(n, workers, nanny, signal),

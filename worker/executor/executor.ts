@@ -174,6 +174,8 @@ export interface Executor extends AsyncDisposable {
   readonly nthreads: number;
   /** Whether requests can have permissions of their own. Default: false. */
   readonly isSandbox?: boolean;
+  /** The local paths that tasks may read. Default: those that the worker may. */
+  readonly readablePaths?: readonly string[] | undefined;
   /** Whether requests can have {@linkcode ExecutionRequest.after}. Default: false. */
   readonly runsSeries?: boolean;
   /** Whether requests can have {@linkcode ExecutionRequest.spares}. Default: false. */

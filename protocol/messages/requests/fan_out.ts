@@ -1,6 +1,6 @@
 /**
  * Fan-out requests: the scheduler forwards them to workers or nannies, and responds with the collected
- * replies. All of them exist in Dask.
+ * replies. All but `list_files` exist in Dask.
  *
  * @module
  */
@@ -17,8 +17,9 @@ import {
   refuse,
 } from "../types/field_validators.ts";
 import { keyedFromWire } from "../types/keys.ts";
+import { parseListFiles } from "./list_files.ts";
 import { restartSeconds } from "./membership.ts";
-import { type Access, ADMINISTER, converted, nothing, OBSERVE } from "../types/operation_table.ts";
+import { type Access, ADMINISTER, converted, nothing, OBSERVE, SUBMIT } from "../types/operation_table.ts";
 import { pluginBytes } from "./plugins.ts";
 import { profiled } from "../types/profile.ts";
 import type { Runtime } from "../types/run_spec.ts";
@@ -108,6 +109,13 @@ export const FAN_OUT_REQUESTS = {
       ...forwardedRequest(message),
       worker: checkName(message, "worker") as Address,
     }), (value) => value),
+    mayWait: true,
+  },
+  list_files: {
+    ...row("list_files", SUBMIT, (message) => ({
+      ...parseListFiles(message),
+      workers: namesIn(message["workers"]),
+    }), byWorker),
     mayWait: true,
   },
   versions: {

@@ -51,6 +51,12 @@ const VERSIONS = kind([
   ...same({ host: { os: "linux" }, packages: { python: "3.12" } }),
   ...[ABSENT, 5, { host: 5 }].map((odd) => [odd, { host: {}, packages: {} }] as const),
 ]);
+const LIST_FILES = {
+  paths: kind(same(["/data/*"], []), [ABSENT, "/data", [1]]),
+  directory: kind(same("/"), [ABSENT, 1]),
+  detail: kind(same("digest", "files", "contents", "folders"), [ABSENT, "all"]),
+  process: NAME,
+};
 const BANDWIDTH = { total: 1, workers: {}, types: {} };
 const METRICS = kind(same({ bandwidth: BANDWIDTH }), [ABSENT, 1, {}, { bandwidth: 5 }]);
 const TOKEN = kind([["u", "u"], [Uint8Array.of(1, 255), "01ff"], [new Uint8Array(64), "00".repeat(64)]], [
@@ -442,6 +448,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
 
   // Fan-out requests to workers and nannies
   broadcast: [{ msg: REQUEST, workers: NAMES, hosts: NAMES, nanny: flag(false), on_error: ON_ERROR }, UNREAD],
+  list_files: [{ ...LIST_FILES, workers: EXCLUDE }, UNREAD],
   proxy: [{ msg: REQUEST, worker: NAME }, UNREAD],
   versions: [{ packages: EXCLUDE }, UNREAD],
   worker_logs: [{ n: NULLABLE, workers: NAMES, nanny: flag(false) }, UNREAD],
@@ -517,6 +524,7 @@ const WORKER: Rows<typeof WORKER_OPERATIONS> = {
       { status: "OK", nbytes: { x: "1" } },
     ]),
   ],
+  list_files: [LIST_FILES, UNREAD],
   run: [
     {
       body: kind(same(new Uint8Array(1)), [ABSENT, "f"]),

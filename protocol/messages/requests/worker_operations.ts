@@ -37,6 +37,7 @@ import {
   parseUpdateWorkerData,
   updateWorkerDataReply,
 } from "./data_transfer.ts";
+import { type Listing, parseListFiles } from "./list_files.ts";
 import { keyList } from "../types/keys.ts";
 import { pluginAdd, pluginRemove } from "./plugins.ts";
 import { type Profile, profiled } from "../types/profile.ts";
@@ -172,6 +173,13 @@ export const WORKER_OPERATIONS = named({
     answer: "small",
     request: parseRun,
     reply: (value: unknown): RunReply => value as RunReply,
+    mayWait: true,
+  },
+  "list_files": {
+    access: { client: "submit", roles: ["scheduler"], leavesSandbox: true },
+    answer: "small",
+    request: parseListFiles,
+    reply: (value: unknown): Listing => value as Listing,
     mayWait: true,
   },
   "actor_execute": {

@@ -5,7 +5,6 @@
  */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
-import { warnOfUnknownRegistries } from "../../../runtime/config/npm_registries.ts";
 import { packageModule } from "../../../internal/modules/package_files.ts";
 import { Renewal } from "../../../internal/memory/policy.ts";
 import { bytesText } from "../../../internal/units.ts";
@@ -16,12 +15,7 @@ import {
   type Permissions,
   permissionsText,
 } from "../../../protocol/messages/types/permissions.ts";
-import {
-  grantedTo,
-  holeIn,
-  mayUseNpm,
-  type RequestedPermissions,
-} from "../../../protocol/messages/types/sandbox.ts";
+import { grantedTo, holeIn, type RequestedPermissions } from "../../../protocol/messages/types/sandbox.ts";
 import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
 import { BaseExecutor } from "../base_executor.ts";
 import { blame, secededLast, withActorCaveat } from "../crash_attribution.ts";
@@ -170,7 +164,6 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     const entry = options.entry ?? ENTRY;
     await cacheEntry(command, entry);
     const permissions = options.permissions ?? await ownPermissions(entry);
-    if (mayUseNpm(permissions)) warnOfUnknownRegistries();
     if (needsLibraries(permissions)) await fetchLibraries();
     const executor = new ProcessExecutor(options, command, permissions);
     try {
@@ -181,6 +174,12 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     }
     logger.info(`Tasks run in processes of their own, with the permissions: ${executor.#default.name}`);
     return executor;
+  }
+
+  /** See {@linkcode Executor.readablePaths}. */
+  get readablePaths(): readonly string[] | undefined {
+    const { read = [] } = this.#default.permissions;
+    return read === true ? undefined : read;
   }
 
   /** Ids of the processes. */
