@@ -71,7 +71,7 @@ function onDask(parts: Partial<ScatterHost> = {}) {
     future(state: KeyState) {
       session.futures++;
       const drop = () => --session.futures === 0 && session.releases++;
-      return makeFuture({ platform, drop, unawaited } as unknown as FutureOwner, state);
+      return makeFuture({ platform, drop, unawaited: { onCollected() {} } } as unknown as FutureOwner, state);
     },
     waitFor: () => Promise.resolve(),
     pool: {
