@@ -163,6 +163,46 @@ Deno.test("SpecCluster.scale spares the actor of a worker whose start has not en
   assertEquals([...cluster.workers.keys()], ["0"]);
 });
 
+Deno.test("SpecCluster finds a worker that has no address by its name, and closes it when it is lost", async () => {
+  const { scheduler } = new Roles();
+  const started = Promise.withResolvers<Worker>();
+  const job = Promise.withResolvers<void>();
+  await using cluster = await SpecCluster.start({
+    scheduler,
+    worker: async (address, { name }) => {
+      const worker = await Worker.start(address, { name, nthreads: 1, security });
+      started.resolve(worker);
+      return { finished: job.promise, close: () => worker.close().then(job.resolve) };
+    },
+    nWorkers: 1,
+    security,
+    config: new Config().with({ "distributed.deploy.lost-worker-timeout": "500ms" }),
+  });
+  const worker = await started.promise;
+  assertEquals([...cluster.workers], [["0", worker.address]]);
+  await worker.close(); // the job itself goes on
+  await job.promise;
+  assertEquals(cluster.workers.size, 0);
+});
+
+Deno.test("SpecCluster follows a worker that has no address through a restart", async () => {
+  const roles = new Roles();
+  await using cluster = await SpecCluster.start({
+    scheduler: roles.scheduler,
+    worker: async (address, start) => {
+      const role = await roles.worker(address, start);
+      return { finished: role.finished, close: () => role.close() };
+    },
+    nWorkers: 1,
+    security,
+    config: new Config().with({ "distributed.deploy.lost-worker-timeout": null }),
+  });
+  await using client = await cluster.connectClient();
+  await client.restart({ timeout: "60s" });
+  await cluster.scale(1);
+  assertEquals([...cluster.workers.values()], Object.keys(await client.nthreads()));
+});
+
 Deno.test("SpecCluster reports a worker that exits before it registers", async () => {
   const { scheduler } = new Roles();
   const ended = { address: "", finished: Promise.resolve(), close: () => Promise.resolve() };

@@ -1,7 +1,7 @@
 /** Clusters by SSH, with a real server on loopback. */
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { DistributedError, SSHCluster } from "../mod.ts";
+import { AddressError, DistributedError, SSHCluster } from "../mod.ts";
 import { pollUntil } from "../tests/support/poll.ts";
 import { isAlive, programCommand, runToEnd, TestProcess, untilEnded } from "../tests/support/processes.ts";
 import { SSHD, SshServer } from "../tests/support/ssh_server.ts";
@@ -134,6 +134,22 @@ Deno.test({
     await assertRejects(() => cluster.scale(1), DistributedError, 'on "127.0.0.2" did not start');
     await cluster.scale(1);
     assertEquals(cluster.workers.size, 1);
+  },
+});
+
+Deno.test({
+  name: `SSHCluster.start refuses to send another machine to a scheduler on loopback ${NEEDS}`,
+  ignore,
+  fn: async () => {
+    await using server = await SshServer.start();
+    const start = SSHCluster.start({
+      hosts: ["127.0.0.1", "127.0.0.1", "192.0.2.1"],
+      nWorkers: 0, // so nothing connects to the last host
+      connectOptions: server.connectOptions,
+      remoteDeno: Deno.execPath(),
+    });
+    const error = await assertRejects(async () => await (await start).close(), AddressError, '"192.0.2.1"');
+    assertStringIncludes(error.message, "contactAddress");
   },
 });
 

@@ -71,6 +71,7 @@ import type { RetireOptions } from "./state/model/retirement.ts";
 import { standardState } from "./driver/create_state_machine.ts";
 import { replaceSilent } from "./handlers/restart.ts";
 import { Streams } from "./streams/streams.ts";
+import { WorkerMachines } from "./streams/worker_machines.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
 import type { WorkerDescription } from "./state/model/worker_state.ts";
 import { journalInconsistent } from "./journal/errors.ts";
@@ -112,6 +113,7 @@ export class SchedulerShell {
   readonly #state: SchedulerState;
   readonly #driver: Driver;
   readonly #peers = new Peers();
+  readonly #machines = new WorkerMachines();
   readonly #server: Server;
   readonly #pool: ConnectionPool;
   /** Aborted when the scheduler starts to close. */
@@ -219,6 +221,7 @@ export class SchedulerShell {
     const shared = { state, driver, peers, graphs: this.#graphs, watch, countRefusal };
     const streams = new Streams({
       ...shared,
+      machines: this.#machines,
       backlogs: new Backlogs(settings.limits),
       platform,
       links,
@@ -248,6 +251,10 @@ export class SchedulerShell {
       fanOut,
       retire: (options, signal) => this.retireWorkers(options, signal),
       identity: (nWorkers) => this.identity(nWorkers),
+      outerHosts: () =>
+        this.#listener === undefined
+          ? []
+          : this.#machines.outerHosts(this.#listener.listenAddress, this.address),
       links: () => this.links(),
       dashboard: async (target, tls, signal) => (await this.#startDashboard()).operation(target, tls, signal),
       onRestart: () => this.#plugins.onRestart(),
@@ -505,6 +512,7 @@ export class SchedulerShell {
         this.#graphs.workerRetired(event.worker);
         this.#scatterRelay.workerRetired(event.worker);
       }
+      this.#machines.remove(event.worker);
       this.#pool.remove(event.worker);
       this.#gatherer.forget(event.worker);
     } else if (event.event === "worker-silent") {

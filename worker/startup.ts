@@ -30,7 +30,7 @@ import { Transfers } from "./driver/outgoing_transfers.ts";
 import type { StartExecutor } from "./executor/executor.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
 import { workerOperations } from "./operations.ts";
-import { checkAddresses, contactOf, listenForPeers } from "./registration/addresses.ts";
+import { checkAddresses, contactOf, defaultHost, listenForPeers } from "./registration/addresses.ts";
 import { type WorkerParts, WorkerShell } from "./worker_server.ts";
 
 const logger = getLogger("distributed.worker");
@@ -90,7 +90,8 @@ export async function startWorkerShell(
       access: accessGuard({ role: "worker", context: links.context }),
     }),
   );
-  const listener = await listenForPeers(server, comm, addresses);
+  const host = await defaultHost(comm, addresses, search.signal);
+  const listener = await listenForPeers(server, comm, addresses, host);
   const contact = await contactOf(listener, options, platform.clock);
 
   const despiteRestarts: DespiteRestarts = (attempt, signal) =>

@@ -110,6 +110,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "identity": "OSAw",
     "links": "OSA",
     "ncores": "OSA",
+    "outer_hosts": "w",
     "processing": "OSA",
     "register-client": "OSA",
     "register-worker": "w",

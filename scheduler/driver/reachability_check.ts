@@ -106,9 +106,10 @@ async function identityMismatch(
 }
 
 function failure(address: Address, reason: string): string {
-  return `this scheduler can't reach the worker at its contact address "${address}": ${reason}. Give an ` +
-    "address that leads to the worker (--host, --contact-address). If only the scheduler can't reach it, because " +
-    `it is outside of the workers' network, set "${VERIFY_CONTACT_ADDRESS}" to false`;
+  return `this scheduler can't reach the worker at its contact address "${address}": ${reason}. Workers ` +
+    "must accept connections: if a firewall blocks them, choose a port with --worker-port, and open it. Otherwise " +
+    "give an address that leads to the worker (--host, --contact-address). If only the scheduler can't reach it, " +
+    `because it is outside of the workers' network, set "${VERIFY_CONTACT_ADDRESS}" to false`;
 }
 
 /** Whether the worker rejected the scheduler's certificate. It may still accept those of other peers. */

@@ -97,6 +97,8 @@ export interface OperationHost {
   retire(options: RetireOptions, signal: AbortSignal): Promise<Record<Address, WorkerDescription>>;
   /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
   identity(nWorkers: number): SchedulerIdentity;
+  /** Lists the hosts at which other machines may reach the scheduler's machine. */
+  outerHosts(): string[];
   /** Lists the open connections. */
   links(): LinkFacts[];
   /** Answers a request for a path of the dashboard. */
@@ -165,6 +167,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       host.watch.pulse(request, comm);
       return null;
     },
+    outer_hosts: () => host.outerHosts(),
     "register-worker": (request, comm, signal) =>
       dropIfClosing(host, comm, host.streams.serveWorker(request, comm, signal)),
     register_nanny: (_request, comm) => serveNanny(comm, host.fanOut.plugins),

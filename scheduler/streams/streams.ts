@@ -35,6 +35,7 @@ import type { PeerLiveness } from "./peer_liveness.ts";
 import { type ClientPeer, clientPeer, type WorkerPeer, workerPeer } from "../driver/peer_registry.ts";
 import { extraFieldsFor, runtimeOfPeer } from "../python/peer_adapter.ts";
 import { mismatchedVersions, tooOld } from "../python/versions.ts";
+import { locationOf, type WorkerMachines } from "./worker_machines.ts";
 import type { PluginBytes } from "./worker_plugin_registry.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import { logInvalidMessage } from "./unknown_message_log.ts";
@@ -46,6 +47,8 @@ export interface StreamsHost extends InboxHost {
   readonly state: SchedulerState;
   /** Detects peers that vanish without closing their connection. */
   readonly watch: PeerLiveness;
+  /** The machines that the workers run on. */
+  readonly machines: WorkerMachines;
   /** Tracks the bytes that are queued for slow clients. */
   readonly backlogs: Backlogs;
   /** Clock, id source and network. */
@@ -249,18 +252,20 @@ export class Streams {
 
   /** Registers a worker, and serves its stream until it ends. */
   async serveWorker(registration: RegisterWorker, comm: Comm, signal: AbortSignal): Promise<void> {
-    const { driver, peers, log, platform: { clock } } = this.#host;
+    const { driver, peers, machines, log, platform: { clock } } = this.#host;
     const address = await resolveAddress(registration.address);
+    const name = registration.name === registration.address ? address : registration.name;
+    const location = locationOf(address, name, comm);
     const first = comm.read(); // detects a disconnect during the reachability check
     first.catch(() => {}); // the check or the stream handles the rejection
     const unfit = tooOld(registration.versions) ??
       contactRefusal(address, comm, this.#host.address(), this.#host.links) ??
-      await this.#contactFailure(address, registration, comm, first, signal);
+      await this.#contactFailure(address, registration, comm, first, signal) ??
+      machines.refusal(location); // last, so that no other worker joins between this check and `add-worker`
     if (unfit !== undefined) return await this.#refuseWorker(address, comm, unfit);
     const peer = workerPeer(comm, clock, ({ key, run_id: runId }, reason) => {
       driver.handle([{ op: "unsendable", worker: address, key, runId, reason }]);
     });
-    const name = registration.name === registration.address ? address : registration.name;
     const runtime = runtimeOfPeer(comm);
     const journal = this.#survivesRestart(comm) && { mayRejoin: true };
     const worker = { ...registration, address, name, runtime, owner: ownerOf(comm), ...journal } as const;
@@ -272,8 +277,10 @@ export class Streams {
     let reply: Promise<unknown> | undefined;
     try {
       const { refusal } = driver.ask<"add-worker">(question, (answer) => {
+        if (answer.refusal !== undefined) return;
+        machines.add(location);
         // The reply is a single message and must be sent first; the stream begins after it.
-        if (answer.refusal === undefined) reply = this.#welcome(worker, peer);
+        reply = this.#welcome(worker, peer);
       });
       if (refusal !== undefined) return await this.#refuseWorker(address, comm, refusal);
       await reply;

@@ -43,6 +43,7 @@ Deno.test("A worker that is unreachable at its address is refused, with the reas
     message,
     /^Cannot register with "tls:.*": this scheduler can't reach the worker at its contact address "tls:\/\/127\.0\.0\.1:9"/,
   );
+  assertMatch(message, /firewall.*--worker-port/);
   assertMatch(message, /--contact-address.*"distributed\.scheduler\.verify-contact-address" to false$/);
   assertEquals(scheduler.identity().nWorkers, 0);
 });

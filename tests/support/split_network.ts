@@ -62,12 +62,17 @@ export class SplitNetwork implements AsyncDisposable {
     return HOSTS[side];
   }
 
-  /** Starts a module of this checkout there, with a role's permissions. */
-  start(side: Side, module: string, args: readonly string[]): TestProcess {
+  /** Starts a module of this checkout there, with a role's permissions and those in `more`. */
+  start(side: Side, module: string, args: readonly string[], more: readonly string[] = []): TestProcess {
     const url = new URL(`../../${module}`, import.meta.url);
-    const deno = [Deno.execPath(), "run", ...rolePermissions, url.href, ...args];
+    const deno = [Deno.execPath(), "run", ...rolePermissions, ...more, url.href, ...args];
     const command = ["ip", "netns", "exec", this.#name(side), ...deno] as const;
     return new TestProcess({ command, name: `${module} (${side})` });
+  }
+
+  /** From now on the router refuses connections to this port. */
+  async closePort(port: number): Promise<void> {
+    await ip("-n", this.#name("router"), "rule", "add", "ipproto", "tcp", "dport", String(port), "prohibit");
   }
 
   /** From now on nothing arrives at the other side. */

@@ -4,7 +4,13 @@
  * @module
  */
 
-import { addressHost, formatHostPort, parseAddress, splitAddress } from "../../comm/core/address.ts";
+import {
+  addressHost,
+  formatHostPort,
+  isWildcard,
+  parseAddress,
+  splitAddress,
+} from "../../comm/core/address.ts";
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { AddressError } from "../../comm/core/errors.ts";
 import { addressInUse } from "../../comm/core/listen.ts";
@@ -27,6 +33,7 @@ import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import type { Server } from "../../comm/rpc/server.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerOptions } from "../driver/options.ts";
+import { announcedHost } from "./announced_host.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -118,36 +125,63 @@ export async function contactOf(listener: Listener, options: WorkerOptions, cloc
 }
 
 /**
- * Listens on the first free port of the range. Default host: the address of the interface that reaches the
- * scheduler.
+ * Returns the host that a worker listens on and announces, unless its options name one.
+ *
+ * @param comm The connection to the scheduler, before the registration.
+ */
+export async function defaultHost(
+  comm: Comm,
+  addresses: AddressOptions,
+  signal: AbortSignal | undefined,
+): Promise<string> {
+  const { contactAddress, listenAddress = listenPlaceOf(addresses, 0, comm).address } = addresses.options;
+  const { scheme, host } = parseAddress(listenAddress);
+  // With another scheme than its scheduler's, the worker might be the first to offer plain text to the
+  // network.
+  const isOpen = contactAddress === undefined && isWildcard(host) && scheme !== "inproc" &&
+    scheme === parseAddress(comm.peerAddress).scheme;
+  return isOpen ? await announcedHost(comm, signal) : addressHost(comm.localAddress);
+}
+
+/**
+ * Listens on the first free port of the range.
  *
  * @param comm The connection to the scheduler.
+ * @param contactHost The host, unless the options name one. Default: the address of the interface that
+ * reaches the scheduler.
  */
 export async function listenForPeers(
   server: Server,
   comm: Comm,
   addresses: AddressOptions,
+  contactHost: string = addressHost(comm.localAddress),
 ): Promise<Listener> {
   const { links, config, options: { port = 0, listenAddress } } = addresses;
-  const contactHost = addressHost(comm.localAddress);
   if (listenAddress !== undefined) return await server.listen(listenAddress, { ...links, contactHost });
   const [from, to] = typeof port === "number" ? [port, port] : port;
   for (let candidate = from;; candidate++) {
-    const place = listenPlaceOf(addresses, candidate, comm);
+    const place = listenPlaceOf(addresses, candidate, comm, contactHost);
     try {
       const listener = await server.listen(place.address, { ...links, contactHost });
       if (place.isPlainByDefault) logger.warning(plainTextNotice(listener.listenAddress, config));
       return listener;
     } catch (error) {
       if (!isAddressInUse(error) || from === to) throw error;
-      if (candidate >= to) throw allInUse(listenPlaceOf(addresses, from, comm).address, to, error);
+      if (candidate >= to) {
+        throw allInUse(listenPlaceOf(addresses, from, comm, contactHost).address, to, error);
+      }
     }
   }
 }
 
-/** Returns the listen address. Scheme and interface default to those of the scheduler connection. */
-function listenPlaceOf({ scheduler, options, config }: AddressOptions, port: number, comm?: Comm): Place {
-  const { protocol, host = formatHostPort(addressHost(comm?.localAddress ?? "")) } = options;
+/** Returns the listen address. The scheme defaults to that of the scheduler connection, the host to `own`. */
+function listenPlaceOf(
+  { scheduler, options, config }: AddressOptions,
+  port: number,
+  comm?: Comm,
+  own = "",
+): Place {
+  const { protocol, host = formatHostPort(own) } = options;
   const known = comm?.peerAddress ?? ("address" in scheduler ? scheduler.address : "tcp://");
   const isNamed = !("address" in scheduler && scheduler.isPlainByDefault);
   const scheme: DefaultScheme = { name: parseAddress(known).scheme, isNamed };

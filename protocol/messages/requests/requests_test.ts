@@ -186,6 +186,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       ],
     ),
   ],
+  outer_hosts: [{}, kind(same(["10.0.0.5"], []), [null, "x", [1]])],
   register_nanny: [
     { address: NAME },
     kind(same({ status: "OK", "nanny-plugins": {} }), [null, { status: "OK" }]),

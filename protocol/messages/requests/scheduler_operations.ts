@@ -239,6 +239,12 @@ export const SCHEDULER_OPERATIONS = named({
     request: parseClientPulse,
     reply: nothing,
   },
+  "outer_hosts": {
+    access: WORKERS,
+    answer: "small",
+    request: plain("outer_hosts"),
+    reply: expecting("a list of hosts", listOf(isString)),
+  },
   "register-worker": {
     access: WORKERS,
     answer: "stream",

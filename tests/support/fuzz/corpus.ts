@@ -392,6 +392,7 @@ function ownMessages(): unknown[] {
     [{ op: "close", reason: "r" }, { op: "stream-closed" }],
     [{ op: "task-retried", key: "inc-1" }, { op: "adjust-heartbeat-interval", interval: 5 }],
     { op: "restart", timeout: 0, wait_for_workers: false },
+    { op: "outer_hosts" },
     { op: "register_nanny", address: "tcp://127.0.0.1:9", extra: {} },
     { op: "unregister", address: "tcp://127.0.0.1:9", ...stimulus },
     { status: "OK", data: { a: serializeValue(oddities()), b: compressed() } },
