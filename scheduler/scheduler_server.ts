@@ -206,17 +206,18 @@ export class SchedulerShell {
     });
     const log = PeerLog.warnings(logger, clock);
     const describe = this.#observers.describe.bind(this.#observers);
+    const watch = new PeerLiveness(pool.liveness, peers);
     const fanOut = this.#fanOutRequests = new FanOutRequests({
       pool,
       state,
       driver,
       peers,
+      watch,
       log,
       clock,
       describe,
     });
     fanOut.plugins.restore(facts.of("plugin"));
-    const watch = new PeerLiveness(pool.liveness, peers);
     const countRefusal = () => this.#credentials.countRefusal();
     const shared = { state, driver, peers, graphs: this.#graphs, watch, countRefusal };
     const streams = new Streams({

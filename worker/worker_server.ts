@@ -9,6 +9,7 @@
 import type { Comm, Listener } from "../comm/core/comm.ts";
 import type { CommOptions } from "../comm/core/connection_options.ts";
 import { CommClosed } from "../comm/core/errors.ts";
+import { isPython } from "../comm/core/handshake.ts";
 import type { Platform } from "../comm/core/injected_dependencies.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { type Deadline, timeoutMs } from "../internal/async/deadline.ts";
@@ -103,6 +104,10 @@ export interface WorkerParts {
   readonly services?: Readonly<Record<string, number>>;
   /** Address of the nanny that supervises this process. Default: none. */
   readonly nanny?: Address;
+  /** Asks the nanny to replace this process. Default: the worker restarts by registering again. */
+  readonly replaceProcess?: () => void;
+  /** Called at each registration, before the scheduler counts the worker as running. */
+  readonly onRegistered?: (address: Address) => void;
   /**
    * Time to wait for a scheduler that has a journal. It is separate from the option `deathTimeout`, which
    * callers shorten to the time that is left for one start. Default: five minutes.
@@ -182,6 +187,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Undefined in simulations, which have no real process. */
   readonly #share: ProcessShare | undefined;
   readonly #nanny: Address | null;
+  readonly #replaceProcess: WorkerParts["replaceProcess"];
+  readonly #onRegistered: WorkerParts["onRegistered"];
   readonly #credentials: Credentials;
   readonly #transfers: Transfers;
   #heartbeats: Heartbeats;
@@ -224,6 +231,9 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#transfers = resources.transfers;
     this.#runThreads = new RunThreads(resources.startThreads, platform.clock, resources.memory?.limit);
     this.#nanny = parts.nanny ?? null;
+    // Dask's scheduler asks the nanny itself, so the worker would be replaced twice.
+    this.#replaceProcess = isPython(comm.peerInfo) ? undefined : parts.replaceProcess;
+    this.#onRegistered = parts.onRegistered;
     this.address = resources.contact;
     this.name = options.name ?? this.address;
     this.nthreads = executor.nthreads;
@@ -440,6 +450,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#watchScheduler(this.#stream);
     const reply = await this.#stream.register(this.#report.registration(), this.#pool, deadline.signal);
     this.#isRegistered = true;
+    this.#onRegistered?.(this.address);
     logStart(this, String(this.#memory ?? "no limit"));
     this.#hasJournal = reply.journal === true;
     this.#scope.add(() => this.#read());
@@ -505,7 +516,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       onClose: (reason) => {
         this.#isRegistered = false;
         if (this.#closing === undefined) logger.info(`Told to close: ${reason}`);
-        if (reason === RESTART) this.lost = new Restarted();
+        if (reason === RESTART) this.#restart();
         this.closeSoon();
       },
       onPeerGone: (peer) => {
@@ -531,6 +542,16 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       this.#finish.reject(error);
     }
     this.closeSoon();
+  }
+
+  /** Arranges for the worker to come back after it has closed. */
+  #restart(): void {
+    if (this.#replaceProcess === undefined) {
+      this.lost = new Restarted();
+    } else if (this.#closing === undefined) {
+      this.#replaceProcess();
+      this.#stream.abort(); // at once, or the scheduler takes this worker for hung, and asks the nanny too
+    }
   }
 
   #onLost(cause: unknown): void {

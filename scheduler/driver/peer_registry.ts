@@ -41,6 +41,8 @@ export interface Peer<Message> {
 export interface WorkerPeer extends Peer<SchedulerCommand> {
   /** Number of heartbeats received. They arrive on a separate connection. */
   heartbeats: number;
+  /** Resolved when the worker's stream has ended. */
+  readonly ended: PromiseWithResolvers<void>;
 }
 
 /** A registered client. */
@@ -91,7 +93,12 @@ export function workerPeer(
     else logLost(command, error);
   });
   const linger = workerLingerPolicy(runtimeOfPeer(comm), clock);
-  return { comm, stream: new BatchedSend(comm, { replace, linger }), heartbeats: 0 };
+  return {
+    comm,
+    stream: new BatchedSend(comm, { replace, linger }),
+    heartbeats: 0,
+    ended: Promise.withResolvers(),
+  };
 }
 
 /**
@@ -153,13 +160,15 @@ export class Peers {
     sendAll(stream, stream?.isBehind === true ? own.map(withoutResult) : own);
   }
 
-  /** Closes the connection of a Deno worker, which then registers again. Returns false for other workers. */
-  disconnect(address: Address): boolean {
+  /**
+   * Tells a Deno worker to restart. Returns a promise that resolves when it has disconnected; undefined if it
+   * is not a connected Deno worker.
+   */
+  orderRestart(address: Address): Promise<void> | undefined {
     const peer = this.workers.get(address);
-    if (peer === undefined || isPython(peer.comm.peerInfo)) return false;
+    if (peer === undefined || isPython(peer.comm.peerInfo)) return undefined;
     sendAll(peer.stream, [{ op: "close", reason: RESTART }]);
-    void peer.stream.close();
-    return true;
+    return peer.ended.promise;
   }
 
   /**

@@ -1,7 +1,9 @@
 /**
- * Restarts workers, for `restart` and `restart_workers`. A worker with a nanny is restarted by the nanny. A
- * Deno worker without a nanny is disconnected; it then drops its tasks and results, and registers again with
- * new threads. A Python worker without a nanny is closed, as in Dask.
+ * Restarts workers, for `restart` and `restart_workers`.
+ *
+ * A Deno worker gets the order on its stream, because its nanny's port may be closed. It then has its nanny
+ * replace its process; without one, it drops its tasks and results, and registers again with new threads. As
+ * in Dask, a Python worker is restarted by a request to its nanny, and closed if it has none.
  *
  * @module
  */
@@ -26,6 +28,8 @@ const logger = getLogger("distributed.scheduler");
 const NAMES_SHOWN = 10;
 /** Seconds that a nanny has to replace an unresponsive worker, as in Dask. */
 const SILENT_RESTART_SECONDS = 30;
+/** Milliseconds that a Deno worker has to react to the order to restart, before its nanny is asked. */
+const REACTION_MS = 2000;
 
 /** What a restart needs from its scheduler. */
 export interface RestartHost {
@@ -36,15 +40,9 @@ export interface RestartHost {
   /** Runs the state machine. */
   readonly driver: Driver;
   /** Registered peers. */
-  readonly peers: Pick<Peers, "disconnect">;
+  readonly peers: Pick<Peers, "orderRestart">;
   /** Source of time and timers. */
   readonly clock: Clock;
-}
-
-/**
- * Dependencies for restarting the whole cluster, which removes the workers before contacting their nannies.
- */
-export interface ClusterRestartHost extends RestartHost {
   /** Keeps answering the heartbeats of removed workers until their nannies restart them. */
   readonly watch: Pick<PeerLiveness, "leaveToNanny">;
 }
@@ -76,7 +74,7 @@ class RestartDeadline extends Deadline {
 export async function restart(
   { timeout, wait_for_workers: isWaiting }: Restart,
   signal: AbortSignal,
-  host: ClusterRestartHost,
+  host: RestartHost,
 ): Promise<null> {
   using deadline = new RestartDeadline(timeout, signal, host.clock);
   const { count, nannies, closed } = startRestart(host, `restart-${host.clock.time()}`, timeout);
@@ -106,11 +104,11 @@ function closedWorkersNote(closed: readonly string[]): string {
  * Starts the restart of all workers. Returns:
  *
  * - `count`: the number of workers to wait for. As in Dask, it includes the workers in `closed`.
- * - `nannies`: resolves when every nanny has started its new worker, or has failed to.
+ * - `nannies`: resolves when every nanny that had to be asked has started its new worker, or has failed to.
  * - `closed`: the names of the workers that were closed because they can't be restarted.
  */
 function startRestart(
-  host: ClusterRestartHost,
+  host: RestartHost,
   stimulusId: string,
   seconds: number | null,
 ): { readonly count: number; readonly nannies: Promise<unknown>; readonly closed: readonly string[] } {
@@ -121,16 +119,34 @@ function startRestart(
   host.driver.handle([{ op: "cancel-all", stimulusId }]);
   const removal = { op: "remove-worker", expected: true, announce: false, stimulusId } as const;
   for (const { address, name, nanny } of workers) {
-    const close = nanny === null && !host.peers.disconnect(address);
+    const disconnected = host.peers.orderRestart(address);
+    const close = nanny === null && disconnected === undefined;
     host.driver.handle([{ ...removal, worker: address, close }]);
     if (close) {
       closed.push(name);
       logger.warning(`Worker ${address} has no nanny to restart it, so it is closed`);
     }
     if (nanny === null) continue;
-    nannies.push(host.watch.leaveToNanny(address, restartNanny(host, nanny, seconds, "scheduler-restart")));
+    const restarted = hasReacted(disconnected, host.clock).then(async (isDone) => {
+      if (!isDone) await restartNanny(host, nanny, seconds, "scheduler-restart");
+    });
+    nannies.push(host.watch.leaveToNanny(address, restarted));
   }
   return { count: workers.length, nannies: Promise.all(nannies), closed };
+}
+
+/**
+ * Whether a worker has disconnected soon after the order to restart. If not, it may be hung, and only its
+ * nanny can end it.
+ *
+ * @param disconnected Undefined if the worker got no order.
+ */
+function hasReacted(disconnected: Promise<void> | undefined, clock: Clock): Promise<boolean> {
+  if (disconnected === undefined) return Promise.resolve(false);
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const cancel = clock.timer(REACTION_MS, () => resolve(false));
+  void disconnected.then(() => resolve(true));
+  return promise.finally(cancel);
 }
 
 /**
@@ -161,7 +177,7 @@ export async function restartWorkers(
     typeof FAN_OUT_REQUESTS.restart_workers.request
   >,
   signal: AbortSignal,
-  { pool, state, driver, clock, peers }: RestartHost,
+  { pool, state, driver, clock, peers, watch }: RestartHost,
 ): Promise<ByWorker<string>> {
   const stimulusId = `restart-workers-${clock.time()}`;
   const members = state.members();
@@ -170,23 +186,28 @@ export async function restartWorkers(
     : members.filter(({ address, name }) => workers.includes(address) || workers.includes(name));
   logger.info(`Restarting ${chosen.length} workers`);
   using deadline = new RestartDeadline(timeout, signal, clock);
+  const replace = async (nanny: Address, disconnected: Promise<void> | undefined) => {
+    if (await hasReacted(disconnected, clock)) return "OK";
+    const request = { timeout, reason: stimulusId };
+    const outcome = await pool.call(nanny, NANNY_OPERATIONS.restart, request, deadline.signal).catch(
+      messageOf,
+    );
+    if (outcome === "OK") return "OK";
+    logger.error(`Nanny ${nanny} did not restart its worker within ${timeout} s: ${outcome}`);
+    return "timed out";
+  };
   const outcomes = await Promise.all(chosen.map(async ({ address, nanny }) => {
-    if (nanny !== null) {
-      const request = { timeout, reason: stimulusId };
-      const { restart: row } = NANNY_OPERATIONS;
-      const outcome = await pool.call(nanny, row, request, deadline.signal).catch(messageOf);
-      if (outcome === "OK") return [address, "OK"] as const;
-      logger.error(`Nanny ${nanny} did not restart its worker within ${timeout} s: ${outcome}`);
+    const remove = (close: boolean) =>
+      driver.handle([{ op: "remove-worker", worker: address, stimulusId, expected: true, close }]);
+    const disconnected = peers.orderRestart(address);
+    if (disconnected !== undefined) {
+      remove(false);
+      if (nanny === null) return [address, "OK"] as const;
+      return [address, await watch.leaveToNanny(address, replace(nanny, disconnected))] as const;
     }
-    const reconnects = nanny === null && peers.disconnect(address);
-    driver.handle([{
-      op: "remove-worker",
-      worker: address,
-      stimulusId,
-      expected: true,
-      close: !reconnects,
-    }]);
-    return [address, reconnects ? "OK" : nanny === null ? "removed" : "timed out"] as const;
+    const outcome = nanny === null ? "removed" : await replace(nanny, undefined);
+    if (outcome !== "OK") remove(true);
+    return [address, outcome] as const;
   }));
   const failed = outcomes.filter(([, outcome]) => outcome === "timed out");
   if (failed.length > 0 && onError === "raise") {

@@ -5,7 +5,7 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import { LogWatch } from "../../tests/support/logs.ts";
 import { A, B, SchedulerFixture } from "../../tests/support/scheduler_fixture.ts";
 import type { WorkersWanted } from "../driver/driver.ts";
-import { type ClusterRestartHost, restart, restartWorkers } from "./restart.ts";
+import { restart, type RestartHost, restartWorkers } from "./restart.ts";
 import type { SchedulerStimulus } from "../state/model/stimulus.ts";
 
 const WORKER = "tcp://10.0.0.1:1" as Address;
@@ -34,7 +34,7 @@ function host(delay: number) {
   const made = {
     clock,
     state: { members: () => [worker], workerCount: 1 },
-    peers: { disconnect: () => true },
+    peers: { orderRestart: () => undefined },
     watch: { leaveToNanny: (_worker: Address, restarted: Promise<void>) => restarted },
     driver: {
       handle: () => {},
@@ -62,7 +62,7 @@ function host(delay: number) {
       },
     },
   };
-  return { waits, asked, scheduler: made as unknown as ClusterRestartHost };
+  return { waits, asked, scheduler: made as unknown as RestartHost };
 }
 
 const chosen = { op: "restart_workers", workers: null, wait_for_workers: true, on_error: "return" } as const;
@@ -105,8 +105,9 @@ Deno.test("restartWorkers reports which workers did not return in time", async (
   const slow = {
     ...scheduler,
     state: { members: () => members },
+    peers: { orderRestart: () => Promise.resolve() },
     driver: { handle: () => {}, waitForWorkers },
-  } as unknown as ClusterRestartHost;
+  } as unknown as RestartHost;
   assertEquals<unknown>(await restartWorkers({ ...chosen, timeout: 10 }, signal, slow), {
     "tcp://a:1": "OK",
     "tcp://b:1": "timed out",
@@ -131,7 +132,8 @@ Deno.test("restart does not announce each removed worker to the remaining ones",
   for (const address of [A, B]) fixture.addWorker(address);
   const { state } = fixture;
   const driver = { handle: (stimuli: SchedulerStimulus[]) => state.handle(stimuli, fixture.now) };
-  const scheduler = { ...host(0).scheduler, state, driver } as unknown as ClusterRestartHost;
+  const peers = { orderRestart: () => Promise.resolve() };
+  const scheduler = { ...host(0).scheduler, state, driver, peers } as unknown as RestartHost;
   await restart({ op: "restart", timeout: 10, wait_for_workers: false }, signal, scheduler);
   assertEquals([state.workerCount, fixture.flush()], [0, ["alice restart", "bob restart"]]);
 });
@@ -143,9 +145,8 @@ Deno.test("restart names the workers that were closed for lack of a nanny", asyn
   const lossy = {
     ...scheduler,
     state: { members: () => workers, workerCount: 0 },
-    peers: { disconnect: () => false },
     driver: { handle: () => {}, waitForWorkers: () => Promise.resolve(null) },
-  } as unknown as ClusterRestartHost;
+  } as unknown as RestartHost;
   const { message } = await assertRejects(
     () => restart({ op: "restart", timeout: 10, wait_for_workers: true }, signal, lossy),
     TimeoutError,

@@ -72,9 +72,9 @@ export class PeerLiveness {
    * worker exits when it receives "missing". If its nanny has not received the restart request by then, the
    * nanny exits too.
    */
-  async leaveToNanny(address: Address, restarted: Promise<void>): Promise<void> {
+  async leaveToNanny<T>(address: Address, restarted: Promise<T>): Promise<T> {
     this.#replaced.add(address);
-    await restarted.finally(() => this.#replaced.delete(address));
+    return await restarted.finally(() => this.#replaced.delete(address));
   }
 
   /**

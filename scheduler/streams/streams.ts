@@ -294,6 +294,7 @@ export class Streams {
         driver.handle([{ op: "remove-worker", worker: address, stimulusId }]);
         peers.workers.delete(address);
       }
+      peer.ended.resolve();
       if (reply !== undefined) await peer.stream.close();
     }
   }

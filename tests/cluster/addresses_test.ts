@@ -116,3 +116,13 @@ Deno.test("A worker stays on loopback if its scheduler listens only there, whate
   await using worker = await Worker.start(address, { nthreads: 1, security });
   assertStringIncludes(worker.address, "tls://127.0.0.1:");
 });
+
+test(
+  "Client.restart and restartWorkers replace the process of a worker whose nanny's port is closed",
+  () => [],
+  async ({ network, far, run }) => {
+    await network.closePort(9001);
+    await announced(far("--nanny", "--nanny-port", "9001"));
+    assertEquals(await run("restart"), { outcomes: ["OK"], processes: 3 });
+  },
+);

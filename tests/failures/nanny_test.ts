@@ -77,6 +77,14 @@ Deno.test("Client.restart makes nannies replace their workers, and waits for the
   );
 });
 
+Deno.test("Client.restartWorkers has the nanny replace a worker that does not react", async () => {
+  await using nursery = await Nursery.start();
+  const [first, address] = [await nursery.pid(), nursery.nanny.workerAddress ?? ""];
+  Deno.kill(first, "SIGSTOP");
+  assertEquals(await nursery.client.restartWorkers([address], { timeout: "50s" }), { [address]: "OK" });
+  assert(await nursery.pid() !== first);
+});
+
 Deno.test(
   "Nanny replaces a worker that stops sending heartbeats",
   { ignore: Deno.build.os === "windows" },

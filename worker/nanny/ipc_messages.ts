@@ -52,10 +52,14 @@ export type ToWorker =
 
 /** Worker's process → nanny. */
 export type FromWorker =
-  /** The worker has registered with its scheduler; sent again after each reconnect. */
+  /**
+   * The scheduler has accepted the worker. This comes ahead of `up`, so that the nanny knows the address by
+   * the time that `Client.restart` returns.
+   */
+  | { readonly op: "registered"; readonly address: Address }
+  /** The worker has set up its plugins, and takes tasks; sent again after each reconnect. */
   | {
     readonly op: "up";
-    readonly address: Address;
     readonly name: string;
     readonly memoryLimit: number;
     readonly scheduler: Address;
@@ -64,6 +68,8 @@ export type FromWorker =
   | { readonly op: "alive"; readonly memory: number }
   /** The worker is closing, and must not be restarted. */
   | { readonly op: "leaving" }
+  /** The scheduler has told the worker to restart. */
+  | { readonly op: "restart" }
   /** The process received a termination signal. */
   | { readonly op: "signalled" }
   /** The worker could not start. */
@@ -76,10 +82,11 @@ export type FromWorker =
 export function fromWorker(message: unknown): FromWorker | undefined {
   if (!isRecord(message)) return undefined;
   const { op, address, name, memoryLimit, scheduler, memory, message: text } = message;
-  if (op === "up" && isString(address) && isString(name) && isNumber(memoryLimit) && isString(scheduler)) {
-    return { op, address: address as Address, name, memoryLimit, scheduler: scheduler as Address };
+  if (op === "registered" && isString(address)) return { op, address: address as Address };
+  if (op === "up" && isString(name) && isNumber(memoryLimit) && isString(scheduler)) {
+    return { op, name, memoryLimit, scheduler: scheduler as Address };
   }
   if (op === "alive" && isNumber(memory)) return { op, memory };
-  if (op === "leaving" || op === "signalled") return { op };
+  if (op === "leaving" || op === "restart" || op === "signalled") return { op };
   return op === "failed" && isString(text) ? { op, message: text } : undefined;
 }

@@ -26,6 +26,7 @@ import { MEMORY_RESTART_TOPIC, NANNY_OPERATIONS } from "../../protocol/messages/
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { RESTART } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { type Child, type OutputLine, passOn } from "../../runtime/processes/child.ts";
 import { PluginSet } from "../../runtime/plugins/plugin_set.ts";
 import type { NannyPlugin, PluginNanny } from "../../runtime/plugins/plugins.ts";
@@ -99,8 +100,9 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   readonly #stopTicking: () => void;
   #options: NannyOptions;
   #child: Child | undefined;
-  /** The registered worker; undefined while there is none. */
-  #worker: { readonly address: Address; readonly name: string } | undefined;
+  #workerAddress: Address | null = null;
+  /** The worker that is up; undefined while there is none. */
+  #worker: { readonly name: string } | undefined;
   /** Resolved when a worker has registered; rejected when the nanny closes. */
   #up: PromiseWithResolvers<void> = Promise.withResolvers();
   /** Why the last worker could not start. */
@@ -207,7 +209,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
 
   /** Address of the worker; null while there is none. */
   get workerAddress(): Address | null {
-    return this.#worker?.address ?? null;
+    return this.#workerAddress;
   }
 
   /** See {@linkcode ServedNanny.name}. */
@@ -383,6 +385,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
 
   /** Marks the worker as down, so that callers wait for the next one. */
   #markWorkerDown(): void {
+    this.#workerAddress = null;
     if (this.#worker === undefined) return;
     this.#worker = undefined;
     this.#up = Promise.withResolvers();
@@ -431,15 +434,20 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
 
   #onMessage(message: FromWorker | undefined): void {
     switch (message?.op) {
+      case "registered":
+        this.#workerAddress = message.address;
+        return this.onWorker(message.address);
       case "up":
         this.#worker = message;
         this.schedulerAddress = message.scheduler;
         this.#handle(message);
-        this.onWorker(message.address);
         return this.#up.resolve();
       case "failed":
         this.#failure = message.message;
         return;
+      case "restart":
+        this.#markWorkerDown();
+        return this.#handle({ op: "restart", reason: RESTART });
       case "signalled":
       case "alive":
       case "leaving":

@@ -69,10 +69,21 @@ Deno.test("workerOptionsOf omits the nanny's own options, and those that are sen
 });
 
 Deno.test("fromWorker parses messages of a worker's process, and drops invalid ones", () => {
-  const up = { op: "up", address: "tcp://h:1", name: "w", memoryLimit: 0, scheduler: "tcp://s:1" };
-  const messages = [up, { op: "alive", memory: 5 }, { op: "leaving" }, { op: "failed", message: "no" }];
+  const up = { op: "up", name: "w", memoryLimit: 0, scheduler: "tcp://s:1" };
+  const messages = [
+    { op: "registered", address: "tcp://h:1" },
+    up,
+    { op: "restart" },
+    { op: "alive", memory: 5 },
+    { op: "leaving" },
+    { op: "failed", message: "no" },
+  ];
   assertEquals(messages.map(fromWorker), messages as unknown as ReturnType<typeof fromWorker>[]);
-  for (const odd of [null, "up", {}, { ...up, address: 1 }, { op: "alive" }, { op: "failed" }, { op: "x" }]) {
+  for (
+    const odd of [null, "up", {}, { ...up, name: 1 }, { op: "registered", address: 1 }, { op: "alive" }, {
+      op: "failed",
+    }, { op: "x" }]
+  ) {
     assertEquals(fromWorker(odd), undefined);
   }
 });

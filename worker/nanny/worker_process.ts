@@ -54,7 +54,12 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
       ...deathTimeout !== undefined && { deathTimeout },
       config,
       signal: end.signal,
-    }, { nanny, rejoinTimeout: options.deathTimeout });
+    }, {
+      nanny,
+      replaceProcess: () => send({ op: "restart" }),
+      onRegistered: (address) => send({ op: "registered", address }),
+      rejoinTimeout: options.deathTimeout,
+    });
     void handleCommands(parent, starting, end, task.followsSignalled);
     worker = await starting;
   } catch (error) {
@@ -68,8 +73,8 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
     return task.isReplacement && error instanceof TimeoutError ? ExitCode.schedulerLost : ExitCode.refused;
   }
   const sendUp = () => {
-    const { address, name, memoryLimit, schedulerAddress } = worker.shell;
-    send({ op: "up", address, name, memoryLimit: memoryLimit ?? 0, scheduler: schedulerAddress });
+    const { name, memoryLimit, schedulerAddress } = worker.shell;
+    send({ op: "up", name, memoryLimit: memoryLimit ?? 0, scheduler: schedulerAddress });
   };
   sendUp();
   worker.onReconnect = sendUp;

@@ -183,7 +183,9 @@ export interface RemoveWorker {
 export interface CloseWorker {
   /** Operation name. */
   readonly op: "close";
-  /** Reason for closing. After {@linkcode RESTART}, a Deno worker registers again. */
+  /**
+   * Reason for closing. After {@linkcode RESTART}, a Deno worker registers again, or its nanny replaces it.
+   */
   readonly reason: string;
 }
 
