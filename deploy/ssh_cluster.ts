@@ -4,6 +4,9 @@
  * @module
  */
 
+import { addressHost } from "../comm/core/address.ts";
+import { AddressError } from "../comm/core/errors.ts";
+import { isLoopback } from "../comm/core/host_resolution.ts";
 import { CONFIG, type Config, type ConfigOption } from "../runtime/config/config.ts";
 import { configOf } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
@@ -26,13 +29,14 @@ import {
   type RemoteWorkerOptions,
 } from "../launcher/remote_messages.ts";
 import type { ClusterRole, StartWorker } from "../launcher/spec.ts";
-import { hostnameOf, SSH_CONNECT_OPTIONS, sshCommand, type SSHConnectOptions } from "../launcher/ssh.ts";
+import { destinationOf, SSH_CONNECT_OPTIONS, sshCommand, type SSHConnectOptions } from "../launcher/ssh.ts";
 
 /** Options of {@linkcode SSHCluster.start}. */
 export interface SSHClusterOptions extends WaitOptions {
   /**
    * Hosts, in any form that `ssh` accepts. The first runs the scheduler, and the others run workers. Repeat a
-   * host to run both on it, or to give it more workers.
+   * host to run both on it, or to give it more workers. Workers dial the scheduler by the first host's name,
+   * unless `schedulerOptions` gives an address.
    */
   hosts: readonly string[];
   /** Options for `ssh`. Default: the user's SSH configuration. */
@@ -116,6 +120,7 @@ export class SSHCluster extends Cluster {
    *
    * @throws {DistributedError} If the `ssh` command can't be run, or if the scheduler or a worker fails to
    * start.
+   * @throws {AddressError} If the scheduler's address is loopback, and `hosts` names another machine.
    * @throws {TimeoutError} If `timeout` passes first.
    */
   static async start(options: SSHClusterOptions): Promise<SSHCluster> {
@@ -139,9 +144,21 @@ export class SSHCluster extends Cluster {
       scheduler: async ({ signal }) => {
         // A scheduler listening on all interfaces does not know its public name, so ask `ssh` for it.
         const contact = schedulerOptions.host === undefined &&
-          { contactAddress: await hostnameOf(first, connectOptions) };
+          { contactAddress: (await destinationOf(first, connectOptions)).hostname };
         const options = { port: 0, ...contact, ...schedulerOptions };
-        return await machines.start(first, "The scheduler", { role: "scheduler", options }, signal);
+        const scheduler = await machines.start(
+          first,
+          "The scheduler",
+          { role: "scheduler", options },
+          signal,
+        );
+        try {
+          await checkReachable(scheduler.address, hosts, connectOptions);
+          return scheduler;
+        } catch (error) {
+          await scheduler.close();
+          throw error;
+        }
       },
       worker: machines.workers(others, workerOptions),
       workers: {},
@@ -151,6 +168,29 @@ export class SSHCluster extends Cluster {
       config,
     }, options);
     return new SSHCluster(roles);
+  }
+}
+
+/**
+ * Checks that no worker would be told to dial loopback on another machine than the scheduler's.
+ *
+ * @throws {AddressError} If one would.
+ */
+async function checkReachable(
+  scheduler: string,
+  [first = "", ...others]: readonly string[],
+  options: SSHConnectOptions,
+): Promise<void> {
+  if (!isLoopback(addressHost(scheduler))) return;
+  const { server } = await destinationOf(first, options);
+  for (const host of new Set(others)) {
+    if (host === first || (await destinationOf(host, options)).server === server) continue;
+    throw new AddressError(
+      scheduler,
+      `Cannot start workers on "${host}": the scheduler on "${first}" has the loopback address "${scheduler}", ` +
+        `which other machines can't reach. Name the first host by an address that they can reach, or give that ` +
+        `address in schedulerOptions, as "contactAddress" or "host"`,
+    );
   }
 }
 

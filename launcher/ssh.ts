@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isLoopback } from "../comm/core/host_resolution.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { PATH, stringsByName, text, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
@@ -60,12 +61,20 @@ export function checkMayRun(command: string): void {
   throw new DistributedError("PERMISSION", `Cannot start "${command}": add --allow-run=${command}`);
 }
 
+/** Where `ssh` connects to for a host. */
+export interface SSHDestination {
+  /** Host name or address. */
+  readonly hostname: string;
+  /** Equal for hosts that lead to the same SSH server. A port or a proxy can lead to another machine. */
+  readonly server: string;
+}
+
 /**
- * Returns the host name or address that `ssh` connects to for `host`, which may be an alias in `ssh_config`.
+ * Returns where `ssh` connects to for `host`, which may be an alias in `ssh_config`.
  *
  * @throws {DistributedError} If `ssh -G` reports no host name.
  */
-export async function hostnameOf(host: string, options: SSHConnectOptions): Promise<string> {
+export async function destinationOf(host: string, options: SSHConnectOptions): Promise<SSHDestination> {
   checkMayRun("ssh");
   const process = spawnCommand("ssh", {
     args: ["-G", ...settingsOf(options), "--", host],
@@ -74,8 +83,12 @@ export async function hostnameOf(host: string, options: SSHConnectOptions): Prom
     stderr: "piped",
   });
   const { stdout, stderr } = await process.output();
-  const [, name] = /^hostname (\S+)$/m.exec(new TextDecoder().decode(stdout)) ?? [];
-  if (name !== undefined) return name;
+  const settings = new TextDecoder().decode(stdout);
+  const [, hostname] = /^hostname (\S+)$/m.exec(settings) ?? [];
+  if (hostname !== undefined) {
+    const route = settings.match(/^(?:port|proxyjump|proxycommand) .*$/gm) ?? [];
+    return { hostname, server: [isLoopback(hostname) ? "localhost" : hostname, ...route].join("\n") };
+  }
   throw new DistributedError(
     "PROCESS",
     `"ssh -G" reported no host name for "${host}": ${new TextDecoder().decode(stderr)}`,
