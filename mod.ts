@@ -166,6 +166,7 @@ export type { LocalClusterOptions } from "./launcher/options.ts";
 export type { RemoteSchedulerOptions, RemoteWorkerOptions } from "./launcher/remote_messages.ts";
 export type {
   ClusterRole,
+  ClusterWorker,
   SchedulerStart,
   StartScheduler,
   StartWorker,

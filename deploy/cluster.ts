@@ -96,7 +96,10 @@ export abstract class Cluster implements AsyncDisposable {
     return this.#roles.dashboardLink;
   }
 
-  /** Addresses of the workers by name, excluding workers that are starting or leaving. */
+  /**
+   * Addresses of the workers by name, excluding workers that are starting or leaving. If the function that
+   * started a worker gave no address, a new address after a restart can take 5 s to appear.
+   */
   get workers(): ReadonlyMap<string, Address> {
     return this.#roles.workers;
   }

@@ -1,6 +1,7 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import {
   type ClusterRole,
+  type ClusterWorker,
   Config,
   DistributedError,
   Scheduler,
@@ -253,7 +254,7 @@ Deno.test("SpecCluster.close ends the scheduler although a worker can't be ended
 
 Deno.test("SpecCluster.scale closes a worker that is being restarted, unless it has a name of its own", async () => {
   const roles = new Roles();
-  const inner: ClusterRole[] = [];
+  const inner: ClusterWorker[] = [];
   const closed: string[] = [];
   const first = Promise.withResolvers<void>();
   // As a nanny: it goes on when its worker has ended.

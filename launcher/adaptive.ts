@@ -108,7 +108,7 @@ export interface AdaptiveCluster {
   /** Times the interval between polls. */
   readonly clock: Clock;
   /** Queries the scheduler about its load. */
-  readonly control: Pick<SchedulerControl, "adaptiveTarget" | "load" | "statuses" | "workersToClose">;
+  readonly control: Pick<SchedulerControl, "adaptiveTarget" | "load" | "workers" | "workersToClose">;
   /** Returns the workers that are not being retired. */
   readonly staying: () => readonly Member[];
   /** Starts `count` workers, without waiting for them. */
@@ -179,7 +179,7 @@ export class AdaptiveLoop implements Adaptive {
     // it stays the same when one worker is lost while another registers.
     const mayClose = graphs > 0 || staying.length > this.#state.within(asked);
     if (starting.size > 0 && (mayClose || workers > staying.length - starting.size)) {
-      for (const name of (await control.statuses(signal)).keys()) starting.delete(name);
+      for (const name of (await control.workers(signal)).keys()) starting.delete(name);
     }
     const running = staying.length - starting.size;
     // While a graph waits for a Python worker to materialize it, the scheduler keeps asking for one more

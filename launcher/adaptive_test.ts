@@ -35,7 +35,7 @@ async function sizes(polls: number, answer: (running: number) => Answers): Promi
     control: {
       adaptiveTarget: () => Promise.resolve(answer(members.length).target),
       load: () => Promise.resolve({ graphs: 0, ...answer(members.length) }),
-      statuses: () => Promise.resolve(new Map()),
+      workers: () => Promise.resolve(new Map()),
       workersToClose: () => Promise.resolve([]),
     },
     staying: () => members,
@@ -74,7 +74,8 @@ Deno.test("AdaptiveLoop notices a worker that registers while another one is los
       control: {
         adaptiveTarget: () => Promise.resolve(target),
         load: () => Promise.resolve({ workers: 1, graphs }),
-        statuses: () => Promise.resolve(new Map([["busy", "running"]])),
+        workers: () =>
+          Promise.resolve(new Map([["busy", { address: "tcp://w:1" as Address, status: "running" }]])),
         workersToClose: () => Promise.resolve([]),
       },
       staying: () => [lost, busy],

@@ -264,10 +264,11 @@ export class ClusterRoles {
   /** Returns the workers that are neither leaving nor gone, newest last. */
   async #staying(signal: AbortSignal): Promise<Member[]> {
     if (this.#members.size > 0) {
-      const statuses = await this.#control.statuses(signal);
+      const known = await this.#control.workers(signal);
       for (const member of this.#members.values()) {
-        member.isGone = !member.isStarting &&
-          (statuses.get(member.name)?.startsWith("closing") ?? true);
+        const listed = known.get(member.name);
+        member.isGone = !member.isStarting && (listed?.status.startsWith("closing") ?? true);
+        if (listed !== undefined) member.noteListed(listed.address);
       }
     }
     return [...this.#members.values()].filter(({ isLeaving, isGone }) => !isLeaving && !isGone);
@@ -281,7 +282,7 @@ export class ClusterRoles {
   async #dispensable(staying: readonly Member[], count: number, signal: AbortSignal): Promise<Member[]> {
     // A worker can be running tasks before its start function returns. Only one that the scheduler does not
     // list is sure to hold nothing.
-    const known = await this.#control.statuses(signal);
+    const known = await this.#control.workers(signal);
     const movable = new Set(await this.#control.workersToClose(0, signal));
     const canLeave = ({ name }: Member) => !known.has(name) || movable.has(name);
     const others = staying.filter((member) => !canLeave(member));
@@ -328,9 +329,10 @@ export class ClusterRoles {
     return member;
   }
 
-  readonly #registered = async (name: string, signal: AbortSignal): Promise<void> => {
+  readonly #registered = async (name: string, signal: AbortSignal): Promise<Address> => {
     const timeoutMs = lostWorkerTimeout(this.config);
-    if (await this.#control.hasRegistered(name, timeoutMs, signal)) return;
+    const address = await this.#control.addressOf(name, timeoutMs, signal);
+    if (address !== undefined) return address;
     throw new TimeoutError(
       `Worker "${name}" did not register under its name within ${
         timeoutMs / 1000

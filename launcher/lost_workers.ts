@@ -1,6 +1,7 @@
 /**
  * Closes workers that the scheduler has permanently lost, such as a hung process, so that they can be
- * replaced (`distributed/deploy/spec.py`, `_update_worker_status`).
+ * replaced (`distributed/deploy/spec.py`, `_update_worker_status`). It also updates the addresses of workers
+ * that are only known by name.
  *
  * It periodically compares the cluster's list of workers with the scheduler's. Polling needs no persistent
  * connection and keeps working after the scheduler was unreachable; a few seconds of delay don't matter here.
@@ -27,9 +28,14 @@ export interface WatchedCluster {
   /** Measures time. */
   readonly clock: Clock;
   /** Queries the scheduler for its workers. */
-  readonly control: Pick<SchedulerControl, "statuses">;
+  readonly control: Pick<SchedulerControl, "workers">;
   /** Returns the workers of the cluster. */
-  readonly members: () => Iterable<Pick<Member, "name" | "isStarting" | "isLeaving" | "address" | "close">>;
+  readonly members: () => Iterable<
+    Pick<
+      Member,
+      "name" | "isStarting" | "isLeaving" | "isRestarting" | "isFoundByName" | "noteListed" | "close"
+    >
+  >;
 }
 
 /**
@@ -47,23 +53,22 @@ export async function endLostWorkers(
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<void> {
-  if (timeoutMs === Infinity) return;
   const pauseMs = Math.min(Math.max(timeoutMs / POLLS, PAUSE_MIN_MS), PAUSE_MAX_MS);
   /** When each missing worker was first found missing, by name. */
   let missing = new Map<string, number>();
   for (;;) {
     try {
       await clock.sleep(pauseMs, signal);
-      // A worker without an address is being restarted by its nanny.
-      const running = [...members()].filter((member) => {
-        return !member.isStarting && !member.isLeaving && member.address !== undefined;
-      });
+      const running = [...members()].filter(({ isStarting, isLeaving, isRestarting, isFoundByName }) =>
+        !isStarting && !isLeaving && !isRestarting && (timeoutMs < Infinity || isFoundByName)
+      );
       if (running.length === 0) continue;
-      const known = await control.statuses(signal);
+      const known = await control.workers(signal);
       const now = clock.now();
       const before = missing;
       missing = new Map();
       for (const member of running) {
+        member.noteListed(known.get(member.name)?.address);
         if (known.has(member.name)) continue;
         const since = before.get(member.name) ?? now;
         missing.set(member.name, since);

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Config } from "../runtime/config/config.ts";
 import { systemClock } from "../internal/async/clock.ts";
-import type { Address, WorkerStatus } from "../protocol/messages/types/field_validators.ts";
+import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
 
 Deno.test("endLostWorkers ends workers that the scheduler has not known for a while", async () => {
@@ -10,7 +10,9 @@ Deno.test("endLostWorkers ends workers that the scheduler has not known for a wh
     name,
     isStarting: false,
     isLeaving: false,
-    address: "tcp://10.0.0.1:1" as Address,
+    isRestarting: false,
+    isFoundByName: false,
+    noteListed: () => {},
     close: () => Promise.resolve(void ended.push(`${name} at ${now}`)),
     ...fields,
   });
@@ -20,9 +22,9 @@ Deno.test("endLostWorkers ends workers that the scheduler has not known for a wh
     memberOf("lost"),
     memberOf("starting", { isStarting: true }),
     memberOf("leaving", { isLeaving: true }),
-    memberOf("replaced", { address: undefined }),
+    memberOf("replaced", { isRestarting: true }),
   ];
-  const end = new AbortController();
+  let end = new AbortController();
   let now = 0;
   const clock = {
     ...systemClock,
@@ -33,22 +35,27 @@ Deno.test("endLostWorkers ends workers that the scheduler has not known for a wh
       return end.signal.aborted ? Promise.reject(end.signal.reason) : Promise.resolve();
     },
   };
-  const statuses = () => {
+  const workers = () => {
     if (now === 10_000) return Promise.reject(new Error("busy"));
     if (ended.length > 0) members.splice(2, 1);
     const names = now < 15_000 ? ["known"] : ["known", "back"];
-    return Promise.resolve(new Map(names.map((name) => [name, "running" as WorkerStatus])));
+    return Promise.resolve(
+      new Map(names.map((name) => [name, { address: "tcp://w:1" as Address, status: "running" as const }])),
+    );
   };
   await endLostWorkers(
-    { clock, control: { statuses }, members: () => members },
+    { clock, control: { workers }, members: () => members },
     lostWorkerTimeout(new Config()),
     end.signal,
   );
   assertEquals(ended, ["lost at 20000"]);
+  now = 0;
+  end = new AbortController();
   const never = new Config().with({ "distributed.deploy.lost-worker-timeout": null });
   await endLostWorkers(
-    { clock, control: { statuses }, members: () => members },
+    { clock, control: { workers }, members: () => members },
     lostWorkerTimeout(never),
-    new AbortController().signal,
+    end.signal,
   );
+  assertEquals(ended.length, 1);
 });

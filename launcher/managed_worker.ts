@@ -8,7 +8,7 @@ import { getLogger } from "../runtime/config/logging.ts";
 import { DistributedError, messageOf, wrongArgument } from "../internal/errors.ts";
 import { described } from "../internal/options/options.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
-import type { ClusterRole, StartWorker } from "./spec.ts";
+import type { ClusterWorker, StartWorker } from "./spec.ts";
 
 const logger = getLogger("distributed.deploy");
 
@@ -20,8 +20,11 @@ export interface MemberOptions {
   readonly start: StartWorker;
   /** Address of the scheduler. */
   readonly scheduler: Address;
-  /** Resolves when the scheduler knows the worker by its name; rejects if that takes too long. */
-  readonly registered?: ((name: string, signal: AbortSignal) => Promise<void>) | undefined;
+  /**
+   * Resolves to the address of the worker with this name, once it has registered; rejects if that takes too
+   * long.
+   */
+  readonly registered?: ((name: string, signal: AbortSignal) => Promise<Address>) | undefined;
   /** Aborts start-up. */
   readonly signal: AbortSignal;
   /** Called once, when the worker has ended or could not be started. */
@@ -39,7 +42,10 @@ export class Member {
   /** Whether, at the last poll, the scheduler did not list the worker or listed it as closing. */
   isGone = false;
   readonly #giveUp = new AbortController();
-  #role: ClusterRole | undefined;
+  #role: ClusterWorker | undefined;
+  /** The address that the scheduler last listed under the worker's name. */
+  #listed: Address | undefined;
+  #isFoundByName = false;
   #closing: Promise<void> | undefined;
 
   /** Starts the worker. */
@@ -54,8 +60,24 @@ export class Member {
     return this.#role === undefined;
   }
 
+  /** Whether only the scheduler knows the worker's address, as for a batch job. */
+  get isFoundByName(): boolean {
+    return this.#isFoundByName;
+  }
+
+  /** Whether the worker's nanny is known to be replacing it. */
+  get isRestarting(): boolean {
+    return !this.isStarting && !this.#isFoundByName && this.address === undefined;
+  }
+
+  /** Records the address that the scheduler lists under the worker's name; undefined for none. */
+  noteListed(address: Address | undefined): void {
+    this.#listed = address;
+  }
+
   /** The worker's contact address; undefined while it is starting or restarting. */
   get address(): Address | undefined {
+    if (this.#isFoundByName) return this.#listed;
     const address = this.#role?.address ?? "";
     return address === "" ? undefined : address as Address;
   }
@@ -67,7 +89,8 @@ export class Member {
     try {
       given.throwIfAborted();
       if (registered !== undefined) {
-        await unlessEnded(role, name, (signal) => registered(name, signal), given);
+        this.#listed = await unlessEnded(role, name, (signal) => registered(name, signal), given);
+        this.#isFoundByName = role.address !== this.#listed;
       }
     } catch (error) {
       await role.close();
@@ -98,8 +121,8 @@ export class Member {
  *
  * @throws {TypeError} If it is not a `ClusterRole`.
  */
-export function checkedRole(what: string, role: ClusterRole): ClusterRole {
-  const { finished, close } = Object(role) as Partial<ClusterRole>;
+export function checkedRole<Role extends ClusterWorker>(what: string, role: Role): Role {
+  const { finished, close } = Object(role) as Partial<ClusterWorker>;
   if (typeof finished?.then === "function" && typeof close === "function") return role;
   throw wrongArgument(
     `The function that starts the ${what} must return an object with "finished" and "close", not ${
@@ -109,18 +132,18 @@ export function checkedRole(what: string, role: ClusterRole): ClusterRole {
 }
 
 /** Waits for `wait`, but rejects if the worker exits first. */
-async function unlessEnded(
-  role: ClusterRole,
+async function unlessEnded<T>(
+  role: ClusterWorker,
   name: string,
-  wait: (signal: AbortSignal) => Promise<void>,
+  wait: (signal: AbortSignal) => Promise<T>,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<T> {
   const over = new AbortController();
   const ended = role.finished.then(() => {
     throw new DistributedError("WORKER_FAILED", `Worker "${name}" ended before it registered under its name`);
   });
   try {
-    await Promise.race([wait(AbortSignal.any([signal, over.signal])), ended]);
+    return await Promise.race([wait(AbortSignal.any([signal, over.signal])), ended]);
   } finally {
     over.abort();
   }

@@ -32,22 +32,34 @@ export interface ControlOptions {
   readonly platform: Platform;
 }
 
+/** A worker that the scheduler lists. */
+export interface ListedWorker {
+  /** Contact address. */
+  readonly address: Address;
+  /** Status. */
+  readonly status: WorkerStatus;
+}
+
 /** A cluster's connection to its scheduler, opened on the first request. */
 export class SchedulerControl implements AsyncDisposable {
   readonly #options: ControlOptions;
   readonly #open = new AsyncDisposableStack();
   #pool: Promise<ConnectionPool> | undefined;
-  #statuses: Promise<ReadonlyMap<string, WorkerStatus>> | undefined;
+  #listing: Promise<ReadonlyMap<string, ListedWorker>> | undefined;
 
   /** Stores the options. The connection is opened by the first request. */
   constructor(options: ControlOptions) {
     this.#options = options;
   }
 
-  /** Returns the status of each worker by its name. */
-  async statuses(signal?: AbortSignal): Promise<ReadonlyMap<string, WorkerStatus>> {
+  /** Returns the workers by their names. */
+  async workers(signal?: AbortSignal): Promise<ReadonlyMap<string, ListedWorker>> {
     const { workers } = await this.#ask(SCHEDULER_OPERATIONS.identity, {}, signal);
-    return new Map(Object.values(workers).map(({ name, status }) => [String(name), status]));
+    return new Map(
+      Object.entries(workers).map((
+        [address, { name, status }],
+      ) => [String(name), { address: address as Address, status }]),
+    );
   }
 
   /** Returns the names of the workers that have actors. Python's scheduler does not report any. */
@@ -56,29 +68,30 @@ export class SchedulerControl implements AsyncDisposable {
     return new Set(Object.values(workers).filter((one) => one.has_actors).map(({ name }) => String(name)));
   }
 
-  /** Waits up to `timeoutMs` for a worker to register under `name`. Returns whether it did. */
-  async hasRegistered(name: string, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+  /** Waits up to `timeoutMs` for a worker to register under `name`. Returns its address if it did. */
+  async addressOf(name: string, timeoutMs: number, signal: AbortSignal): Promise<Address | undefined> {
     const { clock } = this.#options.platform;
     const end = clock.now() + timeoutMs;
     const timeout = timeoutMs === Infinity ? null : timeoutMs / 1000;
     const request = { n: 1, workers: [name], timeout };
-    if (await this.#ask(SCHEDULER_OPERATIONS.wait_for_workers, request, signal) !== null) return true;
+    const found = await this.#ask(SCHEDULER_OPERATIONS.wait_for_workers, request, signal);
+    if (found !== null) return found[0];
     // Python's scheduler does not have this operation and replies null at once, so poll instead.
-    while (!(await this.#sharedStatuses(signal)).has(name)) {
-      if (clock.now() >= end) return false;
+    for (;;) {
+      const listed = (await this.#sharedListing(signal)).get(name);
+      if (listed !== undefined || clock.now() >= end) return listed?.address;
       await clock.sleep(PAUSE_MS, signal);
     }
-    return true;
   }
 
   /**
-   * Like `statuses`, but concurrent callers share one request. Otherwise the full list of workers would be
+   * Like `workers`, but concurrent callers share one request. Otherwise the full list of workers would be
    * fetched once for each of 1,000 starting workers.
    */
-  #sharedStatuses(signal: AbortSignal): Promise<ReadonlyMap<string, WorkerStatus>> {
+  #sharedListing(signal: AbortSignal): Promise<ReadonlyMap<string, ListedWorker>> {
     signal.throwIfAborted();
-    this.#statuses ??= this.statuses().finally(() => this.#statuses = undefined);
-    return orAborted(this.#statuses, signal);
+    this.#listing ??= this.workers().finally(() => this.#listing = undefined);
+    return orAborted(this.#listing, signal);
   }
 
   /**

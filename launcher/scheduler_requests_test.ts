@@ -5,7 +5,7 @@ import { systemPlatform } from "../comm/core/injected_dependencies.ts";
 import { Config } from "../runtime/config/config.ts";
 import { SchedulerControl } from "./scheduler_requests.ts";
 
-Deno.test("SchedulerControl.hasRegistered shares one poll of Python's scheduler among all waiters", async () => {
+Deno.test("SchedulerControl.addressOf shares one poll of Python's scheduler among all waiters", async () => {
   const names = Array.from({ length: 20 }, (_, i) => String(i));
   const workers = Object.fromEntries(names.map((name) => [`tcp://w:${name}`, { name, status: "running" }]));
   const identity = { type: "Scheduler", id: "s", address: "tcp://s:1", n_workers: names.length, workers };
@@ -31,9 +31,9 @@ Deno.test("SchedulerControl.hasRegistered shares one poll of Python's scheduler 
     platform: systemPlatform,
   });
   // The one that has asked gives up, and the others take its answer.
-  await assertRejects(() => control.hasRegistered("other", Infinity, givenUp.signal), RangeError);
+  await assertRejects(() => control.addressOf("other", Infinity, givenUp.signal), RangeError);
   const { signal } = new AbortController();
-  const found = await Promise.all(names.map((name) => control.hasRegistered(name, Infinity, signal)));
-  assertEquals(found, names.map(() => true));
+  const found = await Promise.all(names.map((name) => control.addressOf(name, Infinity, signal)));
+  assertEquals<unknown>(found, Object.keys(workers));
   assert(lists < names.length / 2, `${lists} lists of workers were asked for`);
 });

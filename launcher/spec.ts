@@ -26,6 +26,12 @@ export interface ClusterRole {
   close(): Promise<void>;
 }
 
+/** A worker that a cluster has started. */
+export interface ClusterWorker extends Omit<ClusterRole, "address"> {
+  /** The worker's contact address, if it is known. The cluster otherwise finds it by the worker's name. */
+  readonly address?: string | undefined;
+}
+
 /** Argument of a function that starts a scheduler. */
 export interface SchedulerStart {
   /** Aborts start-up. If the function returns a role anyway, the cluster closes it. */
@@ -46,7 +52,7 @@ export type StartScheduler = (start: SchedulerStart) => Promise<ClusterRole>;
  * returns earlier, as a function that submits a job does, the worker has 15 s to register
  * (`distributed.deploy.lost-worker-timeout`); after that it is closed, and its start has failed.
  */
-export type StartWorker = (schedulerAddress: Address, start: WorkerStart) => Promise<ClusterRole>;
+export type StartWorker = (schedulerAddress: Address, start: WorkerStart) => Promise<ClusterWorker>;
 
 /** Everything needed to start a cluster. */
 export interface ClusterPlan {
