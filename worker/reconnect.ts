@@ -10,7 +10,7 @@ import { configOf, reloadConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { type Clock, systemClock } from "../internal/async/clock.ts";
 import { timeoutMs } from "../internal/async/deadline.ts";
-import { DistributedError, messageOf } from "../internal/errors.ts";
+import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
 import { asksForHttp, checkHttpOptions } from "../comm/http/options.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
 import type { Security } from "../security/security.ts";
@@ -22,6 +22,7 @@ import type { WorkerOptions } from "./driver/options.ts";
 import { Lifetime, lifetimeOf, type LifetimeOptions } from "./registration/lifetime.ts";
 import { processUsage } from "./monitoring/heartbeat_metrics.ts";
 import { workerMetrics } from "./monitoring/prometheus.ts";
+import { explainRefusal } from "./registration/refusal.ts";
 import type { LeaveOptions } from "./registration/retirement.ts";
 import { Restarted, type WorkerParts, WorkerShell } from "./worker_server.ts";
 import { startWorkerShell } from "./startup.ts";
@@ -36,6 +37,8 @@ const REJOIN_MS = 30_000;
  * scheduler rejects the worker.
  */
 const RETRY_MS = 500;
+/** Milliseconds that an attempt needs before its timeout says anything about the scheduler. */
+const CONCLUSIVE_MS = 3000;
 
 /** Resources that outlive a single registration. */
 interface SharedResources {
@@ -201,20 +204,24 @@ export class ReconnectingWorker {
     // Reload the certificates first, because their rotation may have caused the disconnect. If reloading
     // fails, the error is logged and the old certificates stay in use.
     await this.#credentials.reload(undefined).catch(() => {});
-    for (let cause: unknown = lost;;) {
+    const describe = (error: unknown) =>
+      explainRefusal(error, this.#credentials.links.context) ?? messageOf(error);
+    for (let previous: unknown;;) {
+      const leftMs = Math.max(end - this.#clock.now(), 1);
       try {
-        return await this.#startAgain(Math.max(end - this.#clock.now(), 1));
+        return await this.#startAgain(leftMs);
       } catch (error) {
         if (this.#closeRequest.signal.aborted) return undefined;
         if (this.#clock.now() >= end) {
-          const text = `${lost.message}. Reconnecting failed: ${messageOf(error)}`;
+          const cause = error instanceof TimeoutError && leftMs < CONCLUSIVE_MS ? previous ?? error : error;
+          const text = `${lost.message}. Reconnecting failed: ${describe(cause)}`;
           logger.error(text);
-          throw new DistributedError("SCHEDULER_LOST", text, { cause: error });
+          throw new DistributedError("SCHEDULER_LOST", text, { cause });
         }
-        if (messageOf(error) !== messageOf(cause)) {
-          logger.warning(`Cannot register again: ${messageOf(error)}`);
+        if (previous === undefined || describe(error) !== describe(previous)) {
+          logger.warning(`Cannot register again: ${describe(error)}`);
         }
-        cause = error;
+        previous = error;
       }
       // Ignore an abort during the sleep: the next attempt checks the signal.
       await this.#clock.sleep(RETRY_MS, this.#closeRequest.signal).catch(() => {});

@@ -1,9 +1,11 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { X509Certificate } from "node:crypto";
 import {
   Client,
   CommAuthError,
   type Config,
   DistributedError,
+  Nanny,
   Scheduler,
   SchedulerClosed,
   type Security,
@@ -344,4 +346,29 @@ Deno.test("A revocation closes all channels of a connection, and no new channel 
   await cluster.scheduler.reloadSecurity();
   for (const channel of channels) await assertRejects(() => channel.read(), CommClosed);
   await assertRejects(open, CommAuthError);
+});
+
+Deno.test("A revoked worker ends with an error that says so, also under a nanny", async () => {
+  const ca = await TestCa.make();
+  const security = await ca.security();
+  const pair = await ca.issue("leaked");
+  const options = {
+    nthreads: 1,
+    deathTimeout: "6s",
+    security: { ...security, tlsWorkerCert: pair.cert, tlsWorkerKey: pair.key },
+  };
+  using _log = new LogWatch();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  await using nanny = await Nanny.start(scheduler.address, options);
+  await using worker = await Worker.start(scheduler.address, options);
+  const tlsRevoked = [new X509Certificate(pair.cert).fingerprint256];
+  await worker.reloadSecurity({ ...options.security, tlsRevoked });
+  await scheduler.reloadSecurity({ ...security, tlsRevoked });
+  const told = await assertRejects(() => worker.finished, DistributedError);
+  assertMatch(told.message, /refuses this worker: its certificate "CN=leaked,O=test" is revoked/);
+  const untold = await assertRejects(() => nanny.finished, DistributedError);
+  assertMatch(
+    untold.message,
+    /refuses this worker: its certificate "CN=leaked,O=test" is most likely revoked/,
+  );
 });

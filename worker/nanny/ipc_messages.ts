@@ -72,7 +72,7 @@ export type FromWorker =
   | { readonly op: "restart" }
   /** The process received a termination signal. */
   | { readonly op: "signalled" }
-  /** The worker could not start. */
+  /** The worker could not start, or has lost its scheduler. */
   | { readonly op: "failed"; readonly message: string };
 
 /**

@@ -105,7 +105,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   #worker: { readonly name: string } | undefined;
   /** Resolved when a worker has registered; rejected when the nanny closes. */
   #up: PromiseWithResolvers<void> = Promise.withResolvers();
-  /** Why the last worker could not start. */
+  /** Why the last worker could not start, or lost its scheduler. */
   #failure = "";
   #closing: Promise<void> | undefined;
 

@@ -82,9 +82,9 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
   try {
     await worker.finished;
   } catch (error) {
-    return error instanceof DistributedError && error.code === "SCHEDULER_LOST"
-      ? ExitCode.schedulerLost
-      : ExitCode.crashed;
+    if (!(error instanceof DistributedError && error.code === "SCHEDULER_LOST")) return ExitCode.crashed;
+    send({ op: "failed", message: error.message });
+    return ExitCode.schedulerLost;
   }
   if (!wasSignalled && !(worker.isTimeOver && task.restartsAfterLifetime)) send({ op: "leaving" });
   return 0;

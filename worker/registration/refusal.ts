@@ -1,0 +1,37 @@
+/**
+ * Explains why a scheduler refuses a worker that it has accepted before. The scheduler can't say why: it
+ * sends nothing to a peer that fails its checks.
+ *
+ * @module
+ */
+
+import { SpeaksTlsError } from "../../comm/core/handshake.ts";
+import { looksRefused } from "../../comm/core/retry.ts";
+import { ownFaults, type TlsContext } from "../../security/live/tls_context.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
+import { certificateName } from "../../security/x509/certificate.ts";
+
+/**
+ * Returns the explanation; undefined unless `error` means that the scheduler refuses the worker's
+ * certificate.
+ */
+export function explainRefusal(error: unknown, context: TlsContext | undefined): string | undefined {
+  if (context === undefined || !(error instanceof Error) || !looksRefused(error)) return undefined;
+  const { cause } = error;
+  if (cause instanceof SpeaksTlsError || (cause instanceof TlsRefusedError && cause.side === "here")) {
+    return undefined;
+  }
+  return `the scheduler refuses this worker: ${reasonOf(context)}. Give the worker a new certificate`;
+}
+
+/** Judges the worker's certificate by its own settings, which usually equal the scheduler's. */
+function reasonOf({ chain, certificate, trust }: TlsContext): string {
+  const [fault] = ownFaults(chain, "worker", trust.cas, new Date());
+  if (fault !== undefined) return `its ${fault}`;
+  const verdict = trust.keep(chain);
+  if ("kind" in verdict) return verdict.reason;
+  return `its certificate "${
+    certificateName(certificate)
+  }" is most likely revoked, unless the scheduler's CA or ` +
+    "authorization rules have changed; the scheduler's log has the reason";
+}
