@@ -90,11 +90,26 @@ function head(identity: SchedulerInfo, tls: TlsInfo | undefined, now: number): s
     `Scheduler  ${address}, ${id}, up ${durationText(now - started)}`,
     `Workers    ${workers}, with ${threads} ${threads === 1 ? "thread" : "threads"}`,
     `Security   ${security}`,
+    ...identity.security === undefined ? [] : [`Expiry     ${expiries(identity.security, now)}`],
   ].map(printable).join("\n");
+}
+
+/** Says when the certificates of the scheduler and its CAs expire. */
+function expiries({ certificate, ca }: NonNullable<SchedulerInfo["security"]>, now: number): string {
+  const text = ({ validTo }: typeof certificate) => expiryText(Date.parse(validTo) / 1000, now);
+  return [`scheduler ${text(certificate)}`, ...ca.map((one) => `CA ${text(one)}`)].join(", ");
+}
+
+function expiryText(time: number | undefined, now: number): string {
+  if (time === undefined) return "-";
+  return time < now ? "expired" : `in ${durationText(time - now)}`;
 }
 
 function workerTable({ workers }: SchedulerInfo, now: number): string {
   const all = Object.entries(workers);
+  const hasExpiry = all.some(([, worker]) => worker.certificateExpiry !== undefined);
+  const isExpired = ({ certificateExpiry = Infinity }: WorkerInfo) => Number(certificateExpiry < now);
+  all.sort(([, a], [, b]) => isExpired(b) - isExpired(a)); // so that a shortened table shows them
   const rows = all.slice(0, LISTED).map(([address, worker]) => [
     String(worker.name),
     address,
@@ -102,6 +117,7 @@ function workerTable({ workers }: SchedulerInfo, now: number): string {
     worker.nthreads,
     ...loadCells(worker),
     `${durationText(Math.max(0, now - worker.lastSeen))} ago`,
+    ...hasExpiry ? [expiryText(worker.certificateExpiry, now)] : [],
   ]);
   const title = [
     "name",
@@ -115,6 +131,7 @@ function workerTable({ workers }: SchedulerInfo, now: number): string {
     "limit",
     "cpu",
     "seen",
+    ...hasExpiry ? ["expiry"] : [],
   ];
   return listed(title, rows, all.length, "workers");
 }

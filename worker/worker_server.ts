@@ -35,6 +35,7 @@ import { ConnectionPool } from "../comm/rpc/pool.ts";
 import { SCHEDULER_TIMEOUT_FACTOR } from "../comm/rpc/liveness.ts";
 import type { Server } from "../comm/rpc/server.ts";
 import type { Credentials } from "../security/live/certificate_watcher.ts";
+import { OwnExpiry } from "../security/live/own_expiry.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
 import { Commands } from "./driver/scheduler_commands.ts";
 import type {
@@ -194,6 +195,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   #heartbeats: Heartbeats;
   readonly #runThreads: RunThreads;
   readonly #status = new Status((status) => this.#changeStatus(status));
+  /** Undefined without TLS, and until the worker has started. */
+  #expiry: OwnExpiry | undefined;
   #closing: Promise<void> | undefined;
   /** Whether a client has subscribed to the console output of tasks. */
   #isConsoleWanted = false;
@@ -456,7 +459,9 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#scope.add(() => this.#read());
     this.#heartbeats.start(reply);
     await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
+    this.#watchExpiry();
     this.#sendStatus("running"); // the scheduler sends tasks from now on
+    if (this.#expiry?.isExpired === true) this.#status.setExpired(true);
     this.#memory?.watch(this.#nanny !== null, {
       isBusy: () => Object.keys(this.driver.executing()).length > 0,
       askThreads: (isTight) => [this.#executor, this.#actors].forEach((some) => some.collectGarbage(isTight)),
@@ -493,9 +498,25 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     });
   }
 
+  /**
+   * Pauses the worker while its certificate is expired, because nobody could connect to fetch its results.
+   */
+  #watchExpiry(): void {
+    const { context } = this.#links;
+    if (context === undefined || this.#closing !== undefined) return;
+    const expiry: OwnExpiry = this.#expiry = new OwnExpiry(context, () => {
+      if (expiry.isExpired) {
+        logger.error("This worker's certificate has expired. It takes no tasks until it is renewed");
+      }
+      this.#status.setExpired(expiry.isExpired);
+    });
+  }
+
   #sendStatus(status: WorkerStatus): void {
     const stimulus_id = `worker-status-change-${this.name}`;
-    this.#stream.send({ op: "worker-status-change", status, stimulus_id });
+    const expiry = isPython(this.#stream.comm.peerInfo) ? undefined : this.#expiry;
+    const certificate = expiry && { certificate: { expiry: expiry.time / 1000, expired: expiry.isExpired } };
+    this.#stream.send({ op: "worker-status-change", status, stimulus_id, ...certificate });
   }
 
   /** Pauses or resumes tasks, and reports the new status. */
@@ -674,6 +695,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   async #close(): Promise<void> {
     this.#heartbeats.stop();
     this.#share?.[Symbol.dispose]();
+    this.#expiry?.[Symbol.dispose]();
     logger.info(`Stopping worker at ${this.address}`);
     this.driver.close();
     if (!this.plugins.isEmpty) await this.plugins.close();

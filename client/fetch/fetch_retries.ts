@@ -49,8 +49,8 @@ export class FetchRetries {
     throw new CommClosed(
       worker,
       `Cannot fetch the result of "${state.key}": the scheduler says that "${worker}" holds it, but neither this ` +
-        `client nor the scheduler could get it in ${ATTEMPTS_MAX} tries: ${reason}. Check that the worker's ` +
-        `contact address can be reached`,
+        `client nor the scheduler could get it in ${ATTEMPTS_MAX} tries: ${reason}. Check the worker's ` +
+        `contact address and certificate`,
     );
   }
 }

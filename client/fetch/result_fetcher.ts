@@ -60,6 +60,8 @@ export class ResultFetcher {
   readonly #routes: WorkerRoutes;
   /** The last error from each worker that failed to reply, by address. */
   #failures = new Map<Address, Error>();
+  /** Why workers are out of reach, as the scheduler said in its last failed `gather`. */
+  #reasons: Readonly<Record<string, string>> = {};
   /** The requests in flight that ask the scheduler whether a worker still holds results. */
   readonly #checks = new Set<{ readonly worker: Address; readonly holds: Promise<boolean> }>();
   readonly #batcher = new FetchBatcher((...args) => this.#fetch(...args));
@@ -159,9 +161,9 @@ export class ResultFetcher {
     }
   }
 
-  /** Returns the message of a worker's last failure to reply. */
+  /** Returns the scheduler's reason why a worker is out of reach, or else its last failure to reply. */
   failureOf(worker: Address): string | undefined {
-    return this.#failures.get(worker)?.message;
+    return this.#reasons[worker] ?? this.#failures.get(worker)?.message;
   }
 
   async #fromHolders(
@@ -221,7 +223,7 @@ export class ResultFetcher {
       if (signal.aborted || !isConnectionFailure(error)) throw error;
       if (error instanceof CommTimeoutError) this.#routes.markUnresponsive(worker, error);
       // A refused certificate causes the same error on every fetch until it is replaced, so warn only once.
-      const isNews = looksRefused(error) && this.failureOf(worker) !== error.message;
+      const isNews = looksRefused(error) && this.#failures.get(worker)?.message !== error.message;
       this.#failures.set(worker, error);
       logger[isNews ? "warning" : "debug"](
         `Cannot fetch from ${worker}, asking the scheduler: ${error.message}`,
@@ -276,7 +278,10 @@ export class ResultFetcher {
         signal,
         dial,
       );
-      if (reply.status !== "OK") return reply.keys;
+      if (reply.status !== "OK") {
+        this.#reasons = reply.reasons ?? {};
+        return reply.keys;
+      }
       this.#keep(Object.entries(reply.data) as [Key, unknown][], wanted, fetched);
       return some;
     });

@@ -41,7 +41,7 @@ export interface GatherHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** The state machine, which tracks the keys that each worker was told to free. */
-  readonly state: Pick<SchedulerState, "freesOf" | "willFree" | "isAbsent">;
+  readonly state: Pick<SchedulerState, "freesOf" | "willFree" | "isAbsent" | "whyExpired">;
   /** Returns the addresses of the workers that hold each key now; an empty list for an unknown key. */
   holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
   /** Called when a worker is missing keys that it should hold. */
@@ -81,6 +81,7 @@ export class Gatherer {
     signal: AbortSignal,
   ): Promise<GatherReply> {
     let wasReached = true;
+    const reasons: Record<Address, string> = {};
     const { state } = this.#host;
     /** Number of `free-keys` commands that each worker had been sent when it was asked. */
     const frees = new Map<Address, number>();
@@ -93,8 +94,11 @@ export class Gatherer {
           who: null,
           ...serializers !== null && { serializers },
         }, given);
-        if (got === undefined) wasReached = false;
-        return got;
+        if (got !== undefined) return got;
+        wasReached = false;
+        const reason = state.whyExpired(worker);
+        if (reason !== undefined) reasons[worker] = reason;
+        return undefined;
       },
       onLacking: (worker, lacking) => {
         // Ignore keys that were freed meanwhile: they may have been scattered again after this reply.
@@ -110,7 +114,7 @@ export class Gatherer {
     // retrying.
     if (wasReached) this.#log.write("clients", `Couldn't gather keys: ${shown}`);
     else logger.debug(`Couldn't gather keys: ${shown}`);
-    return { status: "error", keys: missing };
+    return { status: "error", keys: missing, ...Object.keys(reasons).length > 0 && { reasons } };
   }
 
   #hasAbsentHolder(keys: readonly Key[]): boolean {
@@ -139,12 +143,13 @@ export class Gatherer {
       return got;
     } catch (error) {
       if (signal.aborted || !UNREACHABLE.some((kind) => error instanceof kind)) throw error;
+      const expired = this.#host.state.whyExpired(worker); // Deno's TLS does not tell why it refuses a certificate
       if (!this.#unreachable.has(worker)) {
-        logger.warning(`Cannot gather from ${worker}: ${messageOf(error)}`);
+        logger.warning(`Cannot gather from ${worker}: ${expired ?? messageOf(error)}`);
       }
       this.#unreachable.set(worker, error);
       const { isFinal, reason } = gatherFault("the scheduler", worker, error);
-      if (isFinal) this.#host.onUnreachable(worker, keys, reason);
+      if (isFinal) this.#host.onUnreachable(worker, keys, expired ?? reason);
       return undefined;
     }
   }

@@ -72,6 +72,7 @@ export function workerIdentity(worker: WorkerDescription): WorkerIdentity {
     local_directory: worker.localDirectory,
     services: worker.services,
     nanny: worker.nanny,
+    ...worker.certificateExpiry !== undefined && { certificate_expiry: worker.certificateExpiry },
     ...worker.hasActors && { has_actors: true },
     ...metrics !== null && { metrics },
   } as WorkerIdentity;

@@ -34,6 +34,7 @@ import { removeSilent, silenceDeadline, silentWorkers } from "./handlers/worker_
 import { type SchedulerSnapshot, snapshot } from "./views/snapshot.ts";
 import { isolationDeadline } from "./placement/suspects.ts";
 import { stealTasks } from "./stealing/stealing.ts";
+import { endExpiredStalls } from "./handlers/expired_workers.ts";
 import { warnOfStalls } from "./handlers/stall_warnings.ts";
 import { unrunnableByReason } from "./model/unrunnable_tasks.ts";
 import { causeOf, handleClient, handleStimulus } from "./handlers/stimuli.ts";
@@ -46,7 +47,7 @@ import { fillSlots, runTransitions } from "./transitions/transitions.ts";
 import { validateMachine } from "./transitions/validate.ts";
 import { answerWaits, waitDeadline } from "./handlers/wait_for_workers.ts";
 import { handleWorker, isLate } from "./handlers/worker_stimuli.ts";
-import { factsOf, type WorkerDescription, type WorkerState } from "./model/worker_state.ts";
+import { expiryText, factsOf, type WorkerDescription, type WorkerState } from "./model/worker_state.ts";
 import { JournalHandler } from "./journal/journal_stimuli.ts";
 import { absentWorkers, REJOIN_SECONDS, removeAbsent } from "./journal/absent_workers.ts";
 
@@ -98,7 +99,8 @@ export class SchedulerState {
     answerWaits(m, now);
     this.#tickExtensions(now);
     stealTasks(m, now);
-    warnOfStalls(m, now);
+    const expired = warnOfStalls(m, now);
+    if (expired.length > 0) this.#settle(endExpiredStalls(m, expired, now));
     checkIdle(m, now);
     assert(
       m.recommendations.pop() === undefined,
@@ -273,6 +275,12 @@ export class SchedulerState {
   /** Whether the journal lists a worker with this address that has not rejoined since the restart. */
   isAbsent(address: Address): boolean {
     return (this.#machine.workers.get(address)?.backlog ?? null) !== null;
+  }
+
+  /** Says that a worker's certificate has expired, and what to do; undefined if it has not. */
+  whyExpired(address: Address): string | undefined {
+    const ws = this.#machine.workers.get(address);
+    return ws?.isExpired === true ? expiryText(ws) : undefined;
   }
 
   /** Returns the identity in the certificate with which a worker registered; null if there is none. */

@@ -268,7 +268,12 @@ export class Streams {
     });
     const runtime = runtimeOfPeer(comm);
     const journal = this.#survivesRestart(comm) && { mayRejoin: true };
-    const worker = { ...registration, address, name, runtime, owner: ownerOf(comm), ...journal } as const;
+    const validTo = comm.tls?.peer.validTo;
+    const certificate = {
+      owner: ownerOf(comm),
+      ...validTo !== undefined && { certificateExpiry: Date.parse(validTo) / 1000 },
+    };
+    const worker = { ...registration, address, name, runtime, ...certificate, ...journal } as const;
     const question = {
       op: "add-worker",
       worker,

@@ -1,8 +1,12 @@
 /** Expiring and expired certificates on real roles: log, `identity`, metrics and connections. */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { fetchStatus, statusText } from "../../cli/status.ts";
+import { commOptions } from "../../comm/core/options_from_config.ts";
+import { codeOf } from "../../internal/errors.ts";
 import { Client, Scheduler, type Security, Worker } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
+import { pollUntil } from "../support/poll.ts";
 import { TestCa, type TestPair } from "../support/pki/pki.ts";
 import { strangerDials } from "../support/pki/lax_peers.ts";
 
@@ -97,4 +101,47 @@ Deno.test("An expired certificate is refused for new connections, but open conne
   const facts = scheduler.identity().security;
   assertEquals([facts?.refused.ended, facts?.refused.handshake], [0, 1]);
   assert(facts?.peers.some(({ name, daysLeft }) => name === "CN=brief,O=test" && daysLeft === -1));
+});
+
+Deno.test("A worker gets no tasks while its certificate is expired, and status and errors say so", async () => {
+  const ca = await TestCa.make();
+  const security = await securityOf(ca, { scheduler: 50.5, worker: 70.5 });
+  using _log = new LogWatch();
+  await using scheduler = await Scheduler.start({ ...local, security });
+  await using old = await Worker.start(scheduler.address, { name: "old", nthreads: 1, security });
+  await using _fresh = await Worker.start(scheduler.address, { name: "fresh", nthreads: 1, security });
+  await using client = await Client.connect(scheduler.address, { security });
+  const on = (name: string) => client.with({ workers: [name] });
+  const links = await commOptions(security, "client");
+  const status = async () =>
+    statusText(await fetchStatus({ address: scheduler.address, links, timeoutMs: 60_000 }));
+  const untilOld = (wanted: string) =>
+    pollUntil(() => scheduler.identity().workers[old.address]?.status === wanted);
+  const large = on("old").submit(() => new Uint8Array(1e6));
+  await large.exception();
+  assertMatch(
+    await status(),
+    /^Expiry +scheduler in 50 days, CA in \d+ days$[^]*^old .* running .* in 70 days$/m,
+  );
+
+  const brief = await ca.issue("worker", { validTo: new Date(Math.ceil(Date.now() / 1000 + 1) * 1000) });
+  await old.reloadSecurity({ ...security, tlsWorkerCert: brief.cert, tlsWorkerKey: brief.key });
+  await untilOld("paused");
+  assertMatch(await status(), /^old .* paused .* expired$/m);
+  assertEquals(await client.gather(client.map((x: number) => x, [1, 2, 3, 4])), [1, 2, 3, 4]);
+  const errors = await Promise.all(
+    [on("old").submit(() => 1), on("fresh").submit((bytes) => bytes.length, large), large].map((future) =>
+      assertRejects(() => future.result(), Error)
+    ),
+  );
+  assertEquals(errors.map(codeOf), ["CERTIFICATE_EXPIRED", "INPUT_UNREACHABLE", "COMM_CLOSED"]);
+  for (const { message } of errors) {
+    assertMatch(message, /the certificate of worker old \S+ has expired.* renew/);
+  }
+
+  await old.reloadSecurity(security);
+  await untilOld("running");
+  assertMatch(await status(), /^old .* running .* in 70 days$/m);
+  assertEquals(await on("old").submit(() => 1).result(), 1);
+  assertEquals(await on("fresh").submit((bytes) => bytes.length, large).result(), 1e6);
 });

@@ -86,7 +86,14 @@ export interface Gather {
 /** Response to {@linkcode Gather}. An error lists the keys that no worker could provide. */
 export type GatherReply =
   | { readonly status: "OK"; readonly data: Readonly<Record<string, Serialized>> }
-  | { readonly status: "error"; readonly keys: readonly Key[] };
+  | {
+    readonly status: "error";
+    readonly keys: readonly Key[];
+    /**
+     * Not in Dask: why holders are out of reach, by address, if the scheduler knows more than a dial shows.
+     */
+    readonly reasons?: Readonly<Record<string, string>>;
+  };
 
 /**
  * Client → scheduler: stores these values on workers, and records that the client wants them. The response
@@ -206,7 +213,10 @@ export function gatherReply(value: unknown): GatherReply | undefined {
   if (!isRecord(value)) return undefined;
   if (value["status"] !== "error") return dataOf(value);
   const keys = keyList(value["keys"]);
-  return keys === undefined ? undefined : { status: "error", keys };
+  const { reasons } = value;
+  return keys === undefined
+    ? undefined
+    : { status: "error", keys, ...mapOf(isString)(reasons) && { reasons } };
 }
 
 /** Parses a `scatter` message. Throws {@linkcode MessageError}. */

@@ -18,6 +18,7 @@ import {
   checkSize,
   checkStatus,
   checkString,
+  isRecord,
   type Key,
   type RawMessage,
   refuse,
@@ -189,6 +190,11 @@ export interface WorkerStatusChange {
   readonly op: "worker-status-change";
   /** The new status. */
   readonly status: WorkerStatus;
+  /**
+   * Not in Dask, from a worker with TLS: when its certificate expires, in seconds since the epoch, and
+   * whether it has expired by the worker's clock.
+   */
+  readonly certificate?: { readonly expiry: number; readonly expired: boolean };
   /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
@@ -269,6 +275,11 @@ function parseWorkerThreads(message: RawMessage): WorkerThreads {
 /** Parses a `worker-status-change` message. */
 export function parseStatusChange(message: RawMessage): WorkerStatusChange {
   checkStatus(message);
+  const { certificate } = message;
+  const isValid = certificate === undefined ||
+    (isRecord(certificate) && Number.isFinite(certificate["expiry"]) &&
+      typeof certificate["expired"] === "boolean");
+  if (!isValid) refuse(message, "certificate", 'a map with "expiry" and "expired"');
   return message as unknown as WorkerStatusChange;
 }
 

@@ -80,6 +80,8 @@ export interface WorkerIdentity {
   readonly services: Readonly<Record<string, number>>;
   /** Address of the worker's nanny, if any. */
   readonly nanny: Address | null;
+  /** Not in Dask: when the worker's certificate expires, in seconds since the epoch; absent without TLS. */
+  readonly certificate_expiry?: number;
   /** Not in Dask: true if the worker hosts or is creating an actor; otherwise absent. */
   readonly has_actors?: boolean;
   /** Metrics from the latest heartbeat. */

@@ -158,7 +158,8 @@ function conditionsOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): stri
       }`,
     );
   }
-  if (ws.status !== "running") found.push(`accepts no tasks while it is ${ws.status}`);
+  if (ws.isExpired) found.push("has an expired certificate");
+  else if (ws.status !== "running") found.push(`accepts no tasks while it is ${ws.status}`);
   if (ws.nthreads === 0) found.push("has all its threads blocked by cancelled tasks");
   else if (isWorkerFull(m, ws)) found.push(`is saturated, with ${count(ws.busy, "task")}`);
   const obstacle = obstacleOf(m, ts, ws);

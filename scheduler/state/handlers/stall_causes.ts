@@ -12,6 +12,7 @@ import { reasonOf } from "../model/unrunnable_tasks.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { haveSameConstraints, isPossibleWorker } from "../placement/constraints.ts";
 import { waitsForIsolation } from "../placement/suspects.ts";
+import { onlyExpired } from "./expired_workers.ts";
 
 /** Why a task makes no progress, in words for its client. Tasks with the same `reason` share one warning. */
 export interface Cause {
@@ -38,6 +39,8 @@ const PAUSED = waiting(
   "Release Futures that are no longer needed, raise --memory-limit, add workers, " +
     "or let the workers spill to disk (on Deno, that needs --allow-write)",
 );
+/** The one cause that is not warned of: `expired_workers.ts` ends such stalls. */
+export const EXPIRED: Cause = waiting("the certificates of its workers have expired", "Renew them");
 const NO_THREADS = waiting(
   "all threads of its workers are blocked by cancelled tasks",
   "Restart the workers, or start them with --executor processes, which can stop any task",
@@ -67,7 +70,7 @@ export function noteInterrupted({ stranded }: SchedulerMachine, tasks: Iterable<
 
 /** Returns why a worker can start no task although it stays in the cluster; undefined if it can. */
 export function blockOf(ws: WorkerState): Cause | undefined {
-  if (ws.status === "paused") return PAUSED;
+  if (ws.status === "paused") return ws.isExpired ? EXPIRED : PAUSED;
   return ws.nthreads === 0 ? NO_THREADS : undefined;
 }
 
@@ -109,8 +112,9 @@ export function causeOf(m: SchedulerMachine, ts: TaskState): Cause {
   const { workers } = poolOf(ts);
   for (const ws of workers) {
     const cause = blockOf(ws);
-    if (cause !== undefined && isPossibleWorker(m, ts, ws)) return cause;
+    if (cause !== undefined && cause !== EXPIRED && isPossibleWorker(m, ts, ws)) return cause;
   }
+  if (onlyExpired(m, ts) !== undefined) return EXPIRED;
   const isConstrained = workers.length > 0 && (ts.restrictions !== null || ts.resources !== null);
   const cure = isConstrained
     ? `Start such a worker, or change the task's "workers" or "resources"`

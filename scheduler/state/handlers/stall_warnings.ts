@@ -12,27 +12,33 @@ import type { ClientState } from "../model/client_state.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import type { TaskState } from "../model/task_state.ts";
 import { EXAMINED_MAX, missingWorker } from "../model/unrunnable_tasks.ts";
-import { blockOf, type Cause, stalledTasks, waiting } from "./stall_causes.ts";
+import { blockOf, type Cause, EXPIRED, stalledTasks, waiting } from "./stall_causes.ts";
 
 /** Seconds between two checks. */
 const CHECK_SECONDS = 3;
 /** Maximum number of warnings to one client per check. */
 const WARNINGS_MAX = 5;
 
-/** Schedules a check if a stall may have begun, and makes the check when it is due. */
-export function warnOfStalls(m: SchedulerMachine, now: number): void { // hot: per batch
+const NONE: readonly never[] = [];
+
+/**
+ * Schedules a check if a stall may have begun, and makes the check when it is due. Returns the tasks that are
+ * stalled by expired certificates, for which the caller must do more than warn.
+ */
+export function warnOfStalls(m: SchedulerMachine, now: number): readonly TaskState[] { // hot: per batch
   const { stranded } = m;
-  if (stranded.checkAt === Infinity ? !stranded.hasChanged : now < stranded.checkAt) return;
+  if (stranded.checkAt === Infinity ? !stranded.hasChanged : now < stranded.checkAt) return NONE;
   const isFirst = stranded.checkAt === Infinity;
   const stalls = [...stalledTasks(m).take(EXAMINED_MAX)];
   const lasting = stalls.filter(([ts]) => stranded.tasks.has(ts));
   if (isFirst) forgetEnded(m, lasting);
-  else warn(m, lasting, now);
+  else warn(m, lasting.filter(([, cause]) => cause !== EXPIRED), now);
   // Keep checking while a worker is blocked: nothing else reports that the other workers ran out of work.
   const isOpen = isFirst || lasting.length < stalls.length || m.workers.values().some(blockOf);
   stranded.checkAt = isOpen ? now + CHECK_SECONDS : Infinity;
   stranded.hasChanged = false;
   stranded.tasks = new Set(stalls.map(([ts]) => ts));
+  return isFirst ? NONE : lasting.flatMap(([ts, cause]) => cause === EXPIRED ? [ts] : []);
 }
 
 /** Forgets the warnings to clients whose stalls ended while no checks were running. */

@@ -24,7 +24,8 @@ import { failGraph, updatePythonGraph } from "./python_graph.ts";
 import { noteGraphs } from "../model/unrunnable_tasks.ts";
 import type { ClientMessage, JournalStimulus, SchedulerStimulus } from "../model/stimulus.ts";
 import { waitForWorkers, waitUntilFreed } from "./wait_for_workers.ts";
-import { loseCopy, refuseTask } from "./worker_stimuli.ts";
+import { mustPause } from "./expired_workers.ts";
+import { changeStatus, loseCopy, refuseTask } from "./worker_stimuli.ts";
 
 /** All stimuli except message batches, those of the journal, and {@linkcode Tick}. */
 export type SingleStimulus = Exclude<
@@ -56,10 +57,13 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
       m.begin(stimulus.stimulusId, now);
       return removeWorker(m, ws, stimulus);
     }
-    case "heartbeat":
+    case "heartbeat": {
       m.begin(`heartbeat-${now}`, now);
       m.answer(stimulus.ask, { op: "heartbeat", reply: heartbeatWorker(m, stimulus) });
+      const ws = m.workers.get(stimulus.worker);
+      if (ws !== undefined && mustPause(m, ws)) changeStatus(m, ws, "paused");
       return;
+    }
     case "unwanted-data":
       m.begin(`unwanted-data-${now}`, now);
       return dropData(m, stimulus);

@@ -26,6 +26,7 @@ import type {
   WorkerStreamMessage,
 } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { assert, unreachable } from "../../../internal/assert.ts";
+import { noteCertificate } from "./expired_workers.ts";
 import { canInlineInputs, isBeforeHandOver } from "../dispatch/inlined_inputs.ts";
 import { checkData } from "./scattered_data.ts";
 import { canComputeAgain, computeAgain } from "../placement/unreachable_inputs.ts";
@@ -88,7 +89,12 @@ export function handleWorker(m: SchedulerMachine, ws: WorkerState, message: Work
     case "fetch-failed":
       return fetchFailed(m, ws, message);
     case "worker-status-change":
-      return handleStatusReport(m, ws, message.status);
+      noteCertificate(m, ws, message);
+      return handleStatusReport(
+        m,
+        ws,
+        ws.isExpired && message.status === "running" ? "paused" : message.status,
+      );
     case "worker-threads":
       ws.pool.setThreads(ws, Math.min(message.nthreads, ws.info.nthreads));
       if (ws.nthreads === 0) m.stranded.hasChanged = true;

@@ -201,6 +201,23 @@ export class InputUnreachable extends Error {
   }
 }
 
+/** All workers that may run a task have expired certificates. */
+export class CertificateExpired extends Error {
+  /** Class name. */
+  override readonly name = "CertificateExpired";
+  /** Stable error code. */
+  readonly code = "CERTIFICATE_EXPIRED";
+  /** Key of the task. */
+  readonly key: Key;
+
+  /** @param reason Names one of the workers, and the cure. */
+  constructor(key: Key, reason: string) {
+    super(`Cannot run task "${keyText(key)}": no worker with a valid certificate may run it, and ${reason}`);
+    this.stack = stackOf(this);
+    this.key = key;
+  }
+}
+
 /** A task exceeds the message size limit of its worker. */
 export class TaskTooLarge extends Error {
   /** Class name. */

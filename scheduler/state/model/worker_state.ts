@@ -49,7 +49,9 @@ export type WorkerInfo =
    * Identity in the worker's certificate. Workers with the same identity may all be controlled by one party.
    * Default: null, for unknown.
    */
-  & { readonly owner?: string | null };
+  & { readonly owner?: string | null }
+  /** When the certificate with which the worker registered expires, in seconds since the epoch. */
+  & { readonly certificateExpiry?: number };
 
 /** A pending request to a worker to give a task back. */
 export interface Move {
@@ -97,6 +99,8 @@ export interface WorkerDescription {
   readonly services: Readonly<Record<string, number>>;
   /** Address of the worker's nanny, if any. */
   readonly nanny: Address | null;
+  /** When the worker's certificate expires, in seconds since the epoch; absent without TLS. */
+  readonly certificateExpiry?: number;
   /** Whether the worker hosts an actor, or is creating one. */
   readonly hasActors: boolean;
 }
@@ -209,6 +213,10 @@ export class WorkerState {
    * Whether this worker is turning a Python graph into tasks. That counts as work, though it is not a task.
    */
   isMakingGraphs = false;
+  /** When the worker's certificate expires, in seconds since the epoch; null without TLS. */
+  certificateExpiry: number | null;
+  /** Whether the worker's certificate has expired. Such a worker is not running. */
+  isExpired = false;
   /** Whether this worker was removed. */
   hasLeft = false;
   /** Messages to be sent. Owned by `Outbox`. */
@@ -228,6 +236,7 @@ export class WorkerState {
     this.metrics = info.metrics ?? null;
     this.resources = info.resources ?? {};
     this.info = info;
+    this.certificateExpiry = info.certificateExpiry ?? null;
     this.lastSeen = now;
     this.progressAt = now;
     this.reportedAt = now;
@@ -264,6 +273,12 @@ export class WorkerState {
   }
 }
 
+/** Says that a worker's certificate has expired, and what to do. */
+export function expiryText({ label, pool }: WorkerState): string {
+  const cure = pool.runtime === "python" ? "renew it, and restart the worker" : "renew it";
+  return `the certificate of worker ${label} has expired; ${cure}`;
+}
+
 /** Returns information about a worker as plain data. */
 export function factsOf(ws: WorkerState): WorkerDescription {
   const { info } = ws;
@@ -280,6 +295,7 @@ export function factsOf(ws: WorkerState): WorkerDescription {
     localDirectory: info.local_directory ?? "",
     services: info.services ?? {},
     nanny: info.nanny ?? null,
+    ...ws.certificateExpiry !== null && { certificateExpiry: ws.certificateExpiry },
     hasActors: ws.actors.size > 0,
   };
 }

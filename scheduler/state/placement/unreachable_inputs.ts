@@ -15,7 +15,7 @@ import { threadsInUse } from "./worker_load.ts";
 import type { Reader } from "../model/reachability.ts";
 import type { Unreachable } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import { expiryText, type WorkerState } from "../model/worker_state.ts";
 import { poolOf } from "../model/task_classification.ts";
 import { possibleWorkers } from "./constraints.ts";
 
@@ -182,5 +182,10 @@ function errorOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): InputUnre
   assert(holder !== undefined, "An unreachable input has no holder");
   const reason = m.reach.failure(ws, holder);
   assert(reason !== undefined, "An unreachable input has no recorded fetch failure");
-  return new InputUnreachable(ts.key, input.key, holder.address, reason);
+  return new InputUnreachable(
+    ts.key,
+    input.key,
+    holder.address,
+    holder.isExpired ? expiryText(holder) : reason,
+  );
 }
