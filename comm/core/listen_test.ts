@@ -335,6 +335,7 @@ Deno.test("connect times out on a peer that never sends anything", async () => {
     CommTimeoutError,
   );
   assert(error.message.includes("accepted the connection, but sent nothing within"), error.message);
+  assert(error.message.includes("MTU"), error.message);
   loop.abort();
   silent.close();
   await loop.finished;

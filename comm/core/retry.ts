@@ -115,11 +115,10 @@ class NoAnswer extends Error {
 
   constructor(readonly waitedMs: number, readonly isConnected: boolean) {
     const what = isConnected ? "the peer accepted the connection, but sent nothing" : "no answer";
-    super(
-      `${what} within ${seconds(waitedMs)}${
-        isConnected ? ": either it is busy, or another program listens on that port" : ""
-      }`,
-    );
+    const causes =
+      ": it is busy, the network drops large packets (check its MTU), or another program listens " +
+      "on that port";
+    super(`${what} within ${seconds(waitedMs)}${isConnected ? causes : ""}`);
   }
 }
 
