@@ -15,7 +15,7 @@ Deno.test("explainPermissionError says which flag of the worker gives a task its
     assertEquals(stack.split("\n")[0], `NotCapable: ${message}`);
     return message.replace(/^.*?: /, "");
   };
-  const nanny = "to its flags, or to --deno-flags if it has a nanny";
+  const nanny = 'to its flags, to --deno-flags if it has a nanny, or to "remoteFlags" of its SSHCluster';
   assertEquals(said('read access to "/data/x"', "read"), `add --allow-read=/data/x ${nanny}`);
   assertEquals(said('write access to "/my data"', "write"), `add --allow-write="/my data" ${nanny}`);
   assertEquals(said("env access", "env"), `add --allow-env ${nanny}`);
