@@ -33,7 +33,7 @@ import type {
   ExecutorOptions,
   StopReason,
 } from "../worker/executor/executor.ts";
-import { isReschedule } from "../worker/executor/reschedule.ts";
+import { isReschedule, skippedInputsOf } from "../worker/executor/reschedule.ts";
 import { cancelledError, timeoutError } from "../worker/executor/stopped_task_errors.ts";
 import { runIn } from "./virtual_timers.ts";
 import { currentRun, type RunSetting, TaskRun } from "./task_run.ts";
@@ -238,7 +238,10 @@ export class TaskRunner implements Executor {
   }
 
   #failure(run: TaskRun, error: unknown): ExecutionOutcome {
-    if (isReschedule(error)) return { kind: "rescheduled", key: run.key, runId: run.request.runId };
+    if (isReschedule(error)) {
+      const skipped = skippedInputsOf(error);
+      return { kind: "rescheduled", key: run.key, runId: run.request.runId, ...skipped && { skipped } };
+    }
     return {
       kind: "failure",
       ...this.#runInfo(run),

@@ -12,6 +12,7 @@ import { taskClientConfig, type TaskClientSettings } from "../runtime/config/tas
 import { DistributedError } from "../internal/errors.ts";
 import type { Random } from "../internal/random.ts";
 import { findTaskServices, registerTaskServices } from "../internal/task_client_interface.ts";
+import type { CachedTaskInfo, SkipRule } from "../protocol/messages/types/cached_tasks.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";
@@ -52,7 +53,7 @@ export interface RunPlace {
 }
 
 /** One execution of a task. */
-export class TaskRun implements Surroundings, Waiting, CurrentTask {
+export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskInfo {
   /** The task to run. */
   readonly request: ExecutionRequest;
   /** The task's timers, which are cancelled when it ends. */
@@ -93,6 +94,10 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
 
   get attempt(): number {
     return this.request.attempt ?? 1;
+  }
+
+  get skipRule(): SkipRule | undefined {
+    return this.request.skipRule;
   }
 
   get worker(): Address {

@@ -10,7 +10,7 @@ import { assert } from "../../internal/assert.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import { type ClientReport, parseClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import { parseClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Key, RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { FlushTiming } from "./flush_timing.ts";
 import { TopicListeners } from "./topic_listeners.ts";
@@ -55,8 +55,6 @@ export class Driver {
   readonly failureListeners: Set<(state: KeyState) => void> = new Set();
   /** Callbacks for topic events. */
   readonly listeners: TopicListeners = new TopicListeners();
-  /** Sees each report first, and returns true if the state machine must not get it. */
-  intercept: ((report: ClientReport) => boolean) | undefined = undefined;
   /** The current connection to the scheduler. */
   connection: MessageSink;
   readonly #state: ClientState;
@@ -165,7 +163,7 @@ export class Driver {
     for (const message of messages) { // hot: per task
       const report = parseClientReport(message);
       if (report?.op === "event") this.listeners.notify(report);
-      else if (report !== undefined && this.intercept?.(report) !== true) reports.push(report);
+      else if (report !== undefined) reports.push(report);
     }
     for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
   };

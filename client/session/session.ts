@@ -33,7 +33,6 @@ import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { Credentials } from "../../security/live/certificate_watcher.ts";
 import { UnsharedFolders } from "../cache/unshared_folders.ts";
-import { LostEntries } from "../cache/lost_entries.ts";
 import { CancelledError, SchedulerClosed } from "../futures/errors.ts";
 import { taskError } from "../futures/task_error.ts";
 import {
@@ -292,12 +291,6 @@ export class Session implements FutureOwner {
   useCache(folder: string): void {
     this.refuseOnDask('does not support the option "cache": use this package\'s scheduler');
     this.cacheFolders.add(folder);
-    if (this.#driver.intercept !== undefined) return;
-    const retry = (keys: readonly Key[]) =>
-      this.ask(SCHEDULER_OPERATIONS.retry, { keys, client: this.id }, undefined, "retry");
-    const lost = new LostEntries(this.platform.clock, (keys) => inParts(keys, retry));
-    this.own(lost);
-    this.#driver.intercept = (report) => lost.intercept(report);
   }
 
   /** Releases one Future of each of `states`. */

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { CACHED_GRAPH } from "../../protocol/messages/types/cached_tasks.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { isFuture, stateOf } from "../futures/future.ts";
@@ -45,7 +46,7 @@ export function cachedGraph(
     return [isStored ? contentKey : null, dependents && [...dependents]] as const;
   });
   const skipped = `skipped-${host.platform.ids.token()}`;
-  const wrapper = wrapperOf("cached graph", { folder, bodies: graph.bodies, rows, skipped });
+  const wrapper = wrapperOf(CACHED_GRAPH, { folder, bodies: graph.bodies, rows, skipped });
   return new Map(Array.from(graph.byTask, ([task, { index, contentKey, fn, isStored, dependents }]) => {
     const scope = dependents !== null ? skipped : isStored ? folder : "";
     const row = rows[index] as CachedTask["row"];

@@ -103,7 +103,7 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
     signal?: AbortSignal,
   ): KeyState;
   /**
-   * Prepares the client for tasks that use a cache.
+   * Checks that the scheduler supports tasks that use a cache.
    *
    * @throws {DistributedError} If the scheduler is Dask's.
    */

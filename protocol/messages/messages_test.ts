@@ -145,7 +145,11 @@ const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
   "add-keys": ABOUT_KEYS,
   "check-data": ABOUT_KEYS,
   "release-worker-data": { key: KEY },
-  "reschedule": { key: KEY, run_id: kind(same(1, ABSENT), ["1", null]) },
+  "reschedule": {
+    key: KEY,
+    run_id: kind(same(1, ABSENT), ["1", null]),
+    skipped: kind(same([0, 2], ABSENT), [null, 1, [0.5], ["0"]]),
+  },
   "long-running": { key: KEY, run_id: NUMBER, compute_duration: kind(same(0.5, null), [ABSENT, "1"]) },
   "request-refresh-who-has": ABOUT_KEYS,
   "fetch-failed": {
@@ -173,6 +177,7 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
       GPU: "1",
     }]),
     annotations: kind(same({}, { timeout: "1s" }), [ABSENT, null, "x"]),
+    skip_rule: kind(same("never", 7, ABSENT), ["always", null]),
     run_spec: kind(same(["f", ARGS, []])), // run_spec_test.ts
   },
   "free-keys": ABOUT_KEYS,

@@ -25,7 +25,7 @@ export interface CacheEntry {
   readonly size: number;
 }
 
-/** The file that is rewritten whenever a running graph misses an entry that it relied on. */
+/** A file that release 0.2 wrote beside the entries. It is only ever deleted. */
 const GENERATION = "generation.dask";
 /** Matches the name of a temporary file that a killed writer has left. */
 const UNFINISHED = /^\..+\.dask\.[\w-]+\.tmp$/;
@@ -68,17 +68,9 @@ export class CacheFolder {
 
   /** Stores a result atomically. If several writers store one key, the last one wins. */
   write(key: string, result: Serialized): Promise<void> {
-    return this.#write(entryFile(key), encodeEntry(key, result));
-  }
-
-  /** Returns a string that differs after each call of {@linkcode nextGeneration}, in any process. */
-  async generation(): Promise<string> {
-    return (await this.#stat(GENERATION))?.version ?? "";
-  }
-
-  /** Tells all workers that entries which they have seen may be gone. */
-  nextGeneration(): Promise<void> {
-    return this.#write(GENERATION, [new TextEncoder().encode(crypto.randomUUID())]);
+    const url = joinUrl(this.#folder, entryFile(key));
+    const pieces = encodeEntry(key, result);
+    return this.#access("write", () => this.#storage.write(url, pieces, { followsFolder: true }));
   }
 
   /** Returns the entries of all versions, sorted by key; with `name`, only those of that function. */
@@ -111,11 +103,6 @@ export class CacheFolder {
 
   #stat(file: string): Promise<FileInfo | undefined> {
     return this.#access("read", () => this.#storage.stat(joinUrl(this.#folder, file)));
-  }
-
-  #write(file: string, pieces: readonly Uint8Array[]): Promise<void> {
-    const url = joinUrl(this.#folder, file);
-    return this.#access("write", () => this.#storage.write(url, pieces, { followsFolder: true }));
   }
 
   #files(): Promise<FileInfo[]> {

@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { CACHED_GRAPH } from "../../protocol/messages/types/cached_tasks.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import {
   type GraphRowSpec,
@@ -88,7 +89,8 @@ function act(cluster: SimulatedCluster, keys: string[], [kind, first, second]: S
 }
 
 function workerActs(worker: SimulatedWorker, kind: number, second: number): void {
-  if (kind < 58) { for (let i = 0; i <= second % 4; i++) worker.run(second, "ok", second ** 2); }
+  if (kind < 56) { for (let i = 0; i <= second % 4; i++) worker.run(second, "ok", second ** 2); }
+  else if (kind < 59) worker.run(second, "skipped");
   else if (kind < 62) worker.run(second, "error");
   else if (kind < 63) worker.run(second, "reschedule");
   else if (kind < 64) worker.run(second, "long-running");
@@ -148,7 +150,7 @@ function submit(cluster: SimulatedCluster, client: SimulatedClient, keys: string
     }
     if (random % 29 === 3 && i === 1) dependencies.add("nobody-knows-it");
     if (random % 23 === 5 && i === 1) dependencies.add(`t-${keys.length + 1}`); // maybe a cycle
-    specs.push([key, [...dependencies], random % 2 === 0 ? "f" : `g${i % 3}`]);
+    specs.push([key, [...dependencies], random % 2 === 0 ? CACHED_GRAPH : `g${i % 3}`]);
     keys.push(key);
   }
   const addresses = [...cluster.workers.keys()];

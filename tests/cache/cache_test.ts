@@ -8,14 +8,17 @@ import {
   currentTask,
   type Delayed,
   delayed,
+  fireAndForget,
   type Future,
   LocalCluster,
   remoteModule,
   type Submitter,
   TaskTimeoutError,
+  Worker,
 } from "../../mod.ts";
 import { from, readText } from "../../bag.ts";
 import { LogWatch } from "../support/logs.ts";
+import { pollUntil } from "../support/poll.ts";
 
 /** Notes its run in the file `log`, and returns its label with its inputs. */
 function step(log: string, label: string, ...inputs: unknown[]): string {
@@ -137,7 +140,7 @@ Deno.test("The option cache", async (t) => {
 
   await test("computes the skipped inputs if an entry is deleted before it is read", async (f) => {
     const gate = `${f.root}/gate`;
-    // "a" always runs in one thread, which has seen the entry and must forget it.
+    // "a" always runs in one thread, which has seen the entry.
     const [one = "", other = ""] = Object.keys(await client.nthreads());
     const wait = delayed(async (gate: string) => {
       while (!await Deno.stat(gate).catch(() => false));
@@ -152,6 +155,35 @@ Deno.test("The option cache", async (t) => {
     Deno.removeSync(f.entryOf("b(a,w)"));
     Deno.writeTextFileSync(gate, "");
     assertEquals(await f.run(...futures), [["b(a,w)", "w"], "ab"]);
+  });
+
+  await test("computes only what a damaged entry needs, and uses no attempt for that", async (f) => {
+    const unstored = delayed(step, { cache: false });
+    const c = unstored(f.log, "c", f.task("b", unstored(f.log, "a")));
+    const last = delayed((input: string) => `${input} in attempt ${currentTask().attempt}`)(c);
+    const run = () => f.run(f.cached.with({ retries: { times: 1, delay: 0 } }).compute(last));
+    const results = ["c(b(a)) in attempt 1"];
+    assertEquals(await run(), [results, "abc"]);
+    Deno.truncateSync(f.entryOf("attempt 1"), 60);
+    assertEquals(await run(), [results, "c"]);
+  });
+
+  await test("computes a damaged entry for a fire-and-forget task whose client has left", async (f) => {
+    const b = f.task("b", f.task("a"));
+    await f.compute(b);
+    Deno.truncateSync(f.entryOf("b(a)"), 60);
+    const last = delayed(step, { pure: false })(f.log, "c", b);
+    {
+      await using leaving = await cluster.connectClient();
+      fireAndForget(leaving.with({ cache: f.folder, pure: true, workers: ["late"] }).compute(last));
+    }
+    await using _worker = await Worker.start(cluster.schedulerAddress, {
+      name: "late",
+      nthreads: 1,
+      security: cluster.security ?? {},
+    });
+    await pollUntil(() => Deno.readTextFileSync(f.log).includes("c"));
+    assertEquals(await f.run(), [[], "bc"]);
   });
 
   await test("follows scattered values and pure tasks that have no cache", async (f) => {
@@ -203,20 +235,6 @@ Deno.test("The option cache", async (t) => {
     assertEquals((await client.listCache(f.folder)).length, 2);
   });
 
-  await test("gives up if workers keep skipping inputs for an entry that others can't find", async (f) => {
-    const b = f.task("b", f.task("a"));
-    await f.compute(b);
-    const entry = f.entryOf("b(a)");
-    const intact = Deno.readFileSync(entry);
-    // The entry exists whenever "a" looks for it, and is damaged whenever "b" reads it.
-    const damage = () => Deno.writeFileSync(entry, intact.subarray(1));
-    damage();
-    using future = f.cached.compute(b);
-    const restoring = setInterval(damage, 5);
-    const error = await future.exception().finally(() => clearInterval(restoring));
-    assertEquals(Reflect.get(error ?? {}, "code"), "CACHE_ENTRY_LOST");
-  });
-
   await test("does not store what a task returns after it was told to stop", async (f) => {
     using future = f.cached.with({ timeout: 500 }).submit(async () => {
       const { signal } = currentTask();
@@ -263,7 +281,7 @@ Deno.test("The option cache", async (t) => {
       f.cached.submit(step, f.log, "a"),
       ...f.cached.with({ key: "my/name" }).map((x) => x, [1, 2]),
     );
-    Deno.writeTextFileSync(`${f.folder}/notes.txt`, "");
+    for (const name of ["notes.txt", "generation.dask"]) Deno.writeTextFileSync(`${f.folder}/${name}`, "");
     Deno.writeTextFileSync(`${f.folder}/.step-1.1.1.dask.${crypto.randomUUID()}.tmp`, "DASKC");
     assertEquals((await client.listCache(f.folder)).map(({ key }) => key.slice(0, -33)), [
       "my_name",

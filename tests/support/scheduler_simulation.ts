@@ -8,6 +8,8 @@
 import { assert } from "../../internal/assert.ts";
 import type { ClientStreamMessage, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import { CACHED_GRAPH } from "../../protocol/messages/types/cached_tasks.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { isNative } from "../../protocol/messages/types/run_spec.ts";
 import {
@@ -41,7 +43,12 @@ export function updateGraph(
     op: "update-graph",
     groups: [...groups].map(([name, tasks]) => ({ function: name as FunctionHash, tasks })),
     functions: functions === undefined
-      ? Array.from(groups.keys(), (name) => [name as FunctionHash, new Uint8Array([1])])
+      ? Array.from(
+        groups.keys(),
+        (
+          name,
+        ) => [name as FunctionHash, name === CACHED_GRAPH ? encodeMsgpack({ name }) : new Uint8Array([1])],
+      )
       : Object.entries(functions) as [FunctionHash, Uint8Array][],
     annotations,
     fifo_timeout: 0,
@@ -232,7 +239,11 @@ export class SimulatedWorker {
   }
 
   /** Runs one task, or fetches for it. Returns whether there was one that it could go on with. */
-  run(which: number, outcome: "ok" | "error" | "reschedule" | "long-running", nbytes = 8): boolean {
+  run(
+    which: number,
+    outcome: "ok" | "error" | "reschedule" | "skipped" | "long-running",
+    nbytes = 8,
+  ): boolean {
     const tasks = [...this.tasks.values()];
     const task = tasks[which % Math.max(tasks.length, 1)];
     if (task === undefined) return false;
@@ -255,7 +266,8 @@ export class SimulatedWorker {
     } else if (outcome === "ok" || outcome === "error") {
       this.sent.push(taskErred(task.key, task.run_id));
     } else {
-      this.sent.push({ op: "reschedule", key: task.key, stimulus_id: `reschedule-${task.key}` });
+      const lacks = outcome === "skipped" && { run_id: task.run_id, skipped: [which % 2, which % 3] };
+      this.sent.push({ op: "reschedule", key: task.key, ...lacks, stimulus_id: `reschedule-${task.key}` });
     }
     return true;
   }

@@ -498,7 +498,9 @@ export class WorkerDriver {
     }
     if (outcome.kind === "rescheduled") {
       this.#parts.spans?.end(key);
-      return { op: "execute-reschedule", key, stimulus_id: this.stimulusId("execute-reschedule") };
+      const { skipped } = outcome;
+      const lacks = skipped && { lacks: { skipped, run_id: runId } };
+      return { op: "execute-reschedule", key, ...lacks, stimulus_id: this.stimulusId("execute-reschedule") };
     }
     const { start, stop, thread } = outcome;
     const { spans } = this.#parts;
@@ -617,7 +619,7 @@ export class WorkerDriver {
 }
 
 function requestOf(
-  { key, run_id, attempt, timeout, permissions, program }: Execute,
+  { key, run_id, attempt, skip_rule, timeout, permissions, program }: Execute,
   spec: NativeSpec,
   { values: dependencies, parked }: Values,
   traceparent: string | undefined,
@@ -629,6 +631,7 @@ function requestOf(
     key,
     runId: run_id,
     attempt,
+    skipRule: skip_rule,
     functionHash,
     args,
     references,

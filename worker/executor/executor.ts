@@ -13,6 +13,7 @@ import type { Address, FunctionHash, Key } from "../../protocol/messages/types/f
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
+import type { SkipRule } from "../../protocol/messages/types/cached_tasks.ts";
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { InlinedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
@@ -44,6 +45,8 @@ export interface ExecutionRequest {
   readonly program?: ProgramId | undefined;
   /** Number of this run, from 1. Default: 1. */
   readonly attempt?: number;
+  /** Restricts the skipping of a cached task. Default: no restriction. */
+  readonly skipRule?: SkipRule | undefined;
   /** Time-out in milliseconds, enforced through {@linkcode Executor.interrupt}. Default: no limit. */
   readonly timeout?: number;
   /** Hash of the function, whose body must have been passed to {@linkcode Executor.addFunction}. */
@@ -148,6 +151,8 @@ export interface ExecutionRescheduled {
   readonly key: Key;
   /** Echo of {@linkcode ExecutionRequest.runId}. */
   readonly runId: number;
+  /** See `InputsSkipped.skipped`, if the task threw that. */
+  readonly skipped?: readonly number[];
 }
 
 /** Outcome of a request. */

@@ -38,6 +38,22 @@ export class Reschedule extends DistributedError {
 
 keepErrorClasses([Reschedule, CODE]);
 
+/** Thrown by the wrapper of a cached task that must be computed, but has inputs that were skipped. */
+export class InputsSkipped extends Reschedule {
+  /** Indexes into the task's references. */
+  readonly skipped: readonly number[];
+
+  constructor(skipped: readonly number[]) {
+    super();
+    this.skipped = skipped;
+  }
+}
+
+/** Returns the skipped inputs for which a task asks to be rescheduled; undefined for any other reason. */
+export function skippedInputsOf(error: unknown): readonly number[] | undefined {
+  return error instanceof InputsSkipped ? error.skipped : undefined;
+}
+
 /** Whether an error is a {@linkcode Reschedule}, possibly from another copy of this package. */
 export function isReschedule(error: unknown): boolean {
   try {

@@ -88,7 +88,7 @@ export function secede(m: WorkerMachine, stimulus: Secede): void {
 export function executeReschedule(m: WorkerMachine, stimulus: ExecuteReschedule): void {
   const ts = runningTask(m, stimulus.key);
   executionDone(m, ts, undefined);
-  m.recommend(ts, State.RESCHEDULED);
+  m.recommend(ts, State.RESCHEDULED, stimulus);
 }
 
 /** Handles a task that was withdrawn before it started, or was abandoned. */

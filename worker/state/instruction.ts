@@ -8,6 +8,7 @@
 
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
+import type { SkipRule } from "../../protocol/messages/types/cached_tasks.ts";
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type {
@@ -31,6 +32,8 @@ export interface Execute {
   readonly run_id: number;
   /** Attempt number, starting at 1. */
   readonly attempt: number;
+  /** Restricts the skipping of a cached task. */
+  readonly skip_rule?: SkipRule | undefined;
   /** The function and its arguments. */
   readonly run_spec: RunSpec;
   /** Maximum run time in seconds; `Infinity` for no limit. */

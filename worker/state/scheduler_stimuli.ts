@@ -82,6 +82,7 @@ function runOf(stimulus: ComputeTask): Run { // hot: per task
   return {
     spec: stimulus.run_spec,
     attempt: stimulus.attempt ?? 1,
+    skipRule: stimulus.skip_rule,
     isActor: stimulus.actor,
     timeout: timeoutOf(stimulus),
     permissions: permissions === undefined ? null : requestedFrom(permissions) ?? {},

@@ -87,6 +87,8 @@ export interface Secede {
 export interface ExecuteReschedule {
   readonly op: "execute-reschedule";
   readonly key: Key;
+  /** The inputs that were skipped, if that is the reason, and the run that found them. */
+  readonly lacks?: { readonly skipped: readonly number[]; readonly run_id: number };
   readonly stimulus_id: string;
 }
 

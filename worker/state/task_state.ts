@@ -11,10 +11,11 @@ import { IntrusiveOrderedSet } from "../../internal/collections/intrusive_ordere
 import { type Members, NONE } from "../../internal/collections/compact_sets.ts";
 import type { Address, Key, Priority } from "../../protocol/messages/types/field_validators.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
+import type { SkipRule } from "../../protocol/messages/types/cached_tasks.ts";
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { StartStop } from "../../protocol/messages/types/start_stop.ts";
-import type { ExecuteFailure, ExecuteSuccess, Secede } from "./stimulus.ts";
+import type { ExecuteFailure, ExecuteReschedule, ExecuteSuccess, Secede } from "./stimulus.ts";
 
 /** Task states, as small integers that index the transition table. */
 export const State = {
@@ -85,7 +86,7 @@ export function stateName(state: State): StateName {
 }
 
 /** Data passed along with a recommended transition: the executor's report about the task. */
-export type Payload = ExecuteSuccess | ExecuteFailure | Secede | null;
+export type Payload = ExecuteSuccess | ExecuteFailure | ExecuteReschedule | Secede | null;
 
 /**
  * The `generation` of replicas, which sorts before all other generations. This matches Dask, which appends no
@@ -99,6 +100,8 @@ export interface Run {
   readonly spec: RunSpec;
   /** Attempt number, starting at 1. */
   readonly attempt: number;
+  /** Restricts the skipping of a cached task. */
+  readonly skipRule: SkipRule | undefined;
   /** Whether the result is an actor, which stays with the executor. */
   readonly isActor: boolean;
   /** Maximum run time in seconds; `Infinity` for no limit. */

@@ -69,6 +69,7 @@ export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: 
     key: ts.key,
     run_id: ts.runId,
     attempt: run.attempt,
+    skip_rule: run.skipRule,
     timeout: run.timeout,
     permissions: run.permissions,
     program: run.program,
@@ -135,10 +136,11 @@ export function sendLongRunning(m: WorkerMachine, ts: TaskState, seconds: number
 }
 
 /** Asks the scheduler to assign the task again, because it asked to be rescheduled or was recalled. */
-export function executingRescheduled(m: WorkerMachine, ts: TaskState): void {
+export function executingRescheduled(m: WorkerMachine, ts: TaskState, payload: Payload): void {
   assertTask(ts.done, ts, "is rescheduled before it has ended");
   const message: Reschedule = { op: "reschedule", key: ts.key, stimulus_id: m.stimulusId };
-  m.instructions.push(ts.isRecalled ? { ...message, run_id: ts.runId } : message);
+  const lacks = payload?.op === "execute-reschedule" ? payload.lacks : undefined;
+  m.instructions.push({ ...message, ...ts.isRecalled && { run_id: ts.runId }, ...lacks });
   toReleased(m, ts);
 }
 

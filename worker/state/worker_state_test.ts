@@ -32,6 +32,7 @@ Deno.test("WorkerState runs a task, reports its result, and drops it when it is 
     key: "x" as Key,
     run_id: 1,
     attempt: 1,
+    skip_rule: undefined,
     timeout: Infinity,
     permissions: null,
     program: undefined,

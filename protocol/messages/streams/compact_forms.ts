@@ -23,9 +23,9 @@ const NONE: readonly never[] = [];
 const computeTask: CompactForm<ComputeTask> = { // hot: per task
   op: "compute-task",
   size: 14,
-  fits: ({ run_spec: spec, inputs, actor, span_id: span }) =>
+  fits: ({ run_spec: spec, inputs, actor, span_id: span, skip_rule: rule }) =>
     inputs !== undefined && isNative(spec) && spec[1] instanceof Uint8Array &&
-    spec[2].length <= REFERENCES_MAX && !actor && span === null,
+    spec[2].length <= REFERENCES_MAX && !actor && span === null && rule === undefined,
   write(message, to) {
     const spec = message.run_spec as NativeSpec;
     to.value(message.key);

@@ -47,6 +47,7 @@ import {
   resultParts,
   valueParts,
 } from "../types/message_splitting.ts";
+import type { SkipRule } from "../types/cached_tasks.ts";
 import type { ProgramId } from "../types/programs.ts";
 import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "../types/run_spec.ts";
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_to_scheduler.ts";
@@ -94,6 +95,8 @@ export interface ComputeTask {
   readonly inline_result?: boolean;
   /** Not in Dask: attempt number of this run, if the task failed before. */
   readonly attempt?: number;
+  /** Not in Dask: restricts the skipping of a cached task. */
+  readonly skip_rule?: SkipRule;
   /** Not in Dask: the program that submitted the task. */
   readonly program?: ProgramId | undefined;
 }
@@ -307,6 +310,9 @@ function parseComputeTask(message: RawMessage): ComputeTask { // hot: per task
   checkResources(message);
   checkRecord(message, "annotations");
   if ((message["program"] ?? null) !== null) checkName(message, "program");
+  if (message["skip_rule"] !== undefined && message["skip_rule"] !== "never") {
+    checkNumber(message, "skip_rule");
+  }
   const run_spec = parseRunSpec(message["run_spec"]);
   const task = checkAboutKey(run_spec === message["run_spec"] ? message : { ...message, run_spec });
   return (task["inputs"] === undefined ? withHolders(task) : withInputs(task)) as unknown as ComputeTask;

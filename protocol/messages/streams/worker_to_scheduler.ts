@@ -19,6 +19,7 @@ import {
   checkStatus,
   checkString,
   isRecord,
+  isSize,
   type Key,
   type RawMessage,
   refuse,
@@ -129,8 +130,10 @@ export interface Reschedule {
   readonly op: "reschedule";
   /** Key of the task. */
   readonly key: Key;
-  /** Not in Dask: echo of {@linkcode ComputeTask.run_id}, in the response to {@linkcode RecallTasks}. */
+  /** Not in Dask: echo of {@linkcode ComputeTask.run_id}, after {@linkcode RecallTasks} or with `skipped`. */
   readonly run_id?: number;
+  /** Not in Dask: a cached task needs these inputs, which were skipped. Indexes into its references. */
+  readonly skipped?: readonly number[];
   /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
@@ -263,6 +266,8 @@ function parseFetchFailed(message: RawMessage): FetchFailed {
 
 function parseReschedule(message: RawMessage): Reschedule {
   if (message["run_id"] !== undefined) checkNumber(message, "run_id");
+  const { skipped = [] } = message;
+  if (!Array.isArray(skipped) || !skipped.every(isSize)) refuse(message, "skipped", "a list of indexes");
   return checkAboutKey(message) as unknown as Reschedule;
 }
 

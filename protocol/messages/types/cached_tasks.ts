@@ -1,5 +1,6 @@
 /**
- * The function body and the extra argument of tasks that use a cache (`docs/wire.md`, "Function bodies").
+ * The function body, the extra argument and the skip rule of tasks that use a cache (`docs/wire.md`, "Cached
+ * graphs").
  *
  * @module
  */
@@ -10,6 +11,9 @@
  */
 export type GraphRow = readonly [entry: string | null, dependents: readonly number[] | null];
 
+/** The `name` of the function body of a graph. The scheduler runs only such tasks again for a skip. */
+export const CACHED_GRAPH = "cached graph";
+
 /** The fields of a function body of kind `cached`. All tasks of a graph share one such body. */
 export interface CachedBody {
   /** Absolute path or URL of the cache. */
@@ -18,7 +22,7 @@ export interface CachedBody {
   readonly bodies: readonly Uint8Array[];
   /** The tasks of the graph; empty for `submit` and `map`. */
   readonly rows: readonly GraphRow[];
-  /** A random prefix of the markers that skipped tasks return; empty for `submit` and `map`. */
+  /** The marker that skipped tasks return; empty for `submit` and `map`. */
   readonly skipped: string;
 }
 
@@ -33,8 +37,14 @@ export type CachedCall = readonly [
 ];
 
 /**
- * Code of the error of a task whose inputs were skipped, but whose entry is gone. The client retries the
- * task, which computes its inputs again. The error's field `task` is the task's key, `input` the index of a
- * skipped input, and `marker` what that input returned.
+ * Restricts the skipping of a task that runs again, because a later task could not load its entry. `"never"`:
+ * the task is not skipped. A number, which grows with each such failure: the task must not rely on what its
+ * thread has learned about the cache under a lower number, or under none.
  */
-export const LOST_ENTRY_CODE = "CACHE_ENTRY_LOST";
+export type SkipRule = "never" | number;
+
+/** What `currentTask()` has for the wrapper of a cached task, beyond its public properties. */
+export interface CachedTaskInfo {
+  /** The `skip_rule` of this run. */
+  readonly skipRule: SkipRule | undefined;
+}

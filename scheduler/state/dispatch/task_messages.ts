@@ -65,7 +65,17 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
     program: ts.submitter === null ? undefined : programOf(ts.submitter),
   };
   if (ws.pool.runtime === "python") m.outbox.sendToWorker(ws, forPython(command, m.now));
-  else m.outbox.sendToWorker(ws, ts.failures > 0 ? { ...command, attempt: ts.failures + 1 } : command);
+  else m.outbox.sendToWorker(ws, withHistory(command, ts));
+}
+
+/** Adds the fields of a task that runs again. */
+function withHistory(command: ComputeTask, { failures, skipRule }: TaskState): ComputeTask { // hot: per task
+  if (failures === 0 && skipRule === null) return command;
+  return {
+    ...command,
+    ...failures > 0 && { attempt: failures + 1 },
+    ...skipRule !== null && { skip_rule: skipRule },
+  };
 }
 
 // hot: per task

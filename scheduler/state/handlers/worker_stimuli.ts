@@ -32,6 +32,7 @@ import { checkData } from "./scattered_data.ts";
 import { canComputeAgain, computeAgain } from "../placement/unreachable_inputs.ts";
 import { hasChanged, reviewChange } from "./changed_results.ts";
 import { finishRun, noteRunStart } from "./finished_runs.ts";
+import { computeSkippedInputs } from "./skipped_inputs.ts";
 import { TaskTooLarge } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { noteMissedTurn } from "../placement/queue_starvation.ts";
@@ -293,12 +294,18 @@ function needAgain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   checkIdleSaturated(m, ws);
 }
 
-/** Handles a task that a worker gives back: the task asked to be rescheduled, or it was stolen. */
+/** Handles a task that a worker gives back: it asked for that, was stolen, or lacks skipped inputs. */
 function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): void {
   const ts = m.tasks.get(message.key);
   if (ts?.sentAheadTo === ws) return takeBack(m, ts);
   if (ts === undefined || ts.processingOn !== ws) return;
   assert(ts.state === State.PROCESSING, "A rescheduled task is not in the state `processing`");
+  if (message.skipped !== undefined) {
+    m.recommendations.add(ts, State.RELEASED);
+    // An earlier run may have seen results that have been replaced since.
+    if (message.run_id === ts.runId) computeSkippedInputs(m, ts, message.skipped);
+    return;
+  }
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
   const other = isRecalled && !m.suspended.has(ts) ? decideOtherWorker(m, ts, ws) : null;

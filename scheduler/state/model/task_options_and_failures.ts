@@ -10,6 +10,7 @@ import {
   EMPTY,
   type Key,
 } from "../../../protocol/messages/types/field_validators.ts";
+import type { SkipRule } from "../../../protocol/messages/types/cached_tasks.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
 import type { ClientTaskErred } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { LostValue } from "./lost_scattered_data.ts";
@@ -68,6 +69,7 @@ export class TaskDetails {
   isDeferred = false;
   hasChanged = false;
   waitsForCopies = false;
+  skipRule: SkipRule | null = null;
   failures = 0;
   suspicious = 0;
   failure: TaskFailure | null = null;
@@ -218,6 +220,14 @@ export class DetailedTask {
   }
   set waitsForCopies(value: boolean) {
     if (value !== this.#details.waitsForCopies) this.#own().waitsForCopies = value;
+  }
+
+  /** Restricts the skipping of a cached task (`handlers/skipped_inputs.ts`); null for no restriction. */
+  get skipRule(): SkipRule | null {
+    return this.#details.skipRule;
+  }
+  set skipRule(value: SkipRule | null) {
+    if (value !== this.#details.skipRule) this.#own().skipRule = value;
   }
 
   /** Whether inputs may be inlined into the task's message; false once that message was too large. */

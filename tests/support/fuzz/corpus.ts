@@ -229,6 +229,7 @@ function ownMessages(): unknown[] {
       keys: ["inc-1"],
       ...stimulus,
     }],
+    [{ op: "reschedule", key: "inc-1", run_id: 1, skipped: [0], ...stimulus }],
     [{ op: "fetch-failed", worker: "tcp://127.0.0.1:1", keys: ["inc-1"], reason: "nobody", ...stimulus }],
     [{ op: "check-data", keys: ["inc-1", "unknown"], ...stimulus }],
     [{ op: "worker-status-change", status: "paused", ...stimulus }, { op: "keep-alive" }],

@@ -10,6 +10,7 @@
  */
 
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { SkipRule } from "../../../protocol/messages/types/cached_tasks.ts";
 import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { InlinedInputs } from "../../../protocol/messages/types/run_spec.ts";
 import { fillsBuffer } from "../../../internal/v8/buffer_sizes.ts";
@@ -60,6 +61,8 @@ export interface PackedExtras {
   readonly departed?: readonly ProgramId[];
   /** Number of this run; default: 1. */
   readonly attempt?: number;
+  /** Restricts the skipping of a cached task; default: no restriction. */
+  readonly skipRule?: SkipRule;
   /** Time-out in milliseconds; default: no limit. */
   readonly timeout?: number;
   /** Whether the task must run alone, because it is suspected of crashing a thread. */
@@ -131,7 +134,7 @@ export const OutcomeKind = {
   failure: 0,
   /** The task was withdrawn before it started. Its slot is now free. */
   skipped: 2,
-  /** The task threw `Reschedule`. */
+  /** The task threw `Reschedule`. `detail` lists its skipped inputs, if any, with commas between them. */
   rescheduled: 3,
   /**
    * The task did not start, because it could not run directly after its predecessor

@@ -5,7 +5,7 @@
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { type FunctionHash, isSize, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
@@ -145,7 +145,8 @@ export class TaskPacker<Large> {
       const spares = sendCount === 1 ? request.spares : undefined;
       if (
         attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
-        after !== undefined || spares !== undefined || request.parked !== undefined
+        after !== undefined || spares !== undefined || request.parked !== undefined ||
+        request.skipRule !== undefined
       ) {
         task.push(extrasOf(request, isAlone, spares, packer));
       }
@@ -164,13 +165,14 @@ export class TaskPacker<Large> {
 }
 
 function extrasOf<Large>(
-  { attempt = 1, timeout = Infinity, traceparent, carried, after, parked }: ExecutionRequest,
+  { attempt = 1, timeout = Infinity, traceparent, carried, after, parked, skipRule }: ExecutionRequest,
   isAlone: boolean,
   spares: ExecutionRequest["spares"],
   packer: Packer<Large>,
 ): PackedExtras {
   return {
     ...attempt > 1 && { attempt },
+    ...skipRule !== undefined && { skipRule },
     ...timeout < Infinity && { timeout },
     ...isAlone && { alone: true },
     ...traceparent !== undefined && { traceparent },
@@ -208,7 +210,10 @@ export function unpackOutcome(
   timeOrigin: number,
   thread: number,
 ): ExecutionOutcome { // hot: per task
-  if (row[1] === OutcomeKind.rescheduled) return { kind: "rescheduled", key, runId };
+  if (row[1] === OutcomeKind.rescheduled) {
+    const skipped = row[5] === "" ? undefined : row[5].split(",").map(Number).filter(isSize);
+    return { kind: "rescheduled", key, runId, ...skipped && { skipped } };
+  }
   if (row[1] === OutcomeKind.declined) return { kind: "withdrawn", key, runId };
   const payload = unpackPayload(bytes, row[9], row, 10, Copied.small);
   const start = (timeOrigin + row[2] / 1000) / 1000;

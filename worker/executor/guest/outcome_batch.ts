@@ -74,8 +74,8 @@ export class OutcomeBatch<Large> {
   }
 
   /** Adds an outcome without a payload: the task did not start, or threw `Reschedule`. */
-  empty(slot: number, kind: typeof OutcomeKind["skipped" | "declined" | "rescheduled"]): void {
-    this.#rows.push([slot, kind, 0, 0, "", "", 0, 0, 0, 0]);
+  empty(slot: number, kind: typeof OutcomeKind["skipped" | "declined" | "rescheduled"], detail = ""): void {
+    this.#rows.push([slot, kind, 0, 0, "", detail, 0, 0, 0, 0]);
   }
 
   /** Returns the report, and starts a new batch. */

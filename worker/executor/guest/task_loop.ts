@@ -20,7 +20,7 @@ import { type Builtins, type Change, isArrayIterationIntact } from "./guards/res
 import type { CurrentTask } from "../current_task.ts";
 import { type Program, programOf, programs } from "./programs/program.ts";
 import type { ReplacedGlobals } from "./programs/replaced_globals.ts";
-import { isReschedule } from "../reschedule.ts";
+import { isReschedule, skippedInputsOf } from "../reschedule.ts";
 import { Inbox } from "./batch_queue.ts";
 import { type Batch, Job, TaskInfo } from "./task/thread_task_state.ts";
 import { encodeResult } from "./encode_result.ts";
@@ -638,8 +638,9 @@ export class TaskLoop<Large> {
     if (this.#inspect(job)?.isRepaired === false) return;
     const stop = now();
     job.fn?.ran(stop - job.start);
-    if (isReschedule(error)) this.#outcomes.empty(job.slot, OutcomeKind.rescheduled);
-    else {
+    if (isReschedule(error)) {
+      this.#outcomes.empty(job.slot, OutcomeKind.rescheduled, skippedInputsOf(error)?.join());
+    } else {
       explainPermissionError(error, this.#settings.permissions, this.#settings.localCluster);
       explainImportError(error);
       this.#outcomes.failure(job.slot, job.start, stop, error);

@@ -5,25 +5,28 @@
  * 2. If the cache has its result, it returns that.
  * 3. Otherwise it calls its function, and stores the result before it finishes.
  *
- * An entry may be damaged, or be deleted after the task's inputs were skipped. The task then finds markers
- * among its inputs and fails, and the client retries it (`client/cache/lost_entries.ts`). No function of the
- * user is ever called with a marker.
+ * A task's inputs may have been skipped for an entry that is damaged, was deleted since, or is on another
+ * worker's disk. The task then finds markers among its inputs, and has the scheduler run those again
+ * (`scheduler/state/handlers/skipped_inputs.ts`). No function of the user is ever called with a marker.
  *
  * @module
  */
 
-import { DistributedError } from "../../../../internal/errors.ts";
 import { isolated } from "../../../../protocol/framing/payload_copies.ts";
-import {
-  type CachedBody,
-  type CachedCall,
-  LOST_ENTRY_CODE,
+import type {
+  CachedBody,
+  CachedCall,
+  CachedTaskInfo,
 } from "../../../../protocol/messages/types/cached_tasks.ts";
 import { deserializeValue, serializeValue } from "../../../../protocol/values/serialize.ts";
 import { CacheFolder } from "../../../../runtime/cache/cache_folder.ts";
-import { currentTask } from "../../current_task.ts";
+import { type CurrentTask, currentTask } from "../../current_task.ts";
+import { InputsSkipped } from "../../reschedule.ts";
 import { valueAt } from "../../substitute_dependencies.ts";
 import { NeededTasks } from "./needed_tasks.ts";
+
+/** Maximum number of skipped inputs in a report, to bound its size. The task's next run reports the rest. */
+const REPORTED_MAX = 100_000;
 
 /** What a cached task needs from its thread. */
 export interface CachedRun {
@@ -37,7 +40,8 @@ export interface CachedRun {
 export class CachedTasks {
   readonly #body: CachedBody;
   readonly #cache: CacheFolder;
-  #known: { readonly generation: string; readonly tasks: NeededTasks } | undefined = undefined;
+  /** What this thread has learned about the cache, and the `SkipRule` under which it began to. */
+  #known: { readonly rule: number; readonly tasks: NeededTasks } | undefined = undefined;
 
   constructor(body: CachedBody) {
     this.#body = body;
@@ -48,16 +52,12 @@ export class CachedTasks {
   async run(args: unknown[], { call, checkStop }: CachedRun): Promise<unknown> {
     const [fn, [entry, dependents], places] = args.pop() as CachedCall;
     const { skipped } = this.#body;
-    if (dependents !== null && !await this.#isNeededBy(dependents)) {
-      return `${skipped}-${crypto.randomUUID()}`;
-    }
+    if (dependents !== null && !await this.#isNeededBy(dependents)) return skipped;
     // deno-lint-ignore no-console -- the console of a task writes to the worker's log
     const stored = entry === null ? undefined : await this.#cache.read(entry, (text) => console.warn(text));
     if (stored !== undefined) return deserializeValue(stored);
-    for (const [input, path] of places.entries()) {
-      const marker = valueAt(args, path);
-      if (typeof marker === "string" && marker.startsWith(skipped)) await this.#failForRetry(input, marker);
-    }
+    const missing = places.flatMap((path, index) => valueAt(args, path) === skipped ? index : []);
+    if (missing.length > 0) throw new InputsSkipped(missing.slice(0, REPORTED_MAX));
     checkStop();
     if (entry === null) return await call(fn, args);
     this.#cache.checkPermission("write"); // before the work is done
@@ -70,19 +70,15 @@ export class CachedTasks {
   }
 
   async #isNeededBy(dependents: readonly number[]): Promise<boolean> {
-    const generation = await this.#cache.generation();
-    if (this.#known?.generation !== generation) {
-      this.#known = { generation, tasks: new NeededTasks(this.#body.rows, (key) => this.#cache.has(key)) };
+    const { skipRule = 0 } = currentTask() as CurrentTask & CachedTaskInfo;
+    if (skipRule === "never") return true;
+    if (this.#known === undefined || this.#known.rule < skipRule) {
+      this.#known = {
+        rule: skipRule,
+        tasks: new NeededTasks(this.#body.rows, (key) => this.#cache.has(key)),
+      };
     }
     return await this.#known.tasks.isNeededBy(dependents);
-  }
-
-  async #failForRetry(input: number, marker: string): Promise<never> {
-    await this.#cache.nextGeneration(); // otherwise threads would skip the inputs again
-    const task = currentTask().key;
-    const message = `The inputs of task "${task}" were skipped because of an entry in the cache ` +
-      `"${this.#body.folder}", which this worker can't find. Check that all workers share the folder`;
-    throw Object.assign(new DistributedError(LOST_ENTRY_CODE, message), { task, input, marker });
   }
 }
 

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { CachedTaskInfo, SkipRule } from "../../../../protocol/messages/types/cached_tasks.ts";
 import type { Address, FunctionHash, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Program } from "../programs/program.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
@@ -145,7 +146,7 @@ export class Job {
 }
 
 /** The object that `currentTask()` returns to a task. */
-export class TaskInfo implements CurrentTask {
+export class TaskInfo implements CurrentTask, CachedTaskInfo {
   readonly #job: Job;
   readonly #slots: Slots;
   readonly #controller = new AbortController();
@@ -166,6 +167,10 @@ export class TaskInfo implements CurrentTask {
 
   get attempt(): number {
     return this.#job.task[7]?.attempt ?? 1;
+  }
+
+  get skipRule(): SkipRule | undefined {
+    return this.#job.task[7]?.skipRule;
   }
 
   /** Polls for a stop request on each read, for functions that never yield to the event loop. */
