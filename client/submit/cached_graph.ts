@@ -27,8 +27,16 @@ interface Row {
   dependents: Set<number> | null;
 }
 
+/** How a graph uses a cache. */
+export interface CachedGraph {
+  /** Tasks without a content key are left out. */
+  readonly tasks: ReadonlyMap<Delayed<unknown>, CachedTask>;
+  /** Keys of the inputs that are not submitted with the graph; none if no task can be skipped. */
+  readonly inputs: Iterable<Key>;
+}
+
 /**
- * Returns how the tasks of a graph use the cache in `folder`. Tasks without a content key are left out.
+ * Returns how a graph uses the cache in `folder`.
  *
  * @param options Default options for all tasks.
  * @throws {TypeError} If a task can't be sent, or `pure` is not stated for it or its inputs.
@@ -38,7 +46,7 @@ export function cachedGraph(
   wanted: readonly Delayed<unknown>[],
   options: TaskOptions,
   folder: string,
-): ReadonlyMap<Delayed<unknown>, CachedTask> {
+): CachedGraph {
   const graph = new Rows(host);
   for (const node of graphNodes(host, wanted, options)) graph.add(node);
   for (const task of wanted) graph.require(task);
@@ -47,17 +55,22 @@ export function cachedGraph(
   });
   const skipped = `skipped-${host.platform.ids.token()}`;
   const wrapper = wrapperOf(CACHED_GRAPH, { folder, bodies: graph.bodies, rows, skipped });
-  return new Map(Array.from(graph.byTask, ([task, { index, contentKey, fn, isStored, dependents }]) => {
-    const scope = dependents !== null ? skipped : isStored ? folder : "";
-    const row = rows[index] as CachedTask["row"];
-    return [task, { wrapper, fn, contentKey, row, isInGraph: true, scope }];
-  }));
+  const tasks = new Map(
+    Array.from(graph.byTask, ([task, { index, contentKey, fn, isStored, dependents }]) => {
+      const scope = dependents !== null ? skipped : isStored ? folder : "";
+      const row = rows[index] as CachedTask["row"];
+      return [task, { wrapper, fn, contentKey, row, isInGraph: true, scope }];
+    }),
+  );
+  return { tasks, inputs: rows.some(([, dependents]) => dependents !== null) ? graph.inputs : [] };
 }
 
 class Rows {
   readonly byKey = new Map<Key, Row>();
   readonly byTask = new Map<Delayed<unknown>, Row>();
   readonly bodies: Uint8Array[] = [];
+  /** Keys of the Futures that the rows take. */
+  readonly inputs = new Set<Key>();
   /** Positions in `bodies`, by hash. */
   readonly #functions = new Map<string, number>();
   /** Tasks with a key that the user chose. They may share the task of a caller that is not pure. */
@@ -86,7 +99,11 @@ class Rows {
     row.isStored ||= options.cache !== false;
     this.byKey.set(contentKey, row);
     this.byTask.set(task, row);
-    for (const { handle } of handles) this.#rowOf(handle)?.dependents?.add(row.index);
+    for (const { handle } of handles) {
+      const held = this.#heldState(handle);
+      if (held === undefined) this.#rowOf(handle)?.dependents?.add(row.index);
+      else this.inputs.add(held.key);
+    }
     if (options.key === undefined) return;
     this.#named.add(task);
     this.require(task);

@@ -9,8 +9,8 @@ import { wrongArgument } from "../../internal/errors.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { cachedGraph } from "./cached_graph.ts";
-import type { CachedTask } from "../cache/cached_tasks.ts";
+import { type CachedGraph, cachedGraph } from "./cached_graph.ts";
+import { holdInputs } from "../cache/graph_inputs.ts";
 import { absoluteFolder } from "../cache/location.ts";
 import { referenceAt, referenceTo } from "./arguments.ts";
 import {
@@ -69,8 +69,8 @@ export class GraphSubmission {
   readonly #signalled = new Set<KeyState>();
   /** The fused call for each chain, by the chain's last task. */
   #fused: ReadonlyMap<Delayed<unknown>, DelayedCall> | undefined = undefined;
-  /** How each task uses the cache, if there is one. */
-  #cached: ReadonlyMap<Delayed<unknown>, CachedTask> | undefined = undefined;
+  /** How the graph uses the cache, if there is one. */
+  #cached: CachedGraph | undefined = undefined;
 
   /**
    * @param options Default options for all tasks.
@@ -103,6 +103,9 @@ export class GraphSubmission {
       for (const task of tasks) this.#submitWithInputs(task);
       const siblings = { isLeft: false };
       for (const task of tasks) found.set(task, this.#host.future(this.#stateOf(task), siblings));
+      if (this.#cached !== undefined) {
+        holdInputs(this.#host, this.#cached.inputs, found.values().map(stateOf));
+      }
     } finally {
       const unwanted: KeyState[] = [];
       this.#states.forEach((state, task) => !found.has(task) && unwanted.push(state));
@@ -211,7 +214,7 @@ export class GraphSubmission {
       ? this.#submitterOf(options)
       : new TaskSubmitter(this.#host, { ...this.#optionsOf(options), key: name });
     const token = hasKey ? undefined : call.token ??= this.#host.platform.ids.token();
-    const state = submitter.submitPart(fn, args, token, this.#cached?.get(task));
+    const state = submitter.submitPart(fn, args, token, this.#cached?.tasks.get(task));
     if (!state.ended) noteRun(state);
     if (!submitter.pure || call.handles.some(mayRerun)) {
       const own = planOf(task) as DelayedCall;

@@ -186,6 +186,16 @@ Deno.test("The option cache", async (t) => {
     assertEquals(await f.run(), [[], "bc"]);
   });
 
+  await test("computes skipped inputs from a scattered value that the program has released", async (f) => {
+    const submit = async () => {
+      using scattered = await client.scatter("x");
+      return f.cached.compute(f.task("b", f.task("a", scattered)));
+    };
+    await f.run(await submit());
+    Deno.truncateSync(f.entryOf("b(a(x))"), 60);
+    assertEquals(await f.run(await submit()), [["b(a(x))"], "b"]);
+  });
+
   await test("follows scattered values and pure tasks that have no cache", async (f) => {
     const chain = async (value: string) => {
       using scattered = await client.scatter(value);
