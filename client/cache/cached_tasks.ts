@@ -23,8 +23,8 @@ export interface CachedTask {
   /** Whether the task's inputs may be skipped. */
   readonly isInGraph: boolean;
   /**
-   * Hashed with the content key to make the task's key. Tasks share a key only if they use the same cache,
-   * and a task that may be skipped shares its key with no task of another graph.
+   * Hashed into the task's key. Tasks share a key only if they use the same cache, and a task that may be
+   * skipped shares its key only with a task of an equal graph.
    */
   readonly scope: string;
 }

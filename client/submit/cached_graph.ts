@@ -15,6 +15,7 @@ import type { KeyState } from "../state/key_state.ts";
 import { permissionsOf, type TaskOptions } from "./task_options.ts";
 import { type CachedTask, wrapperOf } from "../cache/cached_tasks.ts";
 import { contentKeyOf, pureNotStated } from "./content_keys.ts";
+import { scopedToken } from "./tokenize.ts";
 
 /** The tasks of a graph that have one content key. */
 interface Row {
@@ -53,8 +54,12 @@ export function cachedGraph(
   const rows = Array.from(graph.byKey.values(), ({ contentKey, isStored, dependents }) => {
     return [isStored ? contentKey : null, dependents && [...dependents]] as const;
   });
-  const skipped = `skipped-${host.platform.ids.token()}`;
-  const wrapper = wrapperOf(CACHED_GRAPH, { folder, bodies: graph.bodies, rows, skipped });
+  // Equal graphs have the same marker, so that they can share tasks. No result can contain it by accident.
+  const skipped = `skipped-${
+    scopedToken(JSON.stringify(rows), JSON.stringify([folder, ...graph.byKey.keys()]))
+  }`;
+  const nonce = host.platform.ids.token();
+  const wrapper = wrapperOf(CACHED_GRAPH, { folder, bodies: graph.bodies, rows, skipped, nonce });
   const tasks = new Map(
     Array.from(graph.byTask, ([task, { index, contentKey, fn, isStored, dependents }]) => {
       const scope = dependents !== null ? skipped : isStored ? folder : "";

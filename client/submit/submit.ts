@@ -367,7 +367,10 @@ export class TaskSubmitter {
     const places = cached.isInGraph ? references.map(([, ...path]) => path) : [];
     const packed = repack(args, (own) => [...own, [cached.fn, cached.row, places] satisfies CachedCall]);
     const named = this.#chosenKey(isMapped);
-    const key = named ?? keyOf(this.#key ?? fn.name, scopedToken(contentKey, scope));
+    // A shared task keeps its options and its inputs, also those of a program that was just interrupted. So
+    // only calls that agree in both share a task; the others still share the entry.
+    const identity = JSON.stringify([scope, this.#annotations, references.map(([key]) => key)]);
+    const key = named ?? keyOf(this.#key ?? fn.name, scopedToken(contentKey, identity));
     checkTaskSize(key, wrapper.body.byteLength, packed.payload, references, this.#host.limits);
     return {
       row: [key, argumentsToSend(packed.payload, this.#host.sharesMemory, packed.mayAlias), references],

@@ -1,6 +1,6 @@
 /** The option `cache`, on a real cluster: what is computed, what is skipped, and what must never be a hit. */
 
-import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import {
   type Client,
@@ -194,6 +194,17 @@ Deno.test("The option cache", async (t) => {
     await f.run(await submit());
     Deno.truncateSync(f.entryOf("b(a(x))"), 60);
     assertEquals(await f.run(await submit()), [["b(a(x))"], "b"]);
+  });
+
+  await test("shares the tasks of equal graphs, unless the options of some task differ", async (f) => {
+    const graph = (options = {}) =>
+      f.cached.compute(f.task("b", delayed(step, { cache: false, ...options })(f.log, "a")));
+    const [first, equal] = [graph(), graph()];
+    assertEquals(first.key, equal.key);
+    await first.result();
+    const other = graph({ retries: 1 });
+    assertNotEquals(other.key, first.key);
+    assertEquals(await f.run(first, equal, other), [Array(3).fill("b(a)"), "ab"]);
   });
 
   await test("follows scattered values and pure tasks that have no cache", async (f) => {

@@ -1,7 +1,8 @@
-/** Jobs that are killed halfway with their whole cluster, and then run again. */
+/** Jobs that are killed halfway, and then run again. */
 
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
+import { Scheduler, Worker } from "../../mod.ts";
 import { CacheFolder } from "../../runtime/cache/cache_folder.ts";
 import { runToEnd, type StartOptions, TestProcess } from "../support/processes.ts";
 import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/s3_server.ts";
@@ -42,6 +43,19 @@ for (const kind of ["map", "graph", "bag"]) {
       );
     }));
 }
+
+Deno.test("A cached job that is run again right after Ctrl-C has its own rate", () =>
+  inFolder(async (folder) => {
+    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+    await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
+    const job = (rate: string) => program(folder, [], "limited_job.ts", scheduler.address, rate);
+    await using first = new TestProcess(job("1/h"));
+    await first.line(/submitted/, { stream: "stdout" });
+    first.kill("SIGINT");
+    await first.ended;
+    const { stdout, stderr } = await runToEnd(job("1000/s"));
+    assertEquals([stdout, stderr], ["submitted\n12 12 12\n", ""]);
+  }));
 
 Deno.test(
   "A cache on S3 is filled, used and cleared",

@@ -24,6 +24,8 @@ export interface CachedBody {
   readonly rows: readonly GraphRow[];
   /** The marker that skipped tasks return; empty for `submit` and `map`. */
   readonly skipped: string;
+  /** Makes each submission of a graph a new function, for which threads look at the cache anew. */
+  readonly nonce?: string;
 }
 
 /** The last argument of a task whose function is of kind `cached`. */
