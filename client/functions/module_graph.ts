@@ -33,6 +33,10 @@ const FILES_MAX = 10_000;
 /** Matches what looks like an import, and captures its specifier. */
 export const ANY_IMPORT: RegExp = /(?:\bfrom|\bimport)\s*\(?\s*["'`]([^"'`$\n]+)["'`]/g;
 
+/** Matches the ways in which a module learns its own URL or path. */
+const LOCATION =
+  /\bimport\s*\.\s*meta\b(?!\s*\.\s*main\b)|\b(?:__dirname|__filename|require\.resolve|module\.(?:filename|id|paths?)|getCallSites)\b|\.stack\b/;
+
 /** A module and its local dependencies, as they appear in a serialized function (`docs/wire.md`). */
 export interface ModuleGraph {
   /**
@@ -50,6 +54,8 @@ export interface ModuleGraph {
   readonly typescript?: true;
   /** The lock file's entries for remote (HTTP) modules, if one is imported. */
   readonly web?: WebPins;
+  /** Present if a module may find out where it is, so that a copy elsewhere could compute something else. */
+  readonly sees_location?: true;
   /** The packages that the modules import, directly or not. */
   readonly packages?: Packages;
 }
@@ -68,6 +74,7 @@ interface Imports {
 interface Scanned extends Imports {
   /** The SHA-256 of the file. */
   readonly content: string;
+  readonly seesLocation: boolean;
   /** The compiled source for workers, once the file was uploaded. */
   runnable?: string;
 }
@@ -82,7 +89,7 @@ interface File {
 
 const ABSENT: File = {
   bytes: new Uint8Array(0),
-  scanned: { content: "", names: new Set(), required: [], areSure: true },
+  scanned: { content: "", seesLocation: false, names: new Set(), required: [], areSure: true },
   imported: new Set(),
   needs: "",
 };
@@ -170,6 +177,7 @@ export function readModuleGraph(
     ...Object.keys(scopes).length > 0 && { scopes },
     ...texts && { texts },
     ...texts && runtime.compile === undefined && { typescript: true },
+    ...present.some(([, { scanned }]) => scanned.seesLocation) && { sees_location: true },
     ...pinned,
   };
 }
@@ -195,6 +203,7 @@ function scan(url: string, bytes: Uint8Array): Scanned {
   if (known?.content === content) return known;
   const scanned = {
     content,
+    seesLocation: LOCATION.test(stringFromUtf8(bytes)),
     ...url.endsWith(".wasm") ? importsOfWasm(bytes) : importsOf(stringFromUtf8(bytes), url),
   };
   if (scans.size >= FILES_MAX) scans.clear();

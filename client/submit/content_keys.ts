@@ -1,9 +1,10 @@
 /**
  * Content keys: keys that are a hash of everything that determines a result. Caches store results under them.
  *
- * For a pure task whose inputs are all pure, the content key is its ordinary key. A result has no content key
- * if anything in its history is not hashed: an impure task, an actor, a key that the user chose, a module of
- * unknown version, or a Future that was looked up by name.
+ * For a pure task whose inputs are all pure, the content key is its ordinary key, unless it uses a local
+ * module, whose folder does not count. A result has no content key if anything in its history is not hashed:
+ * an impure task, an actor, a key that the user chose, a module of unknown version, or a Future that was
+ * looked up by name.
  *
  * @module
  */
@@ -15,6 +16,7 @@ import type { Reference, TaskArguments } from "../../protocol/messages/types/run
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
+import { portableHash } from "../functions/portable_hash.ts";
 import { keyOf, taskToken } from "./tokenize.ts";
 
 const logger = getLogger("distributed.client");
@@ -42,12 +44,16 @@ export interface PureCall {
 export function contentKeyOf(call: PureCall, ordinary?: Key): Key | undefined { // hot: per task
   const { fn, name, args, references, inputs, permissions } = call;
   if (inputs.length !== references.length || unversionedModuleOf(fn) !== undefined) return undefined;
-  if (ordinary !== undefined && references.every(([key], i) => key === inputs[i]?.contentKey)) {
+  const hash = portableHash(fn);
+  if (
+    ordinary !== undefined && hash === fn.hash &&
+    references.every(([key], i) => key === inputs[i]?.contentKey)
+  ) {
     return ordinary;
   }
   if (inputs.some((input) => input?.contentKey === undefined)) return undefined;
   const byContent = references.map(([, ...path], i): Reference => [inputs[i]?.contentKey as Key, ...path]);
-  return keyOf(name, taskToken(fn.hash, args, byContent, permissions));
+  return keyOf(name, taskToken(hash, args, byContent, permissions));
 }
 
 /**

@@ -256,6 +256,34 @@ Deno.test("The option cache", async (t) => {
     assertEquals((await client.listCache(f.folder)).length, 2);
   });
 
+  /** Uploads a module from a folder, and returns whether its function was called. */
+  const isComputed = async (f: Fixture, folder: string, source: string) => {
+    Deno.mkdirSync(`${f.root}/${folder}`, { recursive: true });
+    Deno.writeTextFileSync(`${f.root}/${folder}/inner.ts`, source);
+    Deno.writeTextFileSync(
+      `${f.root}/${folder}/main.ts`,
+      `import "./inner.ts"; export const run = (log: string) => Deno.writeTextFileSync(log, "ran");`,
+    );
+    const { run } = remoteModule<{ run(log: string): void }>(pathToFileURL(`${f.root}/${folder}/main.ts`), {
+      upload: true,
+    });
+    const inClosure = closure({ run }, (log: string) => run(log));
+    return [(await f.run(f.cached.submit(run, f.log)))[1], (await f.compute(delayed(inClosure)(f.log)))[1]]
+      .join();
+  };
+
+  await test("hits in a copy of a project, unless its code can see where it is", async (f) => {
+    const [plain, located] = [
+      "export const isMain = import.meta.main;",
+      "export const here = import.meta.url;",
+    ];
+    assertEquals([await isComputed(f, "a", plain), await isComputed(f, "b/c", plain)], ["ran,ran", ","]);
+    assertEquals([await isComputed(f, "a", located), await isComputed(f, "b/c", located)], [
+      "ran,ran",
+      "ran,ran",
+    ]);
+  });
+
   await test("does not store what a task returns after it was told to stop", async (f) => {
     using future = f.cached.with({ timeout: 500 }).submit(async () => {
       const { signal } = currentTask();

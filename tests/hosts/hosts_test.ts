@@ -112,10 +112,13 @@ Deno.test("A cluster of hosts with private disks", { ignore: !HAS_NAMESPACES }, 
     head.write("node/deno.json", JSON.stringify({ nodeModulesDir: "auto" }));
     head.write("node/tasks.ts", tasks("top"));
     assertEquals(await run("node", "await onEach(list);", { imports: TASKS }), [TOP, TOP]);
+    const cached =
+      `await show(client.with({ cache: "../shared/packages", pure: true }).submit(list).result());`;
+    assertEquals(await run("node", cached, { imports: TASKS }), [TOP]);
     const file = head.outside("node/node_modules/.deno/leaf@1.0.0/node_modules/leaf/index.js");
     Deno.removeSync(file); // it is a hard link into the cache
     Deno.writeTextFileSync(file, 'export default ["patched"];');
-    for (const outcome of await run("node", "await onEach(list);", { imports: TASKS })) {
+    for (const outcome of await run("node", `await onEach(list); ${cached}`, { imports: TASKS })) {
       assertMatch(outcome, /npm:leaf@1.0.0 on this worker is not the program's/);
     }
   });
