@@ -49,7 +49,7 @@ import { answerWaits, waitDeadline } from "./handlers/wait_for_workers.ts";
 import { handleWorker, isLate } from "./handlers/worker_stimuli.ts";
 import { expiryText, factsOf, type WorkerDescription, type WorkerState } from "./model/worker_state.ts";
 import { JournalHandler } from "./journal/journal_stimuli.ts";
-import { absentWorkers, REJOIN_SECONDS, removeAbsent } from "./journal/absent_workers.ts";
+import { absentWorkers, REJOIN_SECONDS, removeAbsent, replacedWorkers } from "./journal/absent_workers.ts";
 
 /** Returns the internal state of a {@linkcode SchedulerState}, for tests and invariant checks. */
 export let machineOf: (state: SchedulerState) => SchedulerMachine;
@@ -177,7 +177,10 @@ export class SchedulerState {
       }
     } else if (stimulus.op !== "tick") {
       if (stimulus.op === "add-worker" && stimulus.isRejoining !== true) {
-        for (const ws of absentWorkers(m, stimulus.worker)) this.#settle(removeAbsent(m, ws, now));
+        m.begin(`add-worker-${now}`, now);
+        const replaced = replacedWorkers(m, stimulus);
+        if (replaced === undefined) return;
+        for (const ws of replaced) this.#settle(removeAbsent(m, ws, now));
       }
       const unhandled = this.#journal.handle(stimulus, now);
       this.#settle(unhandled === undefined ? undefined : handleStimulus(m, unhandled, now));

@@ -39,16 +39,26 @@ Deno.test("A peer with another certificate can neither read nor block a client's
   assertEquals(await variable.get(), 1);
 });
 
-Deno.test("A worker can neither remove an absent worker, nor claim its address unchecked", async (t) => {
+Deno.test("A worker can neither remove an absent worker, nor claim its name or address", async (t) => {
   await using stack = new AsyncDisposableStack();
   const { pki, scheduler: first, start, poolOf } = await ruledCluster(stack);
-  const options = { nthreads: 1, security: await pki.security("workers") };
+  const options = { name: "alice", nthreads: 1, security: await pki.security("workers") };
   const absent = stack.use(await Worker.start(first.address, options));
   await first.close();
   await absent.close();
   const { address } = await start(portOf(first.address));
 
-  await t.step("its address", async () => {
+  for (
+    const [what, place] of [["name", { name: "alice" }], ["port", { port: portOf(absent.address) }]] as const
+  ) {
+    await t.step(`its ${what}, with another certificate`, async () => {
+      const security = await pki.security("workers", "another");
+      const register = async () =>
+        stack.use(await Worker.start(address, { nthreads: 1, security, ...place }));
+      await assertRejects(register, Error, "registered with another certificate");
+    });
+  }
+  await t.step("its address, unchecked", async () => {
     // A worker of another cluster now listens at the address.
     const elsewhere = await start(0, "other");
     stack.use(await Worker.start(elsewhere.address, { ...options, port: portOf(absent.address) }));
@@ -66,5 +76,8 @@ Deno.test("A worker can neither remove an absent worker, nor claim its address u
     const other = await poolOf("workers");
     const unregister = () => other.call(address, untyped("unregister"), { address: absent.address });
     await assertRejects(unregister, RpcError, "may not act for the worker");
+  });
+  await t.step("but a worker with the same names in its certificate replaces it", async () => {
+    stack.use(await Worker.start(address, options));
   });
 });

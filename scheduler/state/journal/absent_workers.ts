@@ -12,7 +12,7 @@ import type { SchedulerCommand } from "../../../protocol/messages/streams/schedu
 import { removeWorker } from "../handlers/worker_membership.ts";
 import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
 import type { AddWorker } from "../model/stimulus.ts";
-import type { WorkerInfo, WorkerState } from "../model/worker_state.ts";
+import type { WorkerState } from "../model/worker_state.ts";
 import type { CommandGate } from "./command_gate.ts";
 
 /** Seconds that the listed workers have to rejoin. They try at least every two seconds. */
@@ -69,12 +69,31 @@ export function rejoinWorker(
   m.emit({ event: "worker-added", worker: ws.address, name: ws.name });
 }
 
-/** Returns the absent workers: all, or those whose address or name a new worker takes. */
-export function absentWorkers(m: SchedulerMachine, replacement?: WorkerInfo): WorkerState[] {
-  const candidates = replacement === undefined
-    ? m.workers.values()
-    : new Set([m.workers.get(replacement.address), m.workersByName.named(replacement.name)]).values();
-  return candidates.filter((ws): ws is WorkerState => ws !== undefined && ws.backlog !== null).toArray();
+/** Returns the workers that have not rejoined yet. */
+export function absentWorkers(m: SchedulerMachine): WorkerState[] {
+  return m.workers.values().filter(({ backlog }) => backlog !== null).toArray();
+}
+
+/**
+ * Returns the absent workers whose address or name a new worker takes. If one of them is not the new worker's
+ * to remove, refuses the new worker, and returns undefined.
+ */
+export function replacedWorkers(m: SchedulerMachine, { ask, worker }: AddWorker): WorkerState[] | undefined {
+  const replaced = [...new Set([m.workers.get(worker.address), m.workersByName.named(worker.name)])]
+    .filter((ws): ws is WorkerState => ws !== undefined && ws.backlog !== null);
+  const foreign = replaced.find(({ info: { owner = null } }) => owner !== null && owner !== worker.owner);
+  if (foreign === undefined) return replaced;
+  const [what, value] = foreign.address === worker.address
+    ? ["address", worker.address]
+    : ["name", worker.name];
+  const seconds = Math.max(Math.ceil(m.rejoinDeadline - m.now), 1);
+  m.answer(ask, {
+    op: "add-worker",
+    refusal:
+      `${what} taken, ${value}: a worker that registered with another certificate has it, and may still ` +
+      `rejoin after the scheduler's restart. Choose another ${what}, or wait ${seconds} s if that worker is gone`,
+  });
+  return undefined;
 }
 
 /** Removes a worker that will not rejoin. Its tasks are not blamed, since nobody saw how it ended. */
