@@ -308,7 +308,9 @@ function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): 
   }
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
-  const other = isRecalled && !m.suspended.has(ts) ? decideOtherWorker(m, ts, ws) : null;
+  // A task keeps its permit as it moves, so it must not have used that yet.
+  const mayMove = isRecalled && !m.suspended.has(ts) && m.limiters.of(ts)?.isRestored(ts) !== true;
+  const other = mayMove ? decideOtherWorker(m, ts, ws) : null;
   if (other === null) {
     m.recommendations.add(ts, State.RELEASED);
     return;

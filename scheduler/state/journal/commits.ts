@@ -2,13 +2,14 @@
  * Groups the changes of a scheduler's state into commits, and delays what must not happen before them.
  *
  * A restart returns to the last commit, although tasks are sent without waiting for one. That is safe because
- * of four rules:
+ * of five rules:
  *
  * 1. A client keeps its messages until the scheduler confirms their commit, and resends them otherwise.
  * 2. A worker keeps a result for as long as the journal lists it.
  * 3. No worker receives a task while the journal lists an older task with the same key. So whatever a worker
  *    holds under a listed key is the listed result.
  * 4. No client hears of a value that a restart could lose or change unnoticed, before its commit.
+ * 5. No worker receives a task that has a `rate` or a `concurrency`, before its assignment is committed.
  *
  * @module
  */

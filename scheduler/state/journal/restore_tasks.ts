@@ -113,9 +113,17 @@ function fail(m: SchedulerMachine, ts: TaskState, failure: TaskFailure): void {
 function restoreAssignments(m: SchedulerMachine, { tasks, progress }: RestoredPage): void {
   for (const [i, ts] of tasks.entries()) {
     const address = progress.peers[at(progress.assignedTo, i)]?.[0];
-    const ws = address === undefined ? undefined : m.workers.get(address as Address);
+    if (address === undefined) continue;
+    if (ts.limit !== null) {
+      m.limiters.restorePermit(ts, ts.limit, progress.started?.includes(ts.sequence) ?? false);
+    }
+    const ws = m.workers.get(address as Address);
     if (ws !== undefined && ts.dependencies.list.every(({ state }) => state === State.MEMORY)) {
       assign(m, ts, ws);
+    } else {
+      // The run is given up, but it may have just started.
+      m.limiters.noteStart(ts, m.now);
+      m.limiters.remove(ts);
     }
   }
 }
@@ -124,7 +132,6 @@ function assign(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   ts.setState(State.PROCESSING);
   ts.readyAt = tickOf(m.now);
   for (const input of ts.dependencies.list) input.addWaiter(ts);
-  if (ts.limit !== null) m.limiters.addRunning(ts, ts.limit, m.now);
   addToProcessing(m, ts, ws);
 }
 

@@ -179,6 +179,7 @@ function progressOf(m: SchedulerMachine, entries: readonly Entry[]): ProgressFac
   const peers = new Distinct<readonly string[]>();
   const types = new Distinct<Uint8Array>();
   const tasks = entries.map(({ ts }) => ts);
+  const started = tasks.filter((ts) => m.limiters.of(ts)?.hasStarted(ts)).map(({ sequence }) => sequence);
   return {
     wantedBy: tasks.map(({ whoWants }) => peers.indexOf(whoWants, clientIds)),
     heldBy: tasks.map((ts) => ts.state === State.MEMORY ? holdersIndex(peers, ts) : -1),
@@ -191,6 +192,7 @@ function progressOf(m: SchedulerMachine, entries: readonly Entry[]): ProgressFac
     histories: entries.map((entry) => historyOf(m, entry)),
     peers: peers.values,
     types: types.values,
+    ...started.length > 0 && { started },
   };
 }
 

@@ -54,7 +54,7 @@ export interface Journal {
   isReportedLater(ts: TaskState): boolean;
   /**
    * Holds back all messages to workers until the present state is committed, or that has failed. Call it
-   * before dropping data.
+   * before dropping data, or sending a task that has a limit.
    */
   holdCommands(): void;
   /** Starts the next commit without the usual delay, because a client may be waiting for it. */

@@ -170,7 +170,7 @@ export const RESULT_FLAGS = {
 } as const;
 
 /**
- * The progress of a page of tasks. All fields but `peers` and `types` are in the order of its `TasksFact`.
+ * The progress of a page of tasks. All fields but the last three are in the order of its `TasksFact`.
  */
 export interface ProgressFact {
   /** Indexes into `peers`: the clients that want each result. */
@@ -195,6 +195,8 @@ export interface ProgressFact {
   readonly peers: readonly (readonly string[])[];
   /** The distinct pickled types of the results. */
   readonly types: readonly Uint8Array[];
+  /** Numbers of the assigned tasks whose start their limit has counted. Default: none. */
+  readonly started?: readonly number[];
 }
 
 /** The content of a variable or of a queue item: the key of a task, or plain data. */

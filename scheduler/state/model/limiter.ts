@@ -6,6 +6,8 @@
  * against a rate until the task is known to have started, and for one period from that start. No period then
  * contains more real starts than the rate allows, even if delayed tasks start together.
  *
+ * A journal stores one time for a rate, {@linkcode Limiter.resumesAt}, instead of all starts of a period.
+ *
  * @module
  */
 
@@ -26,7 +28,7 @@ const MARGIN_SECONDS = 0.05;
 
 /** Permission for one run of a task. */
 interface Permit {
-  /** Time at which it was granted. */
+  /** Time at which it was granted; `-Infinity` if an earlier scheduler granted it. */
   grantedAt: number;
   /** Whether the start of the run has been recorded. */
   hasStarted: boolean;
@@ -53,21 +55,31 @@ export class Limiter {
   #history: Rate = [0, 0];
   /** Earliest time of the next permit, so that starts are evenly spaced. */
   #nextAt = -Infinity;
-  /** The `nextAt` of the previous scheduler, which stands for the starts that this one has not seen. */
+  /** Time at which the next start would be due, if no two starts so far had been closer than even spacing. */
+  #evenAt = -Infinity;
+  /** The `resumesAt` of the previous scheduler, which stands for the starts that this one has not seen. */
   #restoredAt = -Infinity;
 
   constructor(id: string) {
     this.id = id;
   }
 
-  /** Earliest time of the next permit that keeps the starts evenly spaced. */
-  get nextAt(): number {
-    return this.#nextAt;
+  /**
+   * Time from which evenly spaced permits keep the rate, even if all starts so far are forgotten. It is later
+   * than the next even permit if delayed tasks have started together.
+   */
+  get resumesAt(): number {
+    return Math.max(this.#nextAt, this.#evenAt + MARGIN_SECONDS + this.#unstarted * this.#gap);
   }
 
-  /** Continues the spacing of the starts from before a restart of the scheduler. */
-  restore(nextAt: number): void {
-    this.#nextAt = this.#restoredAt = nextAt;
+  /** Continues from the {@linkcode Limiter.resumesAt} of the previous scheduler. */
+  restore(resumesAt: number): void {
+    this.#nextAt = this.#restoredAt = resumesAt;
+  }
+
+  /** Seconds between evenly spaced starts; 0 without a rate. */
+  get #gap(): number {
+    return this.rates.reduce((most, [count, seconds]) => Math.max(most, seconds / count), 0);
   }
 
   /** Number of tasks that wait or have a permit. */
@@ -125,31 +137,46 @@ export class Limiter {
   grant(now: number): TaskState | undefined {
     const ts = this.waiting.peek();
     if (ts === undefined || this.opensAt > now) return undefined;
-    this.permit(ts, now);
+    this.#permit(ts, { grantedAt: now, hasStarted: false });
+    this.#nextAt = Math.max(this.#nextAt, now - CATCH_UP_SECONDS) + this.#gap;
     return ts;
   }
 
-  /** Gives a permit to a waiting task. */
-  permit(ts: TaskState, now: number): void {
+  /** Gives a waiting task the permit that it had before a restart, whether or not there is room. */
+  restorePermit(ts: TaskState, hasStarted: boolean): void {
+    this.#permit(ts, { grantedAt: -Infinity, hasStarted });
+  }
+
+  #permit(ts: TaskState, permit: Permit): void {
     this.waiting.remove(ts);
-    this.#permits.set(ts, { grantedAt: now, hasStarted: false });
-    this.#unstarted++;
-    const gap = this.rates.reduce((most, [count, seconds]) => Math.max(most, seconds / count), 0);
-    this.#nextAt = Math.max(this.#nextAt, now - CATCH_UP_SECONDS) + gap;
+    this.#permits.set(ts, permit);
+    if (!permit.hasStarted) this.#unstarted++;
+  }
+
+  /** Whether a task has a permit, and its start has been recorded. */
+  hasStarted(ts: TaskState): boolean {
+    return this.#permits.get(ts)?.hasStarted === true;
+  }
+
+  /** Whether a task has its permit from before a restart. It may have run, and failed, during the outage. */
+  isRestored(ts: TaskState): boolean {
+    return this.#permits.get(ts)?.grantedAt === -Infinity;
   }
 
   /**
    * Records that a task started no later than `at`. A time before its permit is ignored, because it belongs
-   * to an earlier run.
+   * to an earlier run. Returns whether the start was recorded now.
    */
-  noteStart(ts: TaskState, at: number): void {
+  noteStart(ts: TaskState, at: number): boolean {
     const permit = this.#permits.get(ts);
-    if (permit === undefined || permit.hasStarted || !(at >= permit.grantedAt)) return;
+    if (permit === undefined || permit.hasStarted || !(at >= permit.grantedAt)) return false;
     permit.hasStarted = true;
     this.#unstarted--;
+    this.#evenAt = Math.max(this.#evenAt, at) + this.#gap;
     const [most] = this.#history;
     this.#starts.splice(this.#starts.findLastIndex((other) => other <= at) + 1, 0, at);
     if (this.#starts.length > 2 * most) this.#starts.splice(0, this.#starts.length - most);
+    return true;
   }
 
   /** Removes a task, whether it waits or has a permit. A permit without a recorded start is not counted. */
@@ -165,6 +192,7 @@ export class Limiter {
   setBack(seconds: number): void {
     this.dueAt -= seconds;
     this.#nextAt -= seconds;
+    this.#evenAt -= seconds;
     this.#restoredAt -= seconds;
     this.#starts = this.#starts.map((at) => at - seconds);
     for (const permit of this.#permits.values()) permit.grantedAt -= seconds;

@@ -30,6 +30,12 @@ export function limitSpecOf(limit: TaskLimit, client: ClientId): LimitSpec {
 export class Limiters implements Iterable<Limiter> {
   readonly #byId: Map<string, Limiter> = new StringMap();
   readonly #byTime = new Heap<Limiter>((left, right) => left.dueAt < right.dueAt);
+  readonly #owner: { readonly journal: Journal | null };
+
+  /** @param owner Has the journal that stores the rates, once that is open. */
+  constructor(owner: { readonly journal: Journal | null }) {
+    this.#owner = owner;
+  }
 
   /** Time at which {@linkcode Limiters.grant} has something to do; `-Infinity` after a change. */
   get deadline(): number { // hot: per task
@@ -54,25 +60,26 @@ export class Limiters implements Iterable<Limiter> {
     this.#schedule(limiter, -Infinity);
   }
 
-  /** Gives a permit to a task that a worker already has, whether or not there is room. */
-  addRunning(ts: TaskState, spec: LimitSpec, now: number): void {
+  /** See {@linkcode Limiter.restorePermit}. */
+  restorePermit(ts: TaskState, spec: LimitSpec, hasStarted: boolean): void {
     this.add(ts, spec);
-    this.of(ts)?.permit(ts, now);
+    this.of(ts)?.restorePermit(ts, hasStarted);
   }
 
   /** See {@linkcode Limiter.restore}. */
-  restore(id: string, nextAt: number): void {
+  restore(id: string, resumesAt: number): void {
     const limiter = this.#byId.get(id) ?? new Limiter(id);
     this.#byId.set(id, limiter);
-    limiter.restore(nextAt);
+    limiter.restore(resumesAt);
     this.#schedule(limiter, -Infinity);
   }
 
   /** See {@linkcode Limiter.noteStart}. */
   noteStart(ts: TaskState, at: number): void {
     const limiter = this.of(ts);
-    if (limiter === undefined) return;
-    limiter.noteStart(ts, at);
+    if (limiter?.noteStart(ts, at) !== true) return;
+    this.#owner.journal?.taskChanged(ts);
+    this.#store(limiter);
     this.#schedule(limiter, -Infinity);
   }
 
@@ -84,25 +91,29 @@ export class Limiters implements Iterable<Limiter> {
     this.#schedule(limiter, -Infinity);
   }
 
-  /** Grants all permits that there is room for now, and tells `journal` of them. Returns their tasks. */
-  grant(now: number, journal: Pick<Journal, "record"> | null = null): TaskState[] {
+  /** Grants all permits that there is room for now. Returns their tasks. */
+  grant(now: number): TaskState[] {
     const granted: TaskState[] = [];
     while (this.deadline <= now) {
       const limiter = this.#byTime.pop() as Limiter;
       const before = granted.length;
       for (let ts = limiter.grant(now); ts !== undefined; ts = limiter.grant(now)) granted.push(ts);
-      if (granted.length > before && limiter.nextAt > now) {
-        journal?.record("rate", [limiter.id], { nextAt: limiter.nextAt });
-      }
+      if (granted.length > before) this.#store(limiter);
       if (limiter.waiting.size > 0) this.#schedule(limiter, limiter.opensAt);
       else if (limiter.size > 0) this.#schedule(limiter, Infinity);
       else if (limiter.expiresAt > now) this.#schedule(limiter, limiter.expiresAt);
       else {
         this.#byId.delete(limiter.id);
-        journal?.record("rate", [limiter.id], null);
+        this.#owner.journal?.record("rate", [limiter.id], null);
       }
     }
     return granted;
+  }
+
+  #store(limiter: Limiter): void {
+    const { journal } = this.#owner;
+    if (journal === null || limiter.rates.length === 0) return;
+    journal.recordLater("rate", [limiter.id], () => ({ nextAt: limiter.resumesAt }));
   }
 
   #schedule(limiter: Limiter, at: number): void {

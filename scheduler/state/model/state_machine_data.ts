@@ -275,7 +275,7 @@ export class SchedulerMachine {
   /** Failed tasks that are waiting out their retry delay. */
   readonly pauses: RetryDelays = new RetryDelays();
   /** Limits on the starts of tasks, with the tasks that wait for them. */
-  readonly limiters: Limiters = new Limiters();
+  readonly limiters: Limiters = new Limiters(this);
   /** Unfinished tasks that only disconnected clients need. */
   readonly suspended: SuspendedTasks = new SuspendedTasks(this.away);
   /** Collects the facts that survive a restart; null without a journal. */

@@ -142,6 +142,8 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
   ws.pool.placements++;
   ts.setState(State.PROCESSING);
   addToProcessing(m, ts, ws);
+  // A restarted scheduler must know of every run that counts against a limit.
+  if (ts.limit !== null) m.journal?.holdCommands();
   sendTask(m, ts, ws);
   notePlaced(m, ts);
 }

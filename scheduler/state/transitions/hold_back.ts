@@ -67,7 +67,7 @@ export function reviewHeldBack(m: SchedulerMachine): void {
   for (const [ws, tasks] of Map.groupBy(sent, (ts) => ts.processingOn ?? ts.sentAheadTo as WorkerState)) {
     recall(m, ws, tasks);
   }
-  m.recommendAll(ready.length > 0 ? ready : m.limiters.grant(m.now, m.journal), State.PROCESSING);
+  m.recommendAll(ready.length > 0 ? ready : m.limiters.grant(m.now), State.PROCESSING);
 }
 
 /** Asks a worker to give back those of `tasks` that it has not started. The others run to their end. */
