@@ -24,6 +24,14 @@ export interface Holder {
   readonly mayBeLost: boolean;
 }
 
+/** One run of a task, in virtual seconds. */
+export interface TimedRun {
+  readonly key: Key;
+  readonly start: number;
+  /** When it ends, unless it is interrupted. */
+  readonly stop: number;
+}
+
 /** What the clients of one run may rely on. */
 export class JournalPromises {
   /** The scheduler's journal. */
@@ -34,6 +42,8 @@ export class JournalPromises {
   readonly retired: Set<Address> = new Set();
   /** Keys of the failed tasks that a program asked to run again, and of their inputs. */
   readonly retried: Set<Key> = new Set();
+  /** The lists to which the runs of some tasks are added as they start. */
+  readonly watched: Map<Key, TimedRun[]> = new Map();
   /** Whether the scheduler has died for good. */
   isOver = false;
   readonly #world: World;
@@ -89,8 +99,9 @@ export class JournalPromises {
     this.#fired.add(key);
   }
 
-  /** Checks a task that starts on a worker. */
-  checkStart(key: Key): void {
+  /** Checks a task that starts on a worker, and will run for `seconds`. */
+  checkStart(key: Key, seconds: number): void {
+    this.watched.get(key)?.push({ key, start: this.#world.now, stop: this.#world.now + seconds });
     const isKept = this.#finished.get(key)?.() === true && !this.#wasBehind && !this.mayBeLost([key]);
     check(!isKept, () => `"${key}" runs again, although it finished long before the crash and is still held`);
   }

@@ -7,6 +7,7 @@
 import { Driver } from "../../../scheduler/driver/driver.ts";
 import { Commits } from "../../../scheduler/state/journal/commits.ts";
 import { RepeatedRequests } from "../../../scheduler/state/journal/repeated_requests.ts";
+import { Limiter } from "../../../scheduler/state/model/limiter.ts";
 import type { Fact } from "../../../scheduler/state/model/journal_facts.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
@@ -52,6 +53,7 @@ const CRASHES = {
   crashes: 0.2,
   commitSeconds: 0.015,
   diskFaults: 0,
+  limits: 0,
   churn: 0,
   pauses: 0,
   linkFaults: 0,
@@ -113,5 +115,22 @@ export const PLANTED_JOURNAL_BUGS: readonly PlantedBug[] = [
         return open.call(this, id, facts.map(withoutComputedResults));
       }),
     profile: CRASHES,
+  },
+  {
+    name: "a task with a limit is sent before its commit",
+    seeds: 60,
+    sign: /exceeds the (rate|concurrency)/,
+    make: replacing(Commits.prototype, "holdCommands", () => () => {}),
+    profile: { ...CRASHES, crashes: 0, limits: 1 },
+  },
+  {
+    name: "a rate waits for the start of a task that began before the restart",
+    seeds: 30,
+    sign: /starts no more tasks/,
+    make: replacing(Limiter.prototype, "noteStart", (noteStart) =>
+      function (this: Limiter, ts, at) {
+        return !this.isRestored(ts) && noteStart.call(this, ts, at);
+      }),
+    profile: { ...CRASHES, crashes: 0, limits: 1 },
   },
 ];

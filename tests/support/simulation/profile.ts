@@ -69,6 +69,8 @@ export interface Profile {
   readonly crashes: number;
   /** Chance that the disk fills up at an action of a program. */
   readonly diskFaults: number;
+  /** Chance that a run with a journal ends with crashes during tasks that have a limit. */
+  readonly limits: number;
   /** Mean seconds of a commit. */
   readonly commitSeconds: number;
 }
@@ -135,6 +137,7 @@ function profileByLot(random: Random): Profile {
     journal: 0,
     crashes: 0,
     diskFaults: 0,
+    limits: 0,
     commitSeconds: 0,
   };
 }
@@ -144,6 +147,7 @@ function journalByLot(random: Random): Partial<Profile> {
   return {
     crashes: random.pick([0.02, 0.05, 0.12]),
     diskFaults: random.chance(0.2) ? 0.05 : 0,
+    limits: 0.3,
     commitSeconds: random.pick([0.001, 0.005, 0.015]),
     sharing: random.pick([0, 0.2, 0.4, 0.7]),
     pythonShare: random.chance(0.1) ? random.next() : 0,

@@ -41,6 +41,7 @@ import {
 } from "./workload.ts";
 import { check, SimulationFailure } from "../../../testing/world/simulation_loop.ts";
 import { ImpureTasks } from "./impure_tasks.ts";
+import { type LimitedParts, runLimitedTasks } from "./limited_tasks.ts";
 import { SideTasks } from "./side_tasks.ts";
 import { DISK_FULL } from "./virtual_disk.ts";
 
@@ -281,6 +282,12 @@ export class Program {
   /** Submits a task that must run although nobody waits for it. */
   fireAndForget(): void {
     this.#side?.fireAndForget();
+  }
+
+  /** Runs tasks with a limit through crashes of the scheduler. */
+  async runLimitedTasks(parts: Omit<LimitedParts, "setting" | "session">): Promise<void> {
+    const [setting, session] = [this.#setting, this.#session];
+    if (session !== undefined) await runLimitedTasks({ ...parts, setting, session });
   }
 
   /** Checks and releases its side tasks, once there are no more faults. */

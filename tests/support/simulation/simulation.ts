@@ -272,9 +272,15 @@ export class Simulation {
     checkSignsOfLife(this.#cluster());
     for (const program of this.#programs) program.checkCancelled();
     for (const program of this.#programs) program.release(program.handles);
-    if (this.#setting.profile.pythonShare === 0 && this.#outages !== undefined && world.random.chance(0.15)) {
-      this.#outages.plan(10); // a crash must not leave behind what was just released
-      await this.#outages.finish();
+    const [outages, { pythonShare, limits }] = [this.#outages, this.#setting.profile];
+    if (pythonShare === 0 && outages !== undefined && journal !== undefined) {
+      if (world.random.chance(0.15)) {
+        outages.plan(10); // a crash must not leave behind what was just released
+        await outages.finish();
+      }
+      if (world.random.chance(limits)) {
+        await this.#programs[0]?.runLimitedTasks({ journal, outages, waits: this.#waits });
+      }
     }
     await this.#passMail();
     // What is being fetched is forgotten when the fetch ends, and a holder may not answer for a while.

@@ -200,9 +200,9 @@ export class VirtualExecutor implements Executor {
       const request = this.#queue.shift();
       if (request === undefined) return;
       this.#running.set(request.key, request);
-      this.#options.journal?.checkStart(request.key);
       const definition = this.#catalogue.get(request.key);
       const seconds = (definition?.seconds ?? 0) * this.#options.slowness * (0.5 + this.#world.random.next());
+      this.#options.journal?.checkStart(request.key, seconds);
       const start = this.#time();
       this.#begins.set(request.key, start);
       if (seconds < Infinity) this.#later(seconds, () => this.#end(request, start));

@@ -280,6 +280,17 @@ export class Catalogue {
     return this.#hide({ ...made, runtime: "deno", kind: "ok", nbytes: nbytes ?? made.nbytes });
   }
 
+  /** Like `makePrivate`, for a task that takes about `seconds`. Nothing stops it, unless it is endless. */
+  makeTimed(seconds: number, failsOnce = false): Definition {
+    const outcome = failsOnce ? { kind: "flaky", failures: 1 } as const : {};
+    return this.#hide({
+      ...this.makePrivate("timed", 8),
+      ...outcome,
+      seconds,
+      isSynchronous: seconds < Infinity,
+    });
+  }
+
   /** Returns a task that only its maker submits, and whose runs are recorded. Half of them are `random`. */
   makeImpure(prefix: string, inputs: readonly Definition[]): Definition {
     const made = this.#add(prefix, inputs);
