@@ -81,7 +81,7 @@ Deno.test("Lease renewals follow the scheduler's timeout, if that is shorter", a
     const host = {
       config: new Config().with({ "distributed.scheduler.locks.lease-timeout": own }),
       platform: { ids: systemPlatform.ids, clock: { ...systemPlatform.clock, every } },
-      ask: ({ op }: { op: string }) => Promise.resolve(op === "semaphore_register" ? told : true),
+      ask: () => Promise.resolve(told ?? true),
       checkOpen: () => {},
       own: () => () => {},
     } as unknown as SharedHost;

@@ -75,7 +75,7 @@ export class Semaphore {
    * wait that ends by `timeout` leaves no request behind.
    *
    * @throws {TimeoutError} If `timeout` passes first.
-   * @throws {RpcError} If the semaphore exists with a different `maxLeases`.
+   * @throws {RpcError} If the semaphore is held with a different `maxLeases`.
    */
   async acquire(options?: WaitOptions): Promise<Lease> {
     checkOptions(`${this.#kind}.acquire`, options, WAIT_OPTIONS);
@@ -115,15 +115,19 @@ export class Semaphore {
     const name = this.name as Key;
     // Prefix the lease id with the client's id, so that the scheduler can free the lease if this client dies.
     const lease_id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`;
-    const limits = { name, max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
+    const limits = { max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
     // The scheduler enforces the timeout, so that a free lease is granted even with a timeout of 0.
     const left = () => ({ signal, timeout: Math.max(until - this.#host.platform.clock.now(), 0) });
-    const shorter = await this.#host.ask(register, limits, withGracePeriod(left()), this.#what);
-    const hasLease = await orRelease(
-      askWithTimeout(this.#host, acquire, { name, lease_id }, left(), this.#what),
+    // This package's scheduler does both in one step, so that no restart or other size can come between them.
+    const { isPython } = this.#host;
+    if (isPython) await this.#host.ask(register, { name, ...limits }, withGracePeriod(left()), this.#what);
+    const grant = await orRelease(
+      askWithTimeout(this.#host, acquire, { name, lease_id, ...!isPython && limits }, left(), this.#what),
       () => this.#host.ask(release, { name, lease_id }, undefined, "release"),
     ).finally(() => this.#host.checkOpen()); // Throw if the client is closing: it can't keep the lease.
-    return hasLease ? this.#leaseOf(lease_id, shorter ?? limits.lease_timeout) : undefined;
+    return grant === false
+      ? undefined
+      : this.#leaseOf(lease_id, grant === true ? limits.lease_timeout : grant);
   }
 
   /** Returns the number of leases that are currently held. */

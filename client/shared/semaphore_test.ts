@@ -15,9 +15,8 @@ async function leaseOf(settings: Readonly<Record<string, unknown>>): Promise<unk
     config: new Config().with(settings),
     platform: { ids: systemPlatform.ids, clock: { ...systemPlatform.clock, every } },
     ask: (_operation: unknown, request: object) => {
-      if (!("lease_timeout" in request)) return Promise.resolve(true);
-      seen.push(request.lease_timeout);
-      return Promise.resolve(null);
+      if ("lease_timeout" in request) seen.push(request.lease_timeout);
+      return Promise.resolve(true);
     },
     own: () => () => {},
     checkOpen: () => {},

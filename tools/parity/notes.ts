@@ -200,7 +200,7 @@ export const NOTES: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     SSHCluster: ["same", "`SSHCluster`"],
     Scheduler: ["same", "`Scheduler`"],
     SchedulerPlugin: ["different", "only through `Scheduler.start({ plugins })` or `--preload`"],
-    Semaphore: ["different", "`client.semaphore(name, leases)`; see `Lock`"],
+    Semaphore: ["different", "`client.semaphore(name, leases)`; an idle one takes a new size; see `Lock`"],
     SpecCluster: ["same", "`SpecCluster`"],
     Status: ["different", 'strings, such as `"running"`'],
     SubprocessCluster: ["different", "`LocalCluster.start({ processes: true })`"],

@@ -54,6 +54,17 @@ const leased = (message: RawMessage) => ({
   name: checkKey(message, "name"),
   lease_id: checkName(message, "lease_id"),
 });
+
+/** Not in Dask: parses the fields with which a request for a lease also registers its semaphore. */
+function semaphoreOf(
+  message: RawMessage,
+): { readonly max_leases?: number; readonly lease_timeout?: number | null } {
+  if (message["max_leases"] === undefined) return {};
+  return {
+    max_leases: checkCount(message, "max_leases"),
+    lease_timeout: optionalSeconds(message, "lease_timeout"),
+  };
+}
 /** Parses the reply to `explain`, converting the keys of the tasks and of their blockers. */
 function explanations(value: unknown): TaskExplanation[] | undefined {
   const all: TaskExplanation[] = [];
@@ -66,7 +77,6 @@ function explanations(value: unknown): TaskExplanation[] | undefined {
 }
 
 const isTrue = (value: unknown): boolean => value === true;
-const numberOrNull = (value: unknown): number | null => typeof value === "number" ? value : null;
 const toNumbers = (value: unknown) => value as Readonly<Record<string, number>>;
 const toNumber = (value: unknown): number => Number(value);
 
@@ -223,12 +233,13 @@ export const COORDINATION = {
     name: checkKey(message, "name"),
     max_leases: checkCount(message, "max_leases"),
     lease_timeout: optionalSeconds(message, "lease_timeout"),
-    // Not in Dask: the reply is the lease timeout in effect, if that is shorter than the requested one.
-  }), numberOrNull)),
+  }), nothing)),
   semaphore_acquire: forTasks(timed("semaphore_acquire", (message) => ({
     ...leased(message),
     timeout: optionalSeconds(message, "timeout"),
-  }), isTrue)),
+    ...semaphoreOf(message),
+    // Not in Dask: a number grants the lease too, with a timeout that is shorter than the requested one.
+  }), (reply) => typeof reply === "number" ? reply : isTrue(reply))),
   semaphore_release: forTasks(row("semaphore_release", leased, nothing)),
   semaphore_refresh_leases: forTasks(row("semaphore_refresh_leases", (message) => ({
     name: checkKey(message, "name"),

@@ -385,8 +385,11 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   run_function: [{}, NOTHING],
 
   // Coordination
-  semaphore_register: [{ name: KEY, max_leases: WHOLE, lease_timeout: SECONDS }, kind([[3, 3], ["x", null]])],
-  semaphore_acquire: [{ name: KEY, lease_id: NAME, timeout: SECONDS }, TRUTH],
+  semaphore_register: [{ name: KEY, max_leases: WHOLE, lease_timeout: SECONDS }, NOTHING],
+  semaphore_acquire: [
+    { name: KEY, lease_id: NAME, timeout: SECONDS },
+    kind([[3, 3], [true, true], ["x", false]]),
+  ],
   semaphore_release: [{ name: KEY, lease_id: NAME }, NOTHING],
   semaphore_refresh_leases: [{ name: KEY, lease_ids: kind([[["a", 1], ["a"]]], [ABSENT, "a"]) }, TRUTH],
   semaphore_value: [{ name: KEY }, COUNT],

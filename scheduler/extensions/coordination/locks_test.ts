@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
@@ -10,10 +10,6 @@ Deno.test("Semaphores grants leases up to the maximum, then in request order", (
     fixture.ask("semaphore_acquire", { name: "s", lease_id: id, timeout });
   assertEquals(fixture.answers.get(acquire("early")), "RuntimeError: Semaphore or Lock `s` not known.");
   fixture.ask("semaphore_register", { name: "s", max_leases: 2, lease_timeout: null });
-  assertEquals(
-    fixture.answer("semaphore_register", { name: "s", max_leases: 3, lease_timeout: null }),
-    "ValueError: Inconsistent max leases: 3, expected: 2",
-  );
   const asks = ["a", "b", "c", "d"].map((id) => acquire(id));
   const answers = () => asks.map((ask) => fixture.answers.get(ask));
   assertEquals(answers(), [true, true, undefined, undefined]);
@@ -25,6 +21,42 @@ Deno.test("Semaphores grants leases up to the maximum, then in request order", (
   fixture.ask("semaphore_close", { name: "s" });
   assertEquals(answers().at(-1), "RuntimeError: Semaphore or Lock `s` was closed.");
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
+});
+
+Deno.test("Semaphores gives an idle semaphore a new size, and refuses that for a held one", () => {
+  const fixture = new ExtensionFixture();
+  const acquire = (lease_id: string, max_leases: number) =>
+    fixture.answer("semaphore_acquire", { name: "s", lease_id, max_leases, timeout: 0 });
+  const register = (max_leases: number) => fixture.answer("semaphore_register", { name: "s", max_leases });
+  assertEquals([register(3), register(4), acquire("a", 1), acquire("b", 1)], [null, null, true, false]);
+  for (const refusal of [acquire("b", 2), register(2)]) {
+    assertMatch(
+      String(refusal),
+      /^ValueError: Inconsistent max leases: 2, expected: 1. .*`s`.* another name/,
+    );
+  }
+  fixture.ask("semaphore_release", { name: "s", lease_id: "a" });
+  assertEquals(["c", "d", "e"].map((id) => acquire(id, 2)), [true, true, false]);
+});
+
+Deno.test("Semaphores grants no lease if its release arrives before the semaphore exists", () => {
+  const fixture = new ExtensionFixture();
+  const lease = { name: "s", lease_id: `${ALICE}/1` };
+  fixture.ask("semaphore_release", lease);
+  assertEquals(fixture.answer("semaphore_acquire", { ...lease, max_leases: 1 }), false);
+});
+
+Deno.test("Semaphores grants a lease with its timeout, if that is shorter than the client asked for", () => {
+  const fixture = new ExtensionFixture();
+  const acquire = (lease_id: string, lease_timeout: number) =>
+    fixture.ask("semaphore_acquire", { name: "s", lease_id, max_leases: 2, lease_timeout });
+  const asks = [acquire("a", 30), acquire("b", 60), acquire("c", 60)];
+  fixture.ask("semaphore_release", { name: "s", lease_id: "a" });
+  assertEquals(asks.map((ask) => fixture.answers.get(ask)), [true, 30, 30]);
+  const others = (name: string) => (lease_timeout: number | null, i: number) =>
+    fixture.answer("semaphore_acquire", { name, lease_id: `${i}`, max_leases: 9, lease_timeout });
+  assertEquals([30, 5, null].map(others("short")), [true, true, 30]);
+  assertEquals([null, 30].map(others("endless")), [true, true]);
 });
 
 Deno.test("Semaphores ends waits that time out or are cancelled", () => {
@@ -324,14 +356,6 @@ Deno.test("Semaphores tells a TypeScript client that its lease had expired, but 
   assertEquals([renew(), renew()], [[true, null], [null, null]]);
   fixture.ask("semaphore_close", { name: "s" });
   assertEquals(renew(), [true, null]);
-});
-
-Deno.test("Semaphores tells a registering client if the lease timeout is shorter than it asked for", () => {
-  const fixture = new ExtensionFixture();
-  const register = (name: string) => (seconds: number | null) =>
-    fixture.answer("semaphore_register", { name, max_leases: 1, lease_timeout: seconds });
-  assertEquals([30, 30, 5, 600, null].map(register("s")), [null, null, null, 30, 30]);
-  assertEquals([null, 30].map(register("endless")), [null, null]);
 });
 
 Deno.test("Semaphores treats a lease timeout of 0 as no timeout, as Dask does", () => {

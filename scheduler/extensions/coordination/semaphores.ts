@@ -3,12 +3,16 @@
  * expires unless it is renewed in time, so a dead holder blocks nobody. A client whose event loop is blocked
  * by user code can't renew its leases; it keeps them for as long as it is connected.
  *
+ * This package's clients give the size of a semaphore with each request for a lease, so a journal needs a
+ * semaphore only while it is held. Python's register it once, and then rely on the scheduler to know it.
+ *
  * @module
  */
 
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
-import { StringMap } from "../../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { JOURNAL_WAIT_MS } from "../../../protocol/messages/types/journal.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
@@ -56,13 +60,15 @@ interface Waiter {
   readonly id: string;
   /** Arrival time of the request, in seconds since the epoch. */
   readonly since: number;
+  /** The reply that grants the lease. */
+  readonly grant: true | number;
 }
 
 interface Semaphore {
   /** Name of the semaphore. */
   readonly name: Key;
-  /** Maximum number of concurrent leases. */
-  readonly most: number;
+  /** Maximum number of concurrent leases. It changes only while there are none. */
+  most: number;
   /** Seconds after which a lease expires unless it is renewed; null: never. */
   readonly leaseSeconds: number | null;
   /** The leases, by their ids. */
@@ -97,40 +103,47 @@ export class Semaphores implements Extension {
   /** Ids of expired leases that their client has not released yet. */
   readonly #expired = new WeakMap<ClientState, Set<string>>();
   readonly #cancelled = new CancelledRequests();
+  /**
+   * Names of the semaphores that the journal keeps while they are idle, because Python may use them again.
+   */
+  readonly #ofPython = new StringSet<Key>();
+  /** Time until which Python clients may still return after a restart. */
+  #pythonAwayUntil = -Infinity;
   /** Lower bound for the next expiry. Not updated on release, to avoid resetting the timer. */
   #deadline = Infinity;
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    semaphore_register: (m, { name, max_leases: most, lease_timeout: given }) => {
-      const leaseSeconds = given !== null && given > 0 ? given : null; // 0 means no timeout, as in Dask
-      const known = this.#byName.get(name);
-      if (known === undefined) {
-        this.#byName.set(name, newSemaphore(name, most, leaseSeconds));
-        m.journal?.record("semaphore", [name], { maxLeases: most, leaseSeconds });
-      } else if (known.most !== most) {
-        throw new RequestError("ValueError", `Inconsistent max leases: ${most}, expected: ${known.most}`);
-      }
-      // As in Dask, a semaphore keeps the lease timeout that it was first registered with. If that timeout is
-      // shorter than the one that this client asked for, return it, so that the client renews often enough.
-      const kept = known?.leaseSeconds ?? Infinity;
-      return kept < (leaseSeconds ?? Infinity) ? kept : null;
+    semaphore_register: (m, { name, max_leases: most, lease_timeout: seconds }) => {
+      this.#keepForPython(m, this.#define(m, name, most, termOf(seconds)));
+      return null;
     },
-    semaphore_acquire: (m, { name, timeout, lease_id: id }, ask) => {
-      const semaphore = this.#byName.get(name);
+    semaphore_acquire: (
+      m,
+      { name, timeout, lease_id: id, max_leases: most, lease_timeout: seconds },
+      ask,
+    ) => {
+      const semaphore = most === undefined
+        ? this.#byName.get(name)
+        : this.#define(m, name, most, termOf(seconds));
       if (semaphore === undefined) {
         throw new RequestError("RuntimeError", `Semaphore or Lock \`${shown(name)}\` not known.`);
       }
       if (this.#cancelled.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);
+      if (most === undefined) this.#keepForPython(m, semaphore);
+      // As in Dask, a semaphore keeps its first lease timeout. A client that expects a longer one is told, so
+      // that it renews often enough.
+      const kept = semaphore.leaseSeconds ?? Infinity;
+      const grant = most !== undefined && kept < (termOf(seconds) ?? Infinity) ? kept : true;
       // If the lease already exists, this request is a repeat, and gets the same lease.
       if (semaphore.leases.has(id) || semaphore.leases.size < semaphore.most) {
         if (!semaphore.leases.has(id)) noteWait(semaphore, 0);
         this.#renew(m, semaphore, id);
-        return true;
+        return grant;
       }
       if (timeout !== null && timeout <= 0) return false;
-      const waiter = { semaphore, ask, id, since: m.now };
+      const waiter: Waiter = { semaphore, ask, id, since: m.now, grant };
       semaphore.waiting.add(waiter);
       this.#waiters.add(ownerOf(id), waiter);
       return wait(m, ask, timeout, () => {
@@ -140,9 +153,9 @@ export class Semaphores implements Extension {
     },
     semaphore_release: (m, { name, lease_id: id }) => {
       const semaphore = this.#byName.get(name);
-      if (semaphore === undefined || this.#takeExpired(m, id)) return null;
-      const lease = semaphore.leases.get(id);
-      if (lease === undefined) return this.#withdraw(m, semaphore, id);
+      if (this.#takeExpired(m, id)) return null;
+      const lease = semaphore?.leases.get(id);
+      if (semaphore === undefined || lease === undefined) return this.#withdraw(m, semaphore, id);
       this.#endLease(m, lease);
       semaphore.released++;
       this.#serve(m, semaphore);
@@ -179,7 +192,8 @@ export class Semaphores implements Extension {
     semaphore_value: (_m, { name }) => this.#byName.get(name)?.leases.size ?? 0,
     semaphore_close: (m, { name }) => {
       const semaphore = this.#byName.get(name);
-      if (this.#byName.delete(name)) m.journal?.record("semaphore", [name], null);
+      this.#ofPython.delete(name);
+      if (this.#byName.delete(name)) this.#store(m, name);
       for (const lease of semaphore?.leases.values() ?? []) this.#endLease(m, lease);
       const closed = new RequestError("RuntimeError", `Semaphore or Lock \`${shown(name)}\` was closed.`);
       for (const waiter of semaphore?.waiting ?? []) {
@@ -189,6 +203,48 @@ export class Semaphores implements Extension {
       return null;
     },
   };
+
+  /** Returns the semaphore with this name, which is created or resized if necessary. */
+  #define(m: SchedulerMachine, name: Key, most: number, leaseSeconds: number | null): Semaphore {
+    const semaphore = this.#byName.get(name) ?? newSemaphore(name, most, leaseSeconds);
+    this.#byName.set(name, semaphore);
+    if (semaphore.most === most) return semaphore;
+    if (semaphore.leases.size + semaphore.waiting.size > 0) {
+      throw new RequestError(
+        "ValueError",
+        `Inconsistent max leases: ${most}, expected: ${semaphore.most}. Semaphore or Lock \`${
+          shown(name)
+        }\` is ` +
+          "held, and takes a new size only while it is idle: wait for its holders, or use another name",
+      );
+    }
+    semaphore.most = most;
+    this.#store(m, name);
+    return semaphore;
+  }
+
+  /** Brings the journal's fact about a semaphore up to date. */
+  #store(m: SchedulerMachine, name: Key): void {
+    m.journal?.recordLater("semaphore", [name], () => {
+      const [semaphore, isOfPython] = [this.#byName.get(name), this.#ofPython.has(name)];
+      if (semaphore === undefined || (semaphore.leases.size === 0 && !isOfPython)) return null;
+      return { maxLeases: semaphore.most, leaseSeconds: semaphore.leaseSeconds, isOfPython };
+    });
+  }
+
+  #keepForPython(m: SchedulerMachine, { name }: Semaphore): void {
+    if (m.journal === null || this.#ofPython.has(name)) return;
+    this.#ofPython.add(name);
+    this.#store(m, name);
+  }
+
+  /** Lets Python's idle semaphores leave the journal, once no client is left that may be Python's. */
+  #reviewPython(m: SchedulerMachine): void {
+    if (this.#ofPython.size === 0 || m.now < this.#pythonAwayUntil) return;
+    if (m.clients.values().some((cs) => cs.session === null && !cs.isHolder)) return;
+    for (const name of this.#ofPython) this.#store(m, name);
+    this.#ofPython.clear();
+  }
 
   /** Returns the semaphores to report in metrics: held ones first, then the newest. */
   #forMetrics(): (readonly [Key, Semaphore])[] {
@@ -203,6 +259,7 @@ export class Semaphores implements Extension {
    * be using them. Python clients also keep theirs, because their lease ids contain no client name.
    */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
+    this.#reviewPython(m);
     if (!cs.saidGoodbye) return;
     for (const waiter of this.#waiters.of(cs.id)) {
       this.#endWait(waiter);
@@ -220,7 +277,10 @@ export class Semaphores implements Extension {
   restore(m: SchedulerMachine, facts: StoredFacts): void {
     for (const { id: [name], value } of facts.of("semaphore")) {
       this.#byName.set(name, newSemaphore(name, value.maxLeases, value.leaseSeconds));
+      if (value.isOfPython === true) this.#ofPython.add(name);
+      else this.#store(m, name);
     }
+    if (this.#ofPython.size > 0) this.#pythonAwayUntil = m.now + JOURNAL_WAIT_MS / 1000;
     for (const { id: [name, id] } of facts.of("lease")) {
       const semaphore = this.#byName.get(name);
       assert(semaphore !== undefined, () => `Lease ${id} belongs to no semaphore`);
@@ -251,11 +311,12 @@ export class Semaphores implements Extension {
   /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.#deadline -= seconds;
+    this.#pythonAwayUntil -= seconds;
     for (const lease of this.#byExpiry.values()) lease.since -= seconds;
   }
 
   /** Cancels an acquire request that is pending or still in flight, so that it gets no lease. */
-  #withdraw(m: SchedulerMachine, semaphore: Semaphore, id: string): null {
+  #withdraw(m: SchedulerMachine, semaphore: Semaphore | undefined, id: string): null {
     const client = ownerOf(id);
     if (client === undefined) return null;
     const waiter = this.#waiters.of(client).find((own) => own.semaphore === semaphore && own.id === id);
@@ -276,6 +337,7 @@ export class Semaphores implements Extension {
   #endLease(m: SchedulerMachine, lease: Lease): void {
     m.journal?.record("lease", [lease.semaphore.name, lease.id], null);
     lease.semaphore.leases.delete(lease.id);
+    if (lease.semaphore.leases.size === 0) this.#store(m, lease.semaphore.name);
     this.#leases.delete(ownerOf(lease.id), lease);
     this.#byExpiry.remove(lease);
   }
@@ -299,6 +361,7 @@ export class Semaphores implements Extension {
     if (lease === undefined) {
       lease = { heapIndex: -1, semaphore, id, owner: undefined, since: m.now, missed: 0 };
       semaphore.leases.set(id, lease);
+      if (semaphore.leases.size === 1) this.#store(m, semaphore.name);
       m.journal?.record("lease", [semaphore.name, id], {});
       this.#leases.add(ownerOf(id), lease);
     } else {
@@ -318,7 +381,7 @@ export class Semaphores implements Extension {
       this.#endWait(waiter);
       noteWait(semaphore, Math.max(m.now - waiter.since, 0));
       this.#renew(m, semaphore, waiter.id);
-      m.reply(waiter.ask, true);
+      m.reply(waiter.ask, waiter.grant);
     }
   }
 }
@@ -326,6 +389,11 @@ export class Semaphores implements Extension {
 function newSemaphore(name: Key, most: number, leaseSeconds: number | null): Semaphore {
   const statistics = { acquired: 0, released: 0, averageWait: 0 };
   return { name, most, leaseSeconds, leases: new Map(), waiting: new Set(), ...statistics };
+}
+
+/** Returns the seconds of a requested lease timeout; null for none, which Dask also writes as 0. */
+function termOf(seconds: number | null = null): number | null {
+  return seconds !== null && seconds > 0 ? seconds : null;
 }
 
 /** Returns the expiry time of a lease; `Infinity` if the lease has no timeout, or if no lease is given. */

@@ -4,6 +4,7 @@ import { JournalFixture } from "../../../tests/support/journal/journal_fixture.t
 import { testProperty } from "../../../tests/support/properties.ts";
 import { A, ALICE, B, BOB } from "../../../tests/support/scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import type { Fact } from "../model/journal_facts.ts";
 import { REJOIN_SECONDS } from "./absent_workers.ts";
 
 function commitAndRestart(f: JournalFixture): void {
@@ -140,6 +141,50 @@ Deno.test("openJournal keeps locks for their holders, until these have been away
   assertEquals([lease(), lock()], [undefined, undefined]);
   f.pass(300);
   assertEquals([lease(), lock()], [true, true]);
+});
+
+/** Returns the names of the semaphores in the journal, after a commit. */
+function storedSemaphores(f: JournalFixture): unknown[] {
+  f.commit();
+  return f.facts.filter(({ kind }) => kind === "semaphore").map(({ id }) => id[0]);
+}
+
+Deno.test("A journal has a semaphore only while it is held", () => {
+  const f = new JournalFixture();
+  const acquire = (name: string, max_leases: number) =>
+    f.answer("semaphore_acquire", { name, lease_id: `${ALICE}/${name}`, max_leases, lease_timeout: 30 });
+  assertEquals([acquire("held", 2), acquire("idle", 2)], [true, true]);
+  assertEquals(storedSemaphores(f), ["held", "idle"]);
+  f.ask("semaphore_release", { name: "idle", lease_id: `${ALICE}/idle` });
+  assertEquals(storedSemaphores(f), ["held"]);
+  f.restart();
+  assertMatch(String(acquire("held", 5)), /Inconsistent max leases/);
+  assertEquals(acquire("idle", 5), true);
+  f.pass(301);
+  assertEquals(storedSemaphores(f), []);
+});
+
+Deno.test("A journal keeps an idle semaphore for Python clients, which register it only once", () => {
+  const f = new JournalFixture();
+  f.addClientWithoutSession(BOB);
+  f.ask("semaphore_register", { name: "s", max_leases: 2, lease_timeout: 30 });
+  commitAndRestart(f);
+  f.handle({ op: "remove-client", client: ALICE });
+  commitAndRestart(f);
+  f.addClientWithoutSession(BOB);
+  assertEquals(f.answer("semaphore_acquire", { name: "s", lease_id: "1" }), true);
+  f.ask("semaphore_release", { name: "s", lease_id: "1" });
+  f.pass(301);
+  assertEquals(storedSemaphores(f), ["s"]);
+  f.handle({ op: "remove-client", client: BOB });
+  assertEquals(storedSemaphores(f), []);
+});
+
+Deno.test("openJournal drops the idle semaphores that earlier releases stored", () => {
+  const f = new JournalFixture();
+  f.store({ kind: "semaphore", id: ["s"], value: { maxLeases: 2, leaseSeconds: 30 } } as Fact);
+  f.restart();
+  assertEquals(storedSemaphores(f), []);
 });
 
 Deno.test("openJournal ends a lease without a timeout if its client can't return", () => {

@@ -230,7 +230,13 @@ export interface FactKinds {
   "metadata": [id: [name: Key], value: { data: unknown }];
   /** An event that is set. */
   "event": [id: [name: Key], value: Marker];
-  "semaphore": [id: [name: Key], value: { maxLeases: number; leaseSeconds: number | null }];
+  /**
+   * A semaphore that is held or, with `isOfPython`, that a Python client may use without registering again.
+   */
+  "semaphore": [
+    id: [name: Key],
+    value: { maxLeases: number; leaseSeconds: number | null; isOfPython?: boolean },
+  ];
   "lease": [id: [name: Key, lease: string], value: Marker];
   "multi-lock": [id: [request: string], value: { locks: readonly Key[] }];
   /** A rate limit lets its next task start at `nextAt`, in seconds since the epoch. */

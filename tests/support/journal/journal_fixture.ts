@@ -128,6 +128,17 @@ export class JournalFixture {
     this.handle({ op: "add-client", ask: this.#asks++, client, session });
   }
 
+  /** Registers a client that can't resume a session, as Python's. */
+  addClientWithoutSession(client: ClientId): void {
+    this.handle({ op: "add-client", ask: this.#asks++, client });
+  }
+
+  /** Adds a fact to the committed ones. */
+  store(fact: Fact): void {
+    const row = encodeChange(fact) as JournalRow;
+    this.#rows.set(row.kind + row.key, row);
+  }
+
   /** Registers a worker with two threads, or lets it rejoin. Returns the refusal, if there is one. */
   addWorker(address: Address, { isRejoining = false, id = "Worker-1" } = {}): string | undefined {
     const worker = {

@@ -50,7 +50,9 @@ const LONGER_THAN_ALL = 60;
 const LINES_SHOWN = 40;
 /** Share of commits after which a new state machine is restored from the journal. */
 const RESTORED_SHARE = 0.15;
-/** The facts that outlive all clients: events and semaphores stay, and so may the lease of a dead client. */
+/**
+ * The facts that outlive all clients: events stay, and so may the lease of a dead client, with its semaphore.
+ */
 const LASTING_FACTS = ["scheduler", "event", "semaphore", "lease"] as const;
 
 /** What to run. */
