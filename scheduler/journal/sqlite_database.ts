@@ -12,6 +12,7 @@ import { DatabaseSync } from "node:sqlite";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { journalDamaged, journalTooNew, journalUnusable } from "./errors.ts";
+import { Eraser } from "./sqlite_eraser.ts";
 import { RESERVE_BYTES, reserveSpace } from "./sqlite_files.ts";
 import { checksum, CREATE_TABLES, PAYLOAD_VERSION, SCHEMA_VERSION } from "./sqlite_format.ts";
 import type { JournalRow, RowChange } from "./store.ts";
@@ -36,6 +37,7 @@ export interface JournalContents {
 export class JournalDatabase {
   readonly #name: string;
   readonly #db: DatabaseSync;
+  readonly #eraser: Eraser;
 
   /** Opens `file`, and creates the tables if it is empty. `name` names the journal in errors. */
   constructor(name: string, file: string) {
@@ -49,6 +51,7 @@ export class JournalDatabase {
         PRAGMA journal_mode = PERSIST; PRAGMA journal_size_limit = ${RESERVE_BYTES};
         PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON; PRAGMA cache_size = -16000`);
       reserveSpace(file);
+      this.#eraser = new Eraser(file);
     } catch (error) {
       db?.close();
       throw explain(name, "open", error);
@@ -57,8 +60,11 @@ export class JournalDatabase {
 
   /** Checks the whole file, and returns its rows. */
   read(): JournalRow[] {
+    this.#eraser.stop();
     try {
-      return contentsOf(this.#name, this.#db).rows;
+      const { rows } = contentsOf(this.#name, this.#db);
+      this.#eraser.start(); // only now, so that a damaged file stays as it is
+      return rows;
     } catch (error) {
       throw explain(this.#name, "read", error);
     }
@@ -91,11 +97,36 @@ export class JournalDatabase {
       throw explain(this.#name, "write", error);
     }
     this.#shrink();
+    this.#eraser.start();
   }
 
-  /** Closes the connection. */
+  /** Whether the files may still hold parts of deleted rows. */
+  get isErasing(): boolean {
+    return this.#eraser.isPending;
+  }
+
+  /** Erases some remains of deleted rows, which takes milliseconds. Call it while `isErasing`. */
+  eraseSome(): void {
+    const db = this.#db;
+    try {
+      db.exec("BEGIN IMMEDIATE"); // also undoes an interrupted commit, which needs the rollback file
+      try {
+        // SQLite's cache would write the erased bytes again.
+        if (this.#eraser.step()) db.exec("PRAGMA shrink_memory");
+      } finally {
+        db.exec("ROLLBACK");
+      }
+    } catch {
+      // The next commit reports a fault of the disk, or starts another round.
+      this.#eraser.stop();
+    }
+  }
+
+  /** Finishes erasing, and closes the connection. */
   close(): void {
+    while (this.isErasing) this.eraseSome();
     this.#db.close();
+    this.#eraser[Symbol.dispose]();
   }
 
   /** Truncates the file once a quarter of it is free. A separate transaction, as it needs more room. */

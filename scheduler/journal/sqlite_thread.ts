@@ -1,5 +1,6 @@
 /**
- * The entry point of the journal's thread, which `sqlite_store.ts` starts. It answers each request in order.
+ * The entry point of the journal's thread, which `sqlite_store.ts` starts. It answers each request in order,
+ * and erases deleted rows in between.
  *
  * @module
  */
@@ -19,8 +20,21 @@ export type ThreadReply =
   | { readonly rows: JournalRow[] }
   | { readonly code: string; readonly message: string; readonly cause: unknown };
 
+/** Milliseconds before each step of erasing, so that commits get nearly all of the thread's time. */
+const ERASE_PAUSE_MS = 100;
+
 const port = globalThis as unknown as MessagePort;
 let database: JournalDatabase | undefined;
+let timer: ReturnType<typeof setTimeout> | undefined;
+
+function planErasing(): void {
+  if (timer !== undefined || database?.isErasing !== true) return;
+  timer = setTimeout(() => {
+    timer = undefined;
+    if (database?.isErasing === true) database.eraseSome();
+    planErasing();
+  }, ERASE_PAUSE_MS);
+}
 
 function handle(request: ThreadRequest): JournalRow[] {
   if (request.op === "open") database = new JournalDatabase(request.name, request.file);
@@ -39,4 +53,5 @@ port.addEventListener("message", ({ data }) => {
     if (!(error instanceof DistributedError)) throw error;
     port.postMessage({ code: error.code, message: error.message, cause: error.cause } satisfies ThreadReply);
   }
+  planErasing();
 });

@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
-import { CancelledError } from "../../mod.ts";
+import { CancelledError, closure, wait } from "../../mod.ts";
 import { committed, countedTask, JournaledCluster } from "../support/clusters/journaled_cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { pollUntil } from "../support/poll.ts";
@@ -89,6 +89,36 @@ Deno.test("A journal is private, has no secrets, and shrinks when its tasks are 
   assert(size() > 4_000_000, `${size()} bytes`);
   for (const future of futures) future.release();
   await pollUntil(() => size() < 1_000_000);
+});
+
+Deno.test("Nothing of a released task stays in a journal's files", async () => {
+  using _log = new LogWatch();
+  await using cluster = await JournaledCluster.start("in-process");
+  await cluster.addWorker("a");
+  const client = await cluster.connect({ config: { distributed: { client: { heartbeat: "100ms" } } } });
+  const captured = "secret-captured";
+  using _kept = client.submit((text: string) => text.length, "secret-kept");
+  const futures = [
+    client.submit((url: string) => url.length, "https://ann:secret-password@127.0.0.1/"),
+    client.submit((text: string) => text.length, "secret-large ".repeat(5000)),
+    client.submit(closure({ captured }, () => captured.length)),
+    client.submit(() => "secret-source".length),
+    client.with({ annotations: { token: "secret-annotation" } }).submit(() => 0),
+    client.submit(() => Promise.reject(new Error(["secret", "error"].join("-")))),
+  ];
+  await wait(futures);
+  await committed(client);
+  const secrets = () => {
+    const bytes = ["", "-journal", "-lock"].map((end) => Deno.readFileSync(cluster.journal + end));
+    const found = Buffer.concat(bytes).toString("latin1")
+      .matchAll(/secret-(annotation|captured|error|kept|large|password|source)/g);
+    return [...new Set(found.map(([, name]) => name))].sort().join(" ");
+  };
+  assertEquals(secrets(), "annotation captured error kept large password source");
+  for (const future of futures) future.release();
+  const until = performance.now() + 30_000;
+  await pollUntil(() => secrets() === "kept" || performance.now() > until, 50);
+  assertEquals(secrets(), "kept");
 });
 
 /** The start of a command that runs a script with its own mounts. */
