@@ -1,6 +1,7 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { setLogLevel } from "../../runtime/config/logging.ts";
+import { Folder } from "../../tests/support/files.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { dumpMachine } from "../../tests/support/machine_dump.ts";
 import { runToEnd } from "../../tests/support/processes.ts";
@@ -267,10 +268,15 @@ Deno.test("Recorder takes digests less often when there are many tasks", () => {
   assertEquals(digests, 10);
 });
 
-Deno.test("replay refuses a recording of another version, and names the version", async () => {
+Deno.test("deno task replay exits with 1 for a recording of another version, and names the version", async () => {
   const { lines } = recordedRun(1);
   const other = lines.with(0, lines[0]?.replace(/"version":"[^"]+"/, '"version":"9.0.0"') ?? "");
-  await assertRejects(() => replay(other), ReplayError, "Version 9.0.0 wrote this recording");
+  using folder = new Folder();
+  const file = folder.file("run.jsonl", `${other.join("\n")}\n`);
+  const { code, stdout } = await runToEnd({
+    command: [Deno.execPath(), "run", "-A", new URL("../replay.ts", import.meta.url).href, file],
+  });
+  assertEquals([code, stdout.includes("Version 9.0.0 wrote this recording")], [1, true], stdout);
 });
 
 Deno.test("replay rejects a file that is not a recording, and names the line", async () => {
