@@ -20,8 +20,17 @@ import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { shellWord } from "../internal/shell_word.ts";
 import { decodeTextFile } from "../internal/user_files.ts";
 import { Authority, CA_LIFETIMES, type Pair } from "../security/material/certificate_authority.ts";
-import { parseCertificate } from "../security/x509/certificate.ts";
-import type { CertificateContent } from "../security/x509/issue_certificate.ts";
+import { type Certificate, parseCertificate } from "../security/x509/certificate.ts";
+import {
+  type AlternativeNames,
+  type Names,
+  namesOf,
+  namesOfPlace,
+  NO_NAMES,
+  withAttribute,
+  withGiven,
+  withHost,
+} from "./certificate_names.ts";
 import { commandLine } from "./command_name.ts";
 import {
   type Flags,
@@ -32,7 +41,15 @@ import {
   valueFrom,
   wholeNumber,
 } from "./flags.ts";
-import { isRoleConfig, roleConfigText, withCredentials } from "./role_config_file.ts";
+import {
+  addressIn,
+  certificateIn,
+  type Credentials,
+  isRoleConfig,
+  roleConfigText,
+  withAddress,
+  withCredentials,
+} from "./role_config_file.ts";
 import { printText, VERSION } from "./run_as_process.ts";
 
 const ROLES = ["scheduler", "worker", "client"] as const;
@@ -56,9 +73,9 @@ const FLAGS: Flags = {
   },
   role: { type: "string", value: "ROLE", help: "Role of --pair: scheduler, worker or client [NAME]" },
   uri: { type: "string", value: "URI", help: "URI in the certificate of --pair, such as a SPIFFE id" },
-  dns: { type: "string", value: "NAME", help: "DNS name in the certificate of --pair" },
-  ip: { type: "string", value: "ADDRESS", help: "IP address in the certificate of --pair" },
-  force: { type: "boolean", help: "Replace existing files" },
+  dns: { type: "string", value: "NAME,…", help: "DNS names in the certificate of --pair" },
+  ip: { type: "string", value: "ADDRESS,…", help: "IP addresses in the certificate of --pair" },
+  force: { type: "boolean", help: "Replace existing certificates, and keep their names and settings" },
   help: { type: "boolean", help: "Show this help and exit" },
   version: { type: "boolean", help: "Show the version and exit" },
 };
@@ -81,32 +98,178 @@ export async function createCertificates(args: readonly string[]): Promise<undef
   const days = wholeNumber("days", flags.text["days"] ?? "365", 1, 36_500);
   const force = flags.on["force"] === true;
   const wanted = wantedPair(flags);
-  const address = valueFrom("address", flags.text["address"] ?? LOOPBACK, schedulerAddress);
+  const { address: given, name } = flags.text;
+  const address = given === undefined ? undefined : valueFrom("address", given, schedulerAddress);
   checkPermissions(folder);
-  if (wanted !== undefined) {
-    const authority = await authorityOf(folder, days);
-    const pair = await makePair(authority, wanted);
-    const files = [...filesOf(wanted.name, pair), ...await configOfPair(folder, wanted, pair)];
-    await writeFiles(folder, files, force);
-    printText(pairSummary(folder, wanted, files, authority.validTo));
-    return;
+  if (wanted !== undefined) await createPair(folder, wanted, days, force);
+  else {await createAll(folder, {
+      name,
+      address,
+      days,
+      pairs: flags.on["shared"] === true ? SHARED : PER_ROLE,
+    }, force);}
+}
+
+/** Creates or renews one certificate, with the folder's CA. */
+async function createPair(folder: string, wanted: WantedPair, days: number, force: boolean): Promise<void> {
+  const { name } = wanted;
+  const earlier = await earlierNames(folder, name, `${name}.yaml`);
+  const units = earlier?.subject.flatMap(([type, value]) => type === "OU" ? [value] : []) ?? [];
+  const role = wanted.role ?? ROLES.find((one) => units.includes(one)) ?? roleNamed(name, name);
+  const authority = await authorityOf(folder, days);
+  const { subject: ca, extensions } = parseCertificate(authority.cert);
+  // Omit the default host names (such as `localhost`) if the CA has name constraints, which may forbid them.
+  const defaults = role !== "client" && extensions.nameConstraints === undefined
+    ? namesOfPlace(name)
+    : NO_NAMES;
+  const organization = ca.flatMap(([type, value]) => type === "O" ? [["O", value] as const] : []);
+  const base: Names = earlier ?? { subject: [...organization, ["OU", role], ["CN", name]], ...defaults };
+  const names = withGiven(withAttribute(base, "OU", role, ROLES), wanted.names, defaults);
+  const pair = await authority.issue(names.subject, names);
+  const files = [...filesOf(name, pair), ...await configOfPair(folder, name, role, pair)];
+  await writeFiles(folder, files, force);
+  printText(pairSummary(folder, name, role, files, authority.validTo));
+}
+
+/** The flags for a new CA. Those that are undefined keep their values from the folder's files. */
+interface WantedCluster {
+  readonly name: string | undefined;
+  readonly address: string | undefined;
+  readonly days: number;
+  readonly pairs: Pairs;
+}
+
+/** Creates a CA, and the certificates and configuration files of all roles. */
+async function createAll(folder: string, wanted: WantedCluster, force: boolean): Promise<void> {
+  const { days, pairs } = wanted;
+  const texts = new Map<Role, string | undefined>();
+  for (const role of ROLES) texts.set(role, await readText(folder, `${role}.yaml`));
+  const earlierAddress = texts.values().map((text = "") => isRoleConfig(text) ? addressIn(text) : undefined)
+    .find((one) => one !== undefined);
+  const address = wanted.address ?? schedulerAddress(earlierAddress ?? LOOPBACK);
+  const earlier = new Map<string, Names | undefined>();
+  for (const role of ROLES) earlier.set(pairs[role], await earlierNames(folder, pairs[role], `${role}.yaml`));
+  const name = wanted.name ?? earlier.get(pairs.scheduler)?.subject.find(([type]) => type === "O")?.[1] ??
+    "dask";
+
+  // Add a random id to the CA's name, so that a new CA can be told apart from an old one.
+  const id = toHex(crypto.getRandomValues(new Uint8Array(3)));
+  const authority = await Authority.make([["O", name], ["CN", `${name} CA ${id}`]], days);
+  const files = filesOf("ca", { cert: authority.cert, key: await authority.key() });
+  const credentials = {} as Record<Role, Credentials>;
+  for (const [base, kept] of earlier) {
+    const defaults = base === PER_ROLE.client ? NO_NAMES : namesOfPlace(base);
+    let names: Names = kept ?? { subject: [["O", name], ["OU", base], ["CN", base]], ...defaults };
+    if (wanted.name !== undefined) names = withAttribute(names, "O", name);
+    if (base === pairs.scheduler && (kept === undefined || wanted.address !== undefined)) {
+      names = withHost(names, addressHostPort(address).host);
+    }
+    const pair = await authority.issue(names.subject, names);
+    for (const file of filesOf(base, pair)) files.push(file);
+    for (const role of ROLES) {
+      if (pairs[role] === base) credentials[role] = { "ca-file": authority.cert, ...pair };
+    }
   }
-  const pairs = flags.on["shared"] === true ? SHARED : PER_ROLE;
-  const files = await makeFiles(flags.text["name"] ?? "dask", days, pairs, address);
-  const foreign = await foreignConfigs(folder);
-  const written = files.filter(({ name }) => !foreign.some((role) => name === `${role}.yaml`));
-  await writeFiles(folder, written, force);
+
+  const foreign: Role[] = [];
+  for (const role of ROLES) {
+    const text = configOfRole(
+      folder,
+      role,
+      texts,
+      credentials,
+      { ...wanted, address },
+      wanted.address !== undefined,
+    );
+    if (text === undefined) foreign.push(role);
+    else files.push({ name: `${role}.yaml`, text, isSecret: true });
+  }
+  await writeFiles(folder, files, force);
   printText(summary(folder, { days, address, pairs, foreign }));
 }
 
-/** Returns the roles whose `.yaml` in `folder` is a file of the user, such as a Kubernetes manifest. */
-async function foreignConfigs(folder: string): Promise<Role[]> {
-  const foreign: Role[] = [];
-  for (const role of ROLES) {
-    const file = path(folder)(`${role}.yaml`);
-    if (await exists(file) && !isRoleConfig(decodeTextFile(await Deno.readFile(file)))) foreign.push(role);
+/**
+ * Returns a role's file for a new CA, with all that the user has changed in the earlier one. Returns
+ * undefined if that is the user's own, such as a Kubernetes manifest.
+ *
+ * @param texts The earlier files.
+ * @param isMoved Whether `address` replaces the address in an earlier file.
+ */
+function configOfRole(
+  folder: string,
+  role: Role,
+  texts: ReadonlyMap<Role, string | undefined>,
+  credentials: Readonly<Record<Role, Credentials>>,
+  { address, pairs }: Pick<Made, "address" | "pairs">,
+  isMoved: boolean,
+): string | undefined {
+  // Rules can't distinguish roles that share a certificate.
+  const hasRules = pairs !== SHARED;
+  const fresh = (hasRules: boolean) =>
+    roleConfigText({ role, address, credentials: credentials[role], hasRules });
+  const earlier = texts.get(role);
+  if (earlier === undefined) return fresh(hasRules);
+  let text = isRoleConfig(earlier) ? withCredentials(earlier, role, credentials[role]) : undefined;
+  if (text === undefined) return undefined;
+  const file = path(folder)(`${role}.yaml`);
+  const wasShared = isNamed(readCertificate(file, certificateIn(earlier, role)), SHARED[role]);
+  if (wasShared === hasRules) {
+    if (withAddress(text, address) === fresh(!hasRules)) return fresh(hasRules);
+    throw new Error(
+      `Cannot make certificates in "${folder}": "${file}" was edited, and its rules can't be kept when roles ` +
+        `${
+          wasShared ? "stop sharing a certificate. Add" : "begin to share a certificate. Leave out"
+        } --shared, or ` +
+        "choose another folder",
+    );
   }
-  return foreign;
+  // A worker's file may have a copy of the client's certificate, for its tasks.
+  const copy = certificateIn(earlier, "client");
+  if (copy !== undefined && copy === certificateIn(texts.get("client") ?? "", "client")) {
+    text = withCredentials(text, "client", credentials.client) ?? text;
+  }
+  return isMoved ? withAddress(text, address) : text;
+}
+
+/**
+ * Returns the names of the folder's certificate `name`, from its PEM file or else from the file `config`.
+ * Returns undefined if there is none.
+ */
+async function earlierNames(folder: string, name: string, config: string): Promise<Names | undefined> {
+  let file = path(folder)(`${name}.pem`);
+  let certificate = readCertificate(file, await readText(folder, `${name}.pem`));
+  if (certificate === undefined) {
+    file = path(folder)(config);
+    certificate = readCertificate(file, certificateIn(await readText(folder, config) ?? ""));
+    if (certificate === undefined || !isNamed(certificate, name)) return undefined;
+  }
+  const names = namesOf(certificate);
+  if (names !== undefined) return names;
+  throw new Error(
+    `Cannot renew "${file}": it has a name that this command can't write, and that a rule may need. Renew it ` +
+      "with the program that made it, or delete it to start with new names",
+  );
+}
+
+function readCertificate(file: string, pem: string | undefined): Certificate | undefined {
+  try {
+    return pem === undefined ? undefined : parseCertificate(pem);
+  } catch (cause) {
+    const why = `its names can't be read (${
+      messageOf(cause)
+    }). Restore it, or delete it to start with new names`;
+    throw new Error(`Cannot renew "${file}": ${why}`, { cause });
+  }
+}
+
+function isNamed(certificate: Certificate | undefined, name: string): boolean {
+  return certificate?.subject.some(([type, value]) => type === "CN" && value === name) ?? false;
+}
+
+/** Returns the text of a file in `folder`; undefined if it does not exist. */
+async function readText(folder: string, name: string): Promise<string | undefined> {
+  const file = path(folder)(name);
+  return await exists(file) ? decodeTextFile(await Deno.readFile(file)) : undefined;
 }
 
 /** Completes a host, with or without a scheme and a port, to the address of a scheduler. */
@@ -123,29 +286,15 @@ type Pairs = Readonly<Record<Role, string>>;
 const PER_ROLE: Pairs = { scheduler: "scheduler", worker: "worker", client: "client" };
 const SHARED: Pairs = { scheduler: "cluster", worker: "cluster", client: "cluster" };
 
-/** Subject alternative names of a certificate. */
-type Names = Required<Pick<CertificateContent, "dnsNames" | "ipAddresses" | "uris">>;
-
+/** The flags for one certificate. */
 interface WantedPair {
   readonly name: string;
-  readonly role: Role;
-  readonly names: Names;
-}
-
-/**
- * Returns the host names for a server's certificate. This package's roles only check the CA, but curl,
- * browsers and Prometheus also verify the host name.
- */
-function namesOfPlace(name: string, hosts: readonly string[] = []): Names {
-  return {
-    dnsNames: [...new Set([name, "localhost", ...hosts.filter((host) => isIP(host) === 0)])],
-    ipAddresses: [...new Set([LOOPBACK, "::1", ...hosts.filter((host) => isIP(host) !== 0)])],
-    uris: [],
-  };
+  readonly role: Role | undefined;
+  readonly names: AlternativeNames;
 }
 
 function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
-  const { pair: name, role = name, uri, dns, ip } = text;
+  const { pair: name, role, uri, dns, ip } = text;
   if (name === undefined) {
     for (const flag of ["role", "uri", "dns", "ip"]) {
       if (text[flag] !== undefined) {
@@ -164,20 +313,26 @@ function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
       `--pair must be a file name other than "ca" that has only letters, digits, ".", "_" and "-", not "${name}"`,
     );
   }
-  const known = ROLES.find((one) => one === role);
-  if (known === undefined) {
-    throw new UsageError(
-      `--role must be scheduler, worker or client${
-        role === name ? "" : `, not "${role}"`
-      }: give the role that will use the certificate "${name}"`,
-    );
-  }
-  if (ip !== undefined && isIP(ip) === 0) throw new UsageError(`--ip must be an IP address, not "${ip}"`);
+  const list = (value = ""): string[] =>
+    value.split(",").map((one) => one.trim()).filter((one) => one !== "");
+  const wrong = list(ip).find((one) => isIP(one) === 0);
+  if (wrong !== undefined) throw new UsageError(`--ip must be an IP address, not "${wrong}"`);
   if (uri !== undefined && !URL.canParse(uri)) {
     throw new UsageError(`--uri must be a URI, such as spiffe://example.org/worker, not "${uri}"`);
   }
-  const list = (value: string | undefined): string[] => value === undefined ? [] : [value];
-  return { name, role: known, names: { dnsNames: list(dns), ipAddresses: list(ip), uris: list(uri) } };
+  const names = { dnsNames: list(dns), ipAddresses: list(ip), uris: uri === undefined ? [] : [uri] };
+  return { name, role: role === undefined ? undefined : roleNamed(role, name), names };
+}
+
+/** Returns the role that `text` names, for the certificate `name`. */
+function roleNamed(text: string, name: string): Role {
+  const role = ROLES.find((one) => one === text);
+  if (role !== undefined) return role;
+  throw new UsageError(
+    `--role must be scheduler, worker or client${
+      text === name ? "" : `, not "${text}"`
+    }: give the role that will use the certificate "${name}"`,
+  );
 }
 
 interface NewFile {
@@ -191,27 +346,6 @@ function filesOf(name: string, { cert, key }: Pair): NewFile[] {
     { name: `${name}.pem`, text: cert, isSecret: false },
     { name: `${name}.key`, text: key, isSecret: true },
   ];
-}
-
-async function makeFiles(name: string, days: number, pairs: Pairs, address: string): Promise<NewFile[]> {
-  // Add a random id to the CA's name, so that a new CA can be told apart from an old one.
-  const id = toHex(crypto.getRandomValues(new Uint8Array(3)));
-  const authority = await Authority.make([["O", name], ["CN", `${name} CA ${id}`]], days);
-  const files = [filesOf("ca", { cert: authority.cert, key: await authority.key() })];
-  for (const base of new Set(Object.values(pairs))) {
-    const hosts = base === pairs.scheduler ? [addressHostPort(address).host] : [];
-    const names = base === PER_ROLE.client ? {} : namesOfPlace(base, hosts);
-    const pair = await authority.issue([["O", name], ["OU", base], ["CN", base]], names);
-    const credentials = { "ca-file": authority.cert, ...pair };
-    const configs = ROLES.filter((role) => pairs[role] === base).map((role) => ({
-      name: `${role}.yaml`,
-      // Rules can't distinguish roles that share a certificate.
-      text: roleConfigText({ role, address, credentials, hasRules: pairs !== SHARED }),
-      isSecret: true,
-    }));
-    files.push(filesOf(base, pair), configs);
-  }
-  return files.flat();
 }
 
 /** Loads the CA that an earlier run wrote to `folder`. */
@@ -236,44 +370,20 @@ async function authorityOf(folder: string, days: number): Promise<Authority> {
   }
 }
 
-async function makePair(
-  authority: Authority,
-  { name, role, names }: WantedPair,
-): Promise<Pair> {
-  const { subject: ca, extensions } = parseCertificate(authority.cert);
-  const organization = ca.filter(([type]) => type === "O");
-  // Omit the default host names (such as `localhost`) if the CA has name constraints, which may forbid them.
-  const isPlace = role !== "client" && extensions.nameConstraints === undefined;
-  const place = isPlace ? namesOfPlace(name) : undefined;
-  const subject = [
-    ...organization.map(([, value]) => ["O", value] as const),
-    ["OU", role] as const,
-    ["CN", name] as const,
-  ];
-  const all = {
-    dnsNames: [...names.dnsNames, ...place?.dnsNames ?? []],
-    ipAddresses: [...names.ipAddresses, ...place?.ipAddresses ?? []],
-    uris: names.uris,
-  };
-  return await authority.issue(subject, all);
-}
-
 /**
  * Returns the configuration file for a new or renewed pair: its earlier file, or else that of its role, with
  * the new credentials. Returns no file if the folder has neither, or if the user has written it.
  */
-async function configOfPair(folder: string, { name, role }: WantedPair, pair: Pair): Promise<NewFile[]> {
-  const at = path(folder);
-  const model = at(`${await exists(at(`${name}.yaml`)) ? name : role}.yaml`);
-  if (!await exists(model)) return [];
-  const read = async (file: string) => decodeTextFile(await Deno.readFile(file));
-  const text = withCredentials(await read(model), role, { "ca-file": await read(at("ca.pem")), ...pair });
+async function configOfPair(folder: string, name: string, role: Role, pair: Pair): Promise<NewFile[]> {
+  const model = await readText(folder, `${name}.yaml`) ?? await readText(folder, `${role}.yaml`) ?? "";
+  const text = withCredentials(model, role, { "ca-file": await readText(folder, "ca.pem") ?? "", ...pair });
   return text === undefined ? [] : [{ name: `${name}.yaml`, text, isSecret: true }];
 }
 
 function pairSummary(
   folder: string,
-  { name, role }: WantedPair,
+  name: string,
+  role: Role,
   files: readonly NewFile[],
   validTo: Date,
 ): string {

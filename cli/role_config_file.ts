@@ -69,6 +69,27 @@ export function withCredentials(text: string, role: TlsRole, credentials: Creden
   return found.sort().join() === "ca-file,cert,key" ? replaced : undefined;
 }
 
+/** Returns the certificate of `role` in a role's file, as PEM. Default: the first role's. */
+export function certificateIn(text: string, role?: TlsRole): string | undefined {
+  const pattern = new RegExp(
+    `^ +${role ?? "\\w+"}:\\s+cert: \\|\\s+(-+BEGIN CERTIFICATE[^]*?END CERTIFICATE-+)`,
+    "m",
+  );
+  return pattern.exec(text)?.[1]?.replaceAll(/\s*\n\s*/g, "\n");
+}
+
+const ADDRESS = /^scheduler-address: *["']?([^\s"']+)["']?/m;
+
+/** Returns the scheduler's address in a role's file. */
+export function addressIn(text: string): string | undefined {
+  return ADDRESS.exec(text)?.[1];
+}
+
+/** Replaces the scheduler's address in a role's file. */
+export function withAddress(text: string, address: string): string {
+  return text.replace(ADDRESS, () => `scheduler-address: ${JSON.stringify(address)}`);
+}
+
 /** Returns one setting as a literal block of YAML. */
 function block(indent: string, name: keyof Credentials, credentials: Credentials): string {
   const lines = credentials[name].split("\n").map((line) => line.trim()).filter((line) => line !== "");

@@ -31,7 +31,8 @@ export interface NameConstraints {
 export const DNS_NAME = 0x82;
 /** DER tag (`[6]`) of a URI. */
 export const URI = 0x86;
-const IP_ADDRESS = 0x87;
+/** DER tag (`[7]`) of an IP address. */
+export const IP_ADDRESS = 0x87;
 /** DER tag (`[4]`) of a directory name. Every certificate has a directory name: its subject. */
 const DIRECTORY_NAME = 0xa4;
 

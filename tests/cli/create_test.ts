@@ -8,7 +8,8 @@ import {
 } from "@std/assert";
 import { Client, CommAuthError, loadConfig, Scheduler, Worker } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
-import { parseCertificate } from "../../security/x509/certificate.ts";
+import { type Certificate, parseCertificate } from "../../security/x509/certificate.ts";
+import { identityOf } from "../../security/x509/identity.ts";
 import { runToEnd } from "../support/processes.ts";
 
 const ENTRY = new URL("../../security_create.ts", import.meta.url).href;
@@ -349,6 +350,94 @@ Deno.test("security/create --pair --force renews a certificate and key, and leav
     assertNotEquals(await read("client.pem"), cert);
     assertNotEquals(await read("client.key"), key);
     assertMatch(await openssl("verify", "-CAfile", `${folder}/ca.pem`, `${folder}/client.pem`), /: OK$/m);
+  });
+});
+
+/** Runs the command, which must succeed, and returns the certificate `name` of the folder. */
+async function made(folder: string, name: string, ...args: string[]): Promise<Certificate> {
+  const { code, stderr } = await create(folder, folder, ...args);
+  assertEquals(code, 0, stderr);
+  return parseCertificate(await Deno.readTextFile(`${folder}/${name}.pem`));
+}
+
+Deno.test("security/create --pair --force keeps a certificate's names, except those that flags replace", async () => {
+  await inFolder(async (folder) => {
+    const scheduler = await made(folder, "scheduler", "--address", "[fd00::5]");
+    assertEquals(
+      identityOf(await made(folder, "scheduler", "--pair=scheduler", "--force")),
+      identityOf(scheduler),
+    );
+
+    const pair = (...args: string[]) => made(folder, "ann", "--pair=ann", "--force", ...args);
+    const uri = "spiffe://acme/analyst/ann";
+    const first = await pair("--role=client", `--uri=${uri}`, "--dns=a.example", "--ip=10.0.0.5");
+    assertEquals(identityOf(await pair("--role=client")), identityOf(first));
+    await Deno.remove(`${folder}/ann.pem`); // ann.yaml has the certificate too
+    assertEquals(identityOf(await pair()), identityOf(first));
+    const { extensions } = await pair("--dns=b.example,c.example");
+    assertEquals([extensions.uris, extensions.dnsNames], [[uri], ["b.example", "c.example"]]);
+    assertEquals((await pair("--role=worker")).subject, [["O", "dask"], ["OU", "worker"], ["CN", "ann"]]);
+  });
+});
+
+Deno.test("security/create --pair --force keeps a subject that another tool wrote, or refuses", async () => {
+  await inFolder(async (folder) => {
+    await create(folder, folder);
+    const key = [
+      "-newkey",
+      "ec",
+      "-pkeyopt",
+      "ec_paramgen_curve:P-256",
+      "-nodes",
+      "-keyout",
+      `${folder}/bob.key`,
+    ];
+    const write = (...names: string[]) =>
+      openssl("req", "-x509", ...key, "-out", `${folder}/bob.pem`, ...names);
+    const renew = ["--pair=bob", "--role=client", "--force"];
+    await write("-subj", "/OU=analysts/CN=Bob");
+    assertEquals((await made(folder, "bob", ...renew)).subject, [["OU", "analysts"], ["CN", "Bob"]]);
+    await write("-subj", "/CN=Bob", "-addext", "subjectAltName=email:bob@acme.example");
+    const { code, stderr } = await create(folder, folder, ...renew);
+    assertEquals(code, 1);
+    assertMatch(stderr, /Cannot renew ".*bob\.pem": it has a name that this command can't write.* delete/);
+  });
+});
+
+Deno.test("security/create --force makes a new CA, and keeps the address, the names and edited files", async () => {
+  await inFolder(async (folder) => {
+    const read = (name: string) => Deno.readTextFile(`${folder}/${name}`);
+    const scheduler = await made(folder, "scheduler", "--address=head.example:9000", "--name=acme");
+    const worker = await made(folder, "worker", "--pair=worker", "--uri=spiffe://acme/w", "--force");
+    const [file, ca] = [`${folder}/scheduler.yaml`, await read("ca.pem")];
+    await Deno.writeTextFile(
+      file,
+      (await read("scheduler.yaml")).replace("access: administer", "access: observe"),
+    );
+    const forTasks = /^ +client:\n[^]*END PRIVATE KEY-+\n/m.exec(await read("client.yaml"));
+    await Deno.writeTextFile(`${folder}/worker.yaml`, `${forTasks}`, { append: true });
+    const address = () => loadConfig({ path: `${folder}/client.yaml`, env: {} }).text("scheduler-address");
+
+    assertEquals(identityOf(await made(folder, "scheduler", "--force")), identityOf(scheduler));
+    assertEquals(identityOf(parseCertificate(await read("worker.pem"))), identityOf(worker));
+    assertNotEquals(await read("ca.pem"), ca);
+    assertEquals([setting(file, "ca-file"), address()], [await read("ca.pem"), "tls://head.example:9000"]);
+    assertEquals(setting(`${folder}/worker.yaml`, "client.cert"), await read("client.pem"));
+
+    const moved = await made(folder, "scheduler", "--force", "--address=next.example", "--name=other");
+    assertEquals([moved.subject[0], address()], [["O", "other"], "tls://next.example:8786"]);
+    assert(moved.extensions.dnsNames.includes("next.example"));
+    const refused = await create(folder, folder, "--force", "--shared");
+    assertMatch(refused.stderr, /scheduler\.yaml" was edited/);
+    assertStringIncludes(await read("scheduler.yaml"), "access: observe }");
+  });
+});
+
+Deno.test("security/create --force gives rules to the unedited files of a folder that was --shared", async () => {
+  await inFolder(async (folder) => {
+    await create(folder, folder, "--shared");
+    await made(folder, "worker", "--force");
+    assertNotEquals(setting(`${folder}/scheduler.yaml`, "authorization"), undefined);
   });
 });
 
