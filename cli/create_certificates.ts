@@ -45,6 +45,7 @@ import {
   addressIn,
   certificateIn,
   type Credentials,
+  hasFingerprintRule,
   isRoleConfig,
   roleConfigText,
   withAddress,
@@ -242,6 +243,12 @@ async function earlierNames(folder: string, name: string, config: string): Promi
     file = path(folder)(config);
     certificate = readCertificate(file, certificateIn(await readText(folder, config) ?? ""));
     if (certificate === undefined || !isNamed(certificate, name)) return undefined;
+  }
+  if (hasFingerprintRule(await readText(folder, "scheduler.yaml") ?? "", certificate)) {
+    throw new Error(
+      `Cannot renew "${file}": a rule in scheduler.yaml matches it by its fingerprint, so the new certificate ` +
+        "would get the access of a later rule. Make that rule match a name, such as cn, and renew it then",
+    );
   }
   const names = namesOf(certificate);
   if (names !== undefined) return names;

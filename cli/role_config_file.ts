@@ -6,6 +6,8 @@
  */
 
 import type { TlsRole } from "../security/roles.ts";
+import type { Certificate } from "../security/x509/certificate.ts";
+import { hexFingerprints } from "../security/x509/malleable_signatures.ts";
 
 /** The PEM texts in a role's file, by the names of their settings. */
 export type Credentials = Readonly<Record<"ca-file" | "cert" | "key", string>>;
@@ -76,6 +78,13 @@ export function certificateIn(text: string, role?: TlsRole): string | undefined 
     "m",
   );
   return pattern.exec(text)?.[1]?.replaceAll(/\s*\n\s*/g, "\n");
+}
+
+/** Whether a role's file has a rule with the fingerprint of a certificate. */
+export function hasFingerprintRule(text: string, certificate: Certificate): boolean {
+  const own = hexFingerprints(certificate).map((hex) => hex.toLowerCase());
+  return text.matchAll(/\bfingerprint["']?:\s*["']?([\da-f:]+)/gi)
+    .some(([, hex = ""]) => own.includes(hex.replaceAll(":", "").toLowerCase()));
 }
 
 const ADDRESS = /^scheduler-address: *["']?([^\s"']+)["']?/m;

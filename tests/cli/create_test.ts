@@ -6,6 +6,7 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
+import { X509Certificate } from "node:crypto";
 import { Client, CommAuthError, loadConfig, Scheduler, Worker } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { type Certificate, parseCertificate } from "../../security/x509/certificate.ts";
@@ -377,6 +378,25 @@ Deno.test("security/create --pair --force keeps a certificate's names, except th
     const { extensions } = await pair("--dns=b.example,c.example");
     assertEquals([extensions.uris, extensions.dnsNames], [[uri], ["b.example", "c.example"]]);
     assertEquals((await pair("--role=worker")).subject, [["O", "dask"], ["OU", "worker"], ["CN", "ann"]]);
+  });
+});
+
+Deno.test("security/create refuses to renew a certificate that a rule knows by its fingerprint", async () => {
+  await inFolder(async (folder) => {
+    await made(folder, "client");
+    const [file, before] = [`${folder}/scheduler.yaml`, await Deno.readTextFile(`${folder}/client.pem`)];
+    const rule = `- { fingerprint: "${
+      new X509Certificate(before).fingerprint256
+    }", role: client, access: observe }`;
+    await Deno.writeTextFile(
+      file,
+      (await Deno.readTextFile(file)).replace(/( +)- \{ ou: client/, `$1${rule}\n$&`),
+    );
+    for (const flags of [["--pair=client"], []]) {
+      const { code, stderr } = await create(folder, folder, "--force", ...flags);
+      assertEquals([code, await Deno.readTextFile(`${folder}/client.pem`)], [1, before]);
+      assertMatch(stderr, /matches it by its fingerprint/);
+    }
   });
 });
 
