@@ -18,7 +18,7 @@ import { type FileInfo, schemeOf, Storage } from "../storage/storage.ts";
 export const PROCESS_ID: string = crypto.randomUUID();
 
 /**
- * Returns what this process sees. It never rejects: a task that meets the same obstacle reports it.
+ * Returns what this process sees. It never rejects.
  *
  * @param limits Lists of the files and folders that the asker may learn of. All of them apply.
  */
@@ -50,8 +50,9 @@ export async function listFiles(
         );
       }
     }
-  } catch {
-    return {};
+  } catch (cause) {
+    const error = String((cause as { code?: unknown }).code ?? (cause as Error).name);
+    return { digest: error, error };
   }
   const digest = createHash("sha256").update(JSON.stringify(files)).digest("hex");
   return detail === "digest" ? { digest } : { digest, files };

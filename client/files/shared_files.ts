@@ -8,7 +8,7 @@
 import type { DeadlineOptions } from "../../internal/async/deadline.ts";
 import type { ListedFile, Listing, ListingDetail } from "../../protocol/messages/requests/list_files.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { isRecord } from "../../protocol/messages/types/field_validators.ts";
+import { type Address, isRecord } from "../../protocol/messages/types/field_validators.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 
 /** What this module needs from a session. */
@@ -20,6 +20,11 @@ export interface Asker {
     options: DeadlineOptions,
     what: string,
   ): Promise<Reply>;
+  runningWorkers(
+    count: number,
+    names: readonly string[] | null,
+    options: DeadlineOptions,
+  ): Promise<readonly Address[]>;
   despiteRestarts<Reply>(attempt: () => Promise<Reply>, signal: AbortSignal | undefined): Promise<Reply>;
 }
 
@@ -52,7 +57,7 @@ const PROGRAM = "";
 const NAMES_MAX = 3;
 
 /**
- * Returns the workers to ask. This package's scheduler leaves out those of Python itself.
+ * Returns the running workers. This package's scheduler leaves out those of Python itself.
  *
  * @param places Addresses, names or hosts of those that count. Default: all count.
  */
@@ -61,13 +66,16 @@ export async function workerNames(
   places: readonly string[] | undefined,
   options: DeadlineOptions,
 ): Promise<WorkerNames> {
-  const ask = () => session.ask(SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, options, "workers");
-  const { workers } = await session.despiteRestarts(ask, options.signal);
-  const own = Object.entries(workers).filter(([address, worker]) =>
-    (!session.isPython || (worker as { readonly runtime?: unknown }).runtime === "deno") &&
-    (places?.some((place) => [address, String(worker.name), worker.host].includes(place)) ?? true)
+  const ask = () =>
+    Promise.all([
+      session.runningWorkers(0, places ?? null, options),
+      session.ask(SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, options, "workers"),
+    ]);
+  const [running, { workers }] = await session.despiteRestarts(ask, options.signal);
+  const own = running.filter((address) =>
+    !session.isPython || Reflect.get(workers[address] ?? {}, "runtime") === "deno"
   );
-  return new Map(own.map(([address, { name }]) => [address, String(name)]));
+  return new Map(own.map((address) => [address, String(workers[address]?.name ?? address)]));
 }
 
 /**
@@ -96,7 +104,13 @@ export async function compareFiles(
     await list([...speakers.keys()], detail),
     await list([...speakers.keys()], detail),
   ];
-  const views = [...later.keys()].filter((party) => earlier.has(party))
+  const [failed] = [...later].find(([party, { error }]) => error && earlier.get(party)?.error) ?? [];
+  const listed = [...later.keys()].filter((party) => earlier.get(party)?.files && later.get(party)?.files);
+  // If nobody can list the paths, the job's first task reports why.
+  if (failed !== undefined && listed.length > 0) {
+    return { difference: `the files can't be listed for ${who(failed)} (${later.get(failed)?.error})` };
+  }
+  const views = listed
     .map((party) => ({ party, before: byPath(earlier.get(party)), now: byPath(later.get(party)) }));
   const copies: Record<string, string[]> = {};
   for (const path of new Set(views.flatMap(({ now }) => [...now.keys()]))) {

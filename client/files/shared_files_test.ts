@@ -10,7 +10,11 @@ function compare(look: (time: number, worker: string) => ListedFile[]) {
       const files = look(time++, worker);
       return [worker, { files, digest: JSON.stringify(files) }];
     })));
-  const session = { isPython: false, ask, despiteRestarts: (attempt: () => unknown) => attempt() } as Asker;
+  const session = {
+    isPython: false,
+    ask,
+    despiteRestarts: (attempt: () => unknown) => attempt(),
+  } as unknown as Asker;
   const shared = { paths: ["/d"], directory: "/", includesProgram: false };
   return compareFiles(session, new Map([["a", "a"], ["b", "b"]]), shared, {});
 }

@@ -11,7 +11,7 @@ import { pathToFileURL } from "node:url";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { resolveHere } from "../../internal/modules/import_module.ts";
-import type { Packages } from "../../internal/modules/installed_packages.ts";
+import { isInPackage, type Packages } from "../../internal/modules/installed_packages.ts";
 import { packageId } from "../../internal/modules/package_versions.ts";
 import { readBytes, readText, stringFromUtf8 } from "../../internal/modules/local_files.ts";
 import { isRequiredPath } from "../../internal/modules/require_specifiers.ts";
@@ -365,9 +365,9 @@ function resolveFrom(
   }
 }
 
-/** Returns `url` if it is one of the program's own files, and not of a package that npm installed. */
+/** Returns `url` if it is one of the program's own files, and not of an installed package. */
 function localFile(url: string): string | undefined {
-  return url.startsWith("file:") && !url.includes("/node_modules/") ? url : undefined;
+  return url.startsWith("file:") && !isInPackage(url) ? url : undefined;
 }
 
 /** A file's version is the hash of all files that can be reached from it, itself included. */

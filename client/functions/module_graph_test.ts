@@ -211,7 +211,7 @@ Deno.test("readModuleGraph describes a package that is only in the lock file, de
       dependencies: ["@a/peer", "snake_case@2.0.0", "old@npm:snake_case@1.0.0"],
       optionalDependencies: ["lib-darwin"],
     },
-    "lib-darwin@1.0.0": { os: ["darwin"] },
+    "lib-darwin@1.0.0": { integrity: "d", os: ["darwin"] },
     "snake_case@1.0.0": { integrity: "1" },
     "snake_case@2.0.0": { integrity: "2" },
   };
@@ -228,6 +228,7 @@ Deno.test("readModuleGraph describes a package that is only in the lock file, de
     ["npm:@a/peer@1.0.0", { dependencies: {}, integrity: "p" }],
     ["npm:snake_case@2.0.0", { dependencies: {}, integrity: "2" }],
     ["npm:snake_case@1.0.0", { dependencies: {}, integrity: "1" }],
+    ["npm:lib-darwin@1.0.0", { dependencies: {}, integrity: "d" }],
     ["npm:lib@1.0.0", { dependencies, integrity: "l" }],
   ]);
 });

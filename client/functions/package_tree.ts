@@ -7,6 +7,7 @@
 
 import {
   archiveOf,
+  dependencyNames,
   dependencyOf,
   digestOf,
   type Installed,
@@ -21,8 +22,15 @@ import { registryOf } from "./npm_registries.ts";
 
 /** The packages that the program's imports were seen to lead to, by id. */
 const installed = new Map<string, Installed>();
-/** The facts of installed packages by folder. Like the program, this reads a package once. */
-const known = new Map<string, PackageFacts>();
+/** What was read of installed packages, by folder. Like the program, this reads a package once. */
+const known = new Map<string, Node>();
+
+/** One copy of a package. */
+interface Node {
+  readonly facts: PackageFacts;
+  /** All that it imports, also what workers choose themselves: by id, with the installed copy if any. */
+  readonly imported: readonly (readonly [id: string, found?: Installed])[];
+}
 
 /** Records a package that an import of the program leads to. Returns its id. */
 export function noteInstalled(found: Installed): string {
@@ -40,9 +48,10 @@ export function describePackages(specifiers: Iterable<string>, importer?: string
   const npm: Record<string, PackageFacts> = {};
   const locked: Record<string, unknown> = {};
   const seen = new Set<string>();
-  const visit = (id: string): void => {
-    if (seen.has(id)) return;
-    seen.add(id);
+  const visit = (id: string, given?: Installed): void => {
+    const found = id.startsWith("npm:") ? given ?? installed.get(id) ?? packageOf(id) : undefined;
+    if (seen.has(found?.folder ?? id)) return;
+    seen.add(found?.folder ?? id);
     if (id.startsWith("jsr:")) {
       for (const [range, version] of importsOfJsr(id, locks)) {
         locked[range] = version;
@@ -50,36 +59,48 @@ export function describePackages(specifiers: Iterable<string>, importer?: string
       }
       return;
     }
-    const facts = factsOf(id, locks);
-    Object.values(facts.dependencies ?? {}).forEach(visit);
-    if (Object.values(facts).some(Boolean)) npm[id] = facts;
+    const { facts, imported } = nodeOf(id, found, locks);
+    for (const other of imported) visit(...other);
+    if (Object.values(facts).some(Boolean)) npm[id] = merged(npm[id] ?? facts, facts);
   };
   for (const specifier of specifiers) if (/^(?:npm|jsr):/.test(specifier)) visit(packageId(specifier));
   return Object.keys({ ...npm, ...locked }).length === 0 ? undefined : { npm, specifiers: locked };
 }
 
-function factsOf(id: string, locks: readonly Lock[]): PackageFacts {
-  const found = installed.get(id) ?? packageOf(id);
-  if (found?.id === id) {
-    let facts = known.get(found.folder);
-    if (facts === undefined) known.set(found.folder, facts = factsOfInstalled(found, locks));
-    return facts;
-  }
-  const lock = locks.find((one) => lockedEntry(id, one) !== undefined);
-  return lock === undefined ? { registry: registryOf(packageParts(id).name) } : factsOfLocked(id, lock);
+/** Keeps the dependencies on which two copies of one version agree. They can have different peers. */
+function merged(first: PackageFacts, { dependencies = {} }: PackageFacts): PackageFacts {
+  const common = Object.entries(first.dependencies ?? {}).filter(([name, id]) => dependencies[name] === id);
+  return { ...first, dependencies: Object.fromEntries(common) };
 }
 
-function factsOfInstalled(found: Installed, locks: readonly Lock[]): PackageFacts {
-  const { name, dependencies, optionalDependencies = {}, peerDependencies } = found.manifest;
-  const imported = Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies }).sort()
-    .flatMap((alias) => {
-      const other = dependencyOf(alias, found.folder);
-      const isChosen = other && !(alias in optionalDependencies && isForPlatform(other.manifest));
-      return isChosen ? [[alias, noteInstalled(other)]] : [];
-    });
+function nodeOf(id: string, found: Installed | undefined, locks: readonly Lock[]): Node {
+  if (found?.id === id) {
+    let node = known.get(found.folder);
+    if (node === undefined) known.set(found.folder, node = installedNode(found, locks));
+    return node;
+  }
+  const lock = locks.find((one) => lockedEntry(id, one) !== undefined);
+  return lock
+    ? lockedNode(id, lock)
+    : { facts: { registry: registryOf(packageParts(id).name) }, imported: [] };
+}
+
+function installedNode(found: Installed, locks: readonly Lock[]): Node {
+  const { name, optionalDependencies = {} } = found.manifest;
+  const all = dependencyNames(found).flatMap((alias) => {
+    const other = dependencyOf(alias, found.folder);
+    return other ? [{ alias, other }] : [];
+  });
+  const pinned = all.filter(({ alias, other }) =>
+    !(alias in optionalDependencies && isForPlatform(other.manifest))
+  );
+  const dependencies = Object.fromEntries(pinned.map(({ alias, other }) => [alias, other.id]));
   const [digest, { integrity }] = [digestOf(found), archiveOf(found, locks)];
   const registry = (digest ?? integrity) === undefined ? registryOf(name) : undefined;
-  return { dependencies: Object.fromEntries(imported), digest, integrity, registry };
+  return {
+    facts: { dependencies, digest, integrity, registry },
+    imported: all.map(({ other }) => [other.id, other]),
+  };
 }
 
 /** Each worker chooses an optional package for a platform itself, since it may be on another. */
@@ -90,16 +111,20 @@ function isForPlatform({ os, cpu }: { readonly os?: unknown; readonly cpu?: unkn
 /** A dependency in a lock file: `NAME`, `NAME@VERSION` or `ALIAS@npm:NAME@VERSION`, and maybe `_PEERS`. */
 const LOCKED = /^(?:(.[^@]*)@npm:)?(.[^@]*)(?:@([^_]*))?/;
 
-function factsOfLocked(id: string, lock: Lock): PackageFacts {
+function lockedNode(id: string, lock: Lock): Node {
   const { integrity, dependencies = [], optionalDependencies = [] } = lockedEntry(id, lock) ?? {};
-  const imported = [...dependencies, ...optionalDependencies].flatMap((text) => {
+  const all = [...dependencies, ...optionalDependencies].map((text) => {
     const [, alias, name = "", given] = LOCKED.exec(text) ?? [];
     const key = Object.keys(lock.npm).find((other) => other.startsWith(`${name}@`)) ?? "";
     const other = `npm:${name}@${given ?? LOCKED.exec(key)?.[3]}`;
-    const isLeftOut = optionalDependencies.includes(text) && isForPlatform(lockedEntry(other, lock) ?? {});
-    return isLeftOut ? [] : [[alias ?? name, other]];
+    const isChosen = optionalDependencies.includes(text) && isForPlatform(lockedEntry(other, lock) ?? {});
+    return { alias: alias ?? name, other, isChosen };
   });
-  return { dependencies: Object.fromEntries(imported), integrity };
+  const pinned = all.flatMap(({ alias, other, isChosen }) => isChosen ? [] : [[alias, other]]);
+  return {
+    facts: { dependencies: Object.fromEntries(pinned), integrity },
+    imported: all.map(({ other }) => [other]),
+  };
 }
 
 /** Returns the ranges that a JSR package imports, with their locked versions. */

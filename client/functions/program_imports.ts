@@ -5,7 +5,7 @@
  */
 
 import { tryResolveHere } from "../../internal/modules/import_module.ts";
-import { dependencyOf, isInDenoCache, packageAround } from "../../internal/modules/installed_packages.ts";
+import { dependencyOf, isInPackage, packageAround } from "../../internal/modules/installed_packages.ts";
 import { PACKAGE } from "../../internal/modules/package_files.ts";
 import { splitBareName } from "../../internal/modules/package_versions.ts";
 import { absolute, readScopes, remapped } from "./import_map.ts";
@@ -36,6 +36,6 @@ export function installedPackage(specifier: string, importer: string): string | 
   const isSearched = target === undefined || target.includes("/node_modules/");
   const found = isSearched ? dependencyOf(name, importer) : packageAround(target, name);
   // Anything else is a link to one of the user's own folders, which no registry has.
-  const isFromRegistry = found && (found.folder.includes("/node_modules/") || isInDenoCache(found.folder));
+  const isFromRegistry = found && isInPackage(found.folder);
   return isFromRegistry ? noteInstalled(found) + path : undefined;
 }

@@ -6,7 +6,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, realpathSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import * as modules from "node:module"; // Bun has no `findPackageJSON`, so a named import would fail there
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf } from "../errors.ts";
@@ -18,7 +18,10 @@ import { packageParts } from "./package_versions.ts";
 
 /** What a program knows of one of its npm packages (`docs/wire.md`). */
 export interface PackageFacts {
-  /** The packages that it imports, as `npm:NAME@VERSION`, by the names under which it does. */
+  /**
+   * The packages that it imports, as `npm:NAME@VERSION`, by the names under which it does. Workers choose the
+   * others: optional ones for a platform, and those that differ between the program's copies of the package.
+   */
   readonly dependencies?: Readonly<Record<string, string>> | undefined;
   /** See {@linkcode digestOf}. */
   readonly digest?: string | undefined;
@@ -43,6 +46,10 @@ interface Manifest {
   readonly dependencies?: Readonly<Record<string, string>>;
   readonly optionalDependencies?: Readonly<Record<string, string>>;
   readonly peerDependencies?: Readonly<Record<string, string>>;
+  /** The dependencies that are part of its archive; `true` for all. Both spellings are in use. */
+  readonly bundleDependencies?: readonly string[] | boolean;
+  readonly bundledDependencies?: readonly string[] | boolean;
+  readonly scripts?: Readonly<Record<string, string>>;
   readonly os?: unknown;
   readonly cpu?: unknown;
 }
@@ -98,9 +105,23 @@ export function dependencyOf(name: string, url: string): Installed | undefined {
   }
 }
 
+/** Returns the names under which a package imports packages that are not part of its own archive. */
+export function dependencyNames({ manifest }: Installed): string[] {
+  const { dependencies, optionalDependencies, peerDependencies } = manifest;
+  const given = manifest.bundleDependencies ?? manifest.bundledDependencies;
+  const bundled = Array.isArray(given) ? given : given ? Object.keys(dependencies ?? {}) : [];
+  return Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies })
+    .filter((name) => !bundled.includes(name)).sort();
+}
+
+/** Whether a URL is in an installed package, and so is none of the program's own files. */
+export function isInPackage(url: string): boolean {
+  return url.includes("/node_modules/") || isInDenoCache(url);
+}
+
 /** Whether a URL is in a package that Deno keeps as its registry served it. Users may edit `node_modules`. */
-export function isInDenoCache(url: string): boolean {
-  return /\/npm\/.+\/\d+\.\d+\.\d+[^/]*\//.test(url) && !url.includes("/node_modules/");
+function isInDenoCache(url: string): boolean {
+  return /\/npm\/[^/]+\/.+\/\d+\.\d+\.\d+[^/]*\//.test(url) && !url.includes("/node_modules/");
 }
 
 /** Returns the package whose folder has this URL, with a final slash. */
@@ -111,15 +132,33 @@ export function packageIn(folder: string): Installed | undefined {
   return { id: `npm:${name}@${version.replace(/^v|\+.*/g, "")}`, folder, manifest: manifest as Manifest };
 }
 
+/** The files that this process may not read, and has required instead; by URL. */
+const required = new Map<string, unknown>();
+let mayRequire = true;
+
+/**
+ * Calls `run` inside a module hook, where `require` would crash Deno. Earlier calls must have read the files.
+ */
+export function insideHook<T>(run: () => T): T {
+  const before = mayRequire;
+  mayRequire = false;
+  try {
+    return run();
+  } finally {
+    mayRequire = before;
+  }
+}
+
 function readJson(url: string): unknown {
   try {
     if (runtime.may({ name: "read", path: new URL(url) })) {
       return JSON.parse(readFileSync(new URL(url), "utf8"));
     }
     // Deno lets every program require the files of packages.
-    const isInPackage = url.includes("/node_modules/") || isInDenoCache(url) ||
-      url.endsWith("/registry.json");
-    return isInPackage ? modules.createRequire(url)(fileURLToPath(url)) : undefined;
+    if (mayRequire && (isInPackage(url) || url.endsWith("/registry.json"))) {
+      required.set(url, modules.createRequire(url)(fileURLToPath(url)));
+    }
+    return required.get(url);
   } catch {
     return undefined;
   }
@@ -150,21 +189,31 @@ export function lockedEntry(id: string, { npm }: Lock): LockedPackage | undefine
   return npm[key] ?? npm[Object.keys(npm).find((other) => other.startsWith(`${key}_`)) ?? ""];
 }
 
-/** The files that a digest covers. Install scripts add others, such as addons, on some machines only. */
+/** The files that a digest covers in any case. */
 const CODE = /\.(?:[cm]?js|json|wasm)$/;
+/** Hidden files, which package managers add or rename, and the bulk of many packages, which never runs. */
+const IGNORED = /(?:^|\/)\.|\.(?:d\.[cm]?ts|map|md)$/;
 
-/** Returns a SHA-256 of the names and contents of a package's code; undefined if it may not be read. */
-export function digestOf({ folder }: Installed): string | undefined {
+/**
+ * Returns a SHA-256 of the names and contents of a package's files; undefined if they may not be read. If the
+ * package has an install script, which Deno does not run, only its code counts.
+ */
+export function digestOf({ folder, manifest: { scripts = {} } }: Installed): string | undefined {
   if (!runtime.may({ name: "read", path: new URL(folder) })) return undefined;
   const [root, hash] = [fileURLToPath(folder), createHash("sha256")];
+  const isBuilt = ["preinstall", "install", "postinstall"].some((name) => name in scripts) ||
+    existsSync(`${root}binding.gyp`);
   const add = (path: string): void => {
     const entries = readdirSync(root + path, { withFileTypes: true });
     for (const entry of entries.sort((a, b) => a.name < b.name ? -1 : 1)) {
+      const name = path + entry.name;
       if (entry.isDirectory()) {
-        if (entry.name !== "node_modules") add(`${path}${entry.name}/`);
-      } else if (CODE.test(entry.name)) {
-        const bytes = readFileSync(root + path + entry.name);
-        hash.update(`${path}${entry.name} ${bytes.length}\n`).update(bytes);
+        if (entry.name !== "node_modules") add(`${name}/`);
+      } else if (entry.isFile() && (CODE.test(name) || !(isBuilt || IGNORED.test(name)))) {
+        const bytes = readFileSync(root + name);
+        // npm removes a CR from the end of a script's first line.
+        const start = bytes[0] === 0x23 && bytes[1] === 0x21 ? bytes.indexOf("\n") + 1 : 0;
+        hash.update(`${name} ${bytes.length - start}\n`).update(bytes.subarray(start));
       }
     }
   };

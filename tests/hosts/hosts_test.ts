@@ -83,6 +83,26 @@ Deno.test("A cluster of hosts with private disks", { ignore: !HAS_NAMESPACES }, 
     assertEquals(await run("plain", "await onEach(list);", { imports: TASKS }), [TOP, TOP]);
   });
 
+  await t.step("run two programs at a time whose packages have different dependencies", async () => {
+    const ask = `await onEach(async (name) => (await import(name)).default[1], "npm:top@1.0.0");`;
+    const first = start(
+      "computed",
+      `${ask} console.log("waiting"); await Deno.stdin.read(new Uint8Array(1));`,
+    );
+    await first.line(/waiting/, { stream: "stdout" });
+    assertEquals(await run("plain", "await onEach(list);", { imports: TASKS }), [TOP, TOP]);
+    await first.write("\n");
+    assertEquals((await finish(first))[0], "leaf 1.1.0");
+  });
+
+  await t.step("import a package in a local cluster that may not read Deno's cache", async () => {
+    const body = "await using local = await Client.connect(); await show(local.submit(list).result());";
+    assertEquals(
+      await run("plain", body, { imports: TASKS, flags: `--allow-net --allow-read=.,${disk}/home/certs` }),
+      [TOP],
+    );
+  });
+
   await t.step("import packages by an import map, with the dependencies of the lock file", async () => {
     head.write(
       "mapped/deno.json",
@@ -146,6 +166,10 @@ Deno.test("A cluster of hosts with private disks", { ignore: !HAS_NAMESPACES }, 
     const outcomes = [...unloaded, ...await run("corp", body, { imports: TASKS })];
     assertEquals(outcomes.length, 6);
     for (const outcome of outcomes) assertMatch(outcome, /@corp\/rates@1.0.0.*put its registry in ~\/.npmrc/);
+    head.write("corp/tasks.ts", tasks("npm:@corp/native@1.0.0"));
+    for (const outcome of await run("corp", "await onEach(list);", { imports: TASKS })) {
+      assertMatch(outcome, /@corp\/linux@1.0.0 on this worker is not the program's/);
+    }
     for (const { stdout, stderr } of workers) assertNotMatch(stdout + stderr, /RAN public/);
   });
 
@@ -212,6 +236,14 @@ Deno.test("A cluster of hosts with private disks", { ignore: !HAS_NAMESPACES }, 
     assertMatch(other, /^NOT_SHARED: .*0.csv has other contents for worker "[ab]" than for worker "[ab]"/);
     assertMatch(relative, /^NOT_SHARED: .*but not for this program/);
     assertEquals([equal, restricted], [8, 8]);
+
+    Deno.symlinkSync("loop", b.outside("equal/loop"));
+    const byPort =
+      `const workers = Object.keys(await client.nthreads()).map((address) => address.slice("tls://".length));
+      await show(bag.readCsv(client.with({ workers }), "${disk}/short").count());`;
+    const [unlisted, withoutScheme] = await run("copies", count(`${disk}/equal`) + byPort);
+    assertMatch(unlisted, /^NOT_SHARED: .*can't be listed for worker "b" \(ELOOP\)/);
+    assertEquals(withoutScheme, short);
   });
 
   await t.step("write only to a folder that all share", async () => {

@@ -30,12 +30,14 @@ export interface ListFiles {
 /** A file, with its modification time as `version`; or a folder, with its inode. */
 export type ListedFile = readonly [path: string, size: number, version: string, hash?: string];
 
-/** The reply of a worker. It has no field if the worker's tasks may not read the paths, or listing failed. */
+/** The reply of a worker. It has no field if the worker's tasks may not read the paths. */
 export interface Listing {
   readonly isInClientProcess?: true;
   /** Equal for equal paths, sizes and versions. */
   readonly digest?: string;
   readonly files?: readonly ListedFile[];
+  /** The code of the error with which listing has failed. It is then also the `digest`. */
+  readonly error?: string;
 }
 
 const DETAILS: readonly unknown[] = ["digest", "files", "contents", "folders"];

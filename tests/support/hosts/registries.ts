@@ -65,6 +65,13 @@ const old = (version: string) =>
   });
 const rates = (origin: string) =>
   npm("@corp/rates", "1.0.0", `console.log("RAN ${origin}"); export default ["${origin} rates"];`);
+/** Only its optional dependency for this platform differs between the registries. */
+const native = (origin: string) => [
+  npm("@corp/native", "1.0.0", 'export { default } from "@corp/linux";', { "@corp/linux": "1.0.0" }, {
+    optionalDependencies: { "@corp/linux": "1.0.0" },
+  }),
+  npm("@corp/linux", "1.0.0", `console.log("RAN ${origin}"); export default [];`, {}, { os: ["linux"] }),
+];
 const twig = (version: string) => jsr("@test/twig", version, `export default ["twig ${version}"];`);
 
 const [hostname, ...own] = Deno.args;
@@ -83,6 +90,7 @@ const npmPackages = [
   ),
   npm("late", "1.0.0", `export default ["late 1.0.0"];`),
   rates("public"),
+  ...native("public"),
 ];
 const jsrPackages = [
   ...await checkoutPackages(),
@@ -96,7 +104,7 @@ const jsrPackages = [
 const registries = {
   npm: startNpmRegistry(npmPackages, hostname),
   npmMirror: startNpmRegistry([...npmPackages, leaf("1.1.0"), old("1.1.0")], hostname),
-  corp: startNpmRegistry([rates("private")], hostname),
+  corp: startNpmRegistry([rates("private"), ...native("private")], hostname),
   jsr: await startRegistry(jsrPackages, hostname),
   jsrMirror: await startRegistry([...jsrPackages, twig("1.1.0")], hostname),
 };

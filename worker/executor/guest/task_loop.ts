@@ -29,7 +29,7 @@ import { MEASURE_MS } from "./memory/thread_governor.ts";
 import { shareCapturedBy } from "./functions/closure_function.ts";
 import { callImportedBy, classesOf, inputUseOfFunction } from "./functions/load_function.ts";
 import { LoadedFunctions } from "./functions/function_cache.ts";
-import { explainImportError, isFailedDownload } from "./modules/import_errors.ts";
+import { explainImportError, isFailedDownload, needsNewThread } from "./modules/import_errors.ts";
 import { explainPermissionError } from "./guards/missing_permission.ts";
 import { type IoPauses, LONG_MS } from "./yield_for_io.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
@@ -640,6 +640,9 @@ export class TaskLoop<Large> {
     job.fn?.ran(stop - job.start);
     if (isReschedule(error)) {
       this.#outcomes.empty(job.slot, OutcomeKind.rescheduled, skippedInputsOf(error)?.join());
+    } else if (needsNewThread(error) && this.#previous !== undefined && this.#isExpendable(job)) {
+      this.#outcomes.empty(job.slot, OutcomeKind.rescheduled);
+      this.#markUnusable("it has other versions of a task's packages", undefined);
     } else {
       explainPermissionError(error, this.#settings.permissions, this.#settings.localCluster);
       explainImportError(error);

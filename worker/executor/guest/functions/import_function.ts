@@ -4,12 +4,11 @@
  * @module
  */
 
-import { importModule, resolveHere } from "../../../../internal/modules/import_module.ts";
+import { importModule } from "../../../../internal/modules/import_module.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import { suggestReadFolder } from "../guards/missing_permission.ts";
 import { fetchModule } from "../modules/fetch_module.ts";
 import { explainImportError } from "../modules/import_errors.ts";
-import { lockedName } from "../modules/lock_file_imports.ts";
 import {
   checkPresent,
   importFailure,
@@ -18,7 +17,7 @@ import {
   versionedUrl,
   withoutVersions,
 } from "../modules/module_versions.ts";
-import { isPackages, NO_PACKAGES, preparePackage, resolvePackage } from "../modules/package_pins.ts";
+import { importablePackage, isPackages, NO_PACKAGES, preparePackage } from "../modules/package_pins.ts";
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "../modules/remote_module_hashes.ts";
 import { noteEvaluated } from "../programs/import_effects.ts";
 import { FunctionLoadError } from "./load_error.ts";
@@ -107,8 +106,7 @@ async function locate(url: string, versions: ModuleVersions | undefined): Promis
   setHooks();
   if (/^(?:npm|jsr):/.test(url)) {
     await preparePackage(url, packages);
-    resolvePackage(url, packages, (name) => ({ url: resolveHere(name) }));
-    return { specifier: lockedName(url) };
+    return { specifier: importablePackage(url, packages) };
   }
   // Prepare remote modules before calling `versionedUrl`, which may fetch them. The versions of a remote
   // module's packages are fixed when it is fetched.

@@ -34,22 +34,32 @@ const NO_ARCHIVE = /Failed caching npm package|Cannot find module '(file:[^']*\/
 /** Starts the message of a failed download. */
 export const NOT_DOWNLOADED = "This worker could not download";
 /** The cures of a failed download. */
-export const CHECK_REGISTRY = "Check the name and the version, and that the worker can reach the registry";
+export const CHECK_REGISTRY =
+  "Check the name and the version, and that the worker can reach the registry. For a version that is less " +
+  "than a day old, Deno needs min-release-age=0 in ~/.npmrc";
+/** Starts the message for a package that a new thread could load. */
+export const IN_USE = "This thread has loaded";
 /** Deno remembers this failure for the whole process. */
 export const AFTER_ARCHIVE =
   "If an archive has failed to download, restart workers that run tasks in threads";
 
-/**
- * Whether an explained error or its cause is a failed download of a module. The thread would repeat that
- * error.
- */
+/** Whether an explained error or its cause is a failed download. The thread would repeat that error. */
 export function isFailedDownload(error: unknown): boolean {
-  let isFailed = false;
+  return mentions(error, NOT_DOWNLOADED);
+}
+
+/** Whether a function did not load, because of the packages that earlier tasks have loaded in this thread. */
+export function needsNewThread(error: unknown): boolean {
+  return mentions(error, IN_USE) && (error as Error).name === "FunctionLoadError";
+}
+
+function mentions(error: unknown, words: string): boolean {
+  let isFound = false;
   rewriteError(error, (text) => {
-    isFailed ||= text.includes(NOT_DOWNLOADED);
+    isFound ||= text.includes(words);
     return text;
   });
-  return isFailed;
+  return isFound;
 }
 
 /** Adds advice to import errors in an error and its causes. */

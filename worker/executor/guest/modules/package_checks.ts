@@ -10,6 +10,7 @@ import { createRequire, Module } from "node:module";
 import { pathToFileURL } from "node:url";
 import {
   archiveOf,
+  dependencyNames,
   dependencyOf,
   digestOf,
   type Installed,
@@ -19,7 +20,7 @@ import {
 } from "../../../../internal/modules/installed_packages.ts";
 import { isRange, packageParts, splitBareName } from "../../../../internal/modules/package_versions.ts";
 import { hasImportsBelow } from "../programs/import_effects.ts";
-import { AFTER_ARCHIVE, CHECK_REGISTRY, NOT_DOWNLOADED } from "./import_errors.ts";
+import { AFTER_ARCHIVE, CHECK_REGISTRY, IN_USE, NOT_DOWNLOADED } from "./import_errors.ts";
 import { workerLocks } from "./lock_file_imports.ts";
 
 /** The dependencies to which a package's imports are redirected, by the name that it imports. */
@@ -43,10 +44,10 @@ export function checkPackage(id: string, found: Installed | undefined, { npm }: 
   const checked = new Map<string, readonly [facts: string, redirected: Redirects]>();
   const visit = (id: string, given: Installed | undefined): Installed => {
     if (given === undefined || !(given.id === id || isRange(id))) {
+      const other = given ? `, and has only ${given.id}` : "";
       throw new NotInstalledError(
-        `${NOT_DOWNLOADED} ${id}${
-          given ? `, and has only ${given.id}` : ""
-        }. ${CHECK_REGISTRY}, or has the package in its node_modules. ${AFTER_ARCHIVE}`,
+        `${NOT_DOWNLOADED} ${id}${other}. ${CHECK_REGISTRY}. A worker that uses a node_modules folder needs the ` +
+          `package there. ${AFTER_ARCHIVE}`,
       );
     }
     const facts = npm[id];
@@ -54,8 +55,11 @@ export function checkPackage(id: string, found: Installed | undefined, { npm }: 
     const [text, redirected] = [JSON.stringify(facts), new Map<string, Installed>()];
     checked.set(given.folder, [text, redirected]);
     if (passed.get(given.folder) !== text) checkContent(given, facts);
-    for (const [name, wanted] of Object.entries(facts.dependencies ?? {})) {
+    const { dependencies = {} } = facts;
+    for (const name of new Set([...Object.keys(dependencies), ...dependencyNames(given)])) {
       const chosen = dependencyOf(name, given.folder);
+      const wanted = Object.hasOwn(dependencies, name) ? dependencies[name] : chosen?.id;
+      if (wanted === undefined) continue;
       if (chosen?.id === wanted) visit(wanted, chosen);
       else redirected.set(name, visit(wanted, packageOf(wanted) ?? chosen));
     }
@@ -71,11 +75,12 @@ export function checkPackage(id: string, found: Installed | undefined, { npm }: 
 
 function checkContent(found: Installed, { digest, integrity, registry }: PackageFacts): void {
   const archive = archiveOf(found, workerLocks());
-  if (integrity !== undefined && integrity === archive.integrity) return;
-  const own = digest && digestOf(found);
-  if (digest !== undefined && digest === own) return;
+  // Old registries give a SHA-1 in hex, which says nothing about a SHA-512.
+  const areComparable = integrity !== undefined && integrity.length === archive.integrity?.length;
+  const own = areComparable ? archive.integrity : digest && digestOf(found);
+  if (own !== undefined && own === (areComparable ? integrity : digest)) return;
   const cure = "put its registry in ~/.npmrc on the worker's machine, and restart the worker";
-  if (own !== undefined || (integrity !== undefined && archive.integrity !== undefined)) {
+  if (own !== undefined) {
     throw new Error(
       `The package ${found.id} on this worker is not the program's: its content differs. If it is private, ` +
         `${cure}. If it is patched or not from a registry, publish it, or import its files by path`,
@@ -100,8 +105,8 @@ function checkUnused({ id, folder }: Installed, wanted: Redirects): void {
   if (textOf(wanted) === textOf(redirects.get(folder))) return;
   if (!passed.has(folder) && !hasImportsBelow(folder)) return;
   throw new Error(
-    `This thread has loaded ${id} with other versions of its dependencies than the program has. Run the job ` +
-      "again when the other program has ended, or give both the same lock file",
+    `${IN_USE} ${id} with other versions of its dependencies than the program has. Import it only by a ` +
+      "literal name, and give programs that run at the same time one lock file",
   );
 }
 

@@ -5,8 +5,13 @@
  * @module
  */
 
-import { resolveHere } from "../../../../internal/modules/import_module.ts";
-import { packageAround, packageOf, type Packages } from "../../../../internal/modules/installed_packages.ts";
+import { resolveHere, tryResolveHere } from "../../../../internal/modules/import_module.ts";
+import {
+  insideHook,
+  packageAround,
+  packageOf,
+  type Packages,
+} from "../../../../internal/modules/installed_packages.ts";
 import { lockedPackage, packageId, packageParts } from "../../../../internal/modules/package_versions.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import { download } from "./fetch_module.ts";
@@ -66,6 +71,7 @@ async function prepareNpm(specifier: string, packages: Packages): Promise<void> 
       Object.values(packages.npm[one]?.dependencies ?? {}).forEach(reached.add, reached);
     }
     await download([...Object.keys(packages.npm).filter((one) => one !== id && reached.has(one)), name]);
+    checkPackage(id, packageOf(name), packages); // reads what the hook will need
   }
 }
 
@@ -114,14 +120,29 @@ export function resolvePackage<Found extends { readonly url: string }>(
   const failure = failures.get(specifier);
   try {
     const found = resolve(lockedName(specifier));
-    if (failure !== undefined && !found.url.startsWith("file:")) throw failure;
     if (isChecked) {
-      checkPackage(packageId(specifier), packageAround(found.url, packageParts(specifier).name), packages);
-    }
+      const { name } = packageParts(specifier);
+      insideHook(() => checkPackage(packageId(specifier), packageAround(found.url, name), packages));
+    } else if (failure !== undefined && !found.url.startsWith("file:")) throw failure;
     return found;
   } catch (error) {
-    throw failure ?? error;
+    throw error instanceof NotInstalledError ? error : failure ?? error;
   }
+}
+
+/** Like {@linkcode resolvePackage}, for a package that no module imports. Returns the specifier to import. */
+export function importablePackage(specifier: string, packages: Packages): string {
+  const { name, path } = packageParts(specifier);
+  // In `node_modules`, Deno finds the dependency of a workspace's member only by its bare name.
+  const isHoisted = Object.hasOwn(packages.npm, packageId(specifier)) &&
+    packageOf(lockedName(specifier)) === undefined &&
+    tryResolveHere(name + path)?.includes("/node_modules/");
+  const { url } = resolvePackage(
+    specifier,
+    packages,
+    (one) => ({ url: resolveHere(isHoisted ? name + path : one) }),
+  );
+  return isHoisted ? url : lockedName(specifier);
 }
 
 /**
