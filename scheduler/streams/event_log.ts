@@ -11,7 +11,8 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { unreachable } from "../../internal/assert.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { FIRE_AND_FORGET } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
+import { isTaskClient } from "../../protocol/messages/types/programs.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
 import type { WorkerLoss } from "../state/model/effects.ts";
@@ -25,9 +26,9 @@ const KEYS_LOGGED = 10;
 export function logEvent(event: SchedulerEvent): void {
   switch (event.event) {
     case "client-added":
-      return logger.info(`Receive client connection: ${event.client}`);
+      return logClient(event.client, `Receive client connection: ${event.client}`);
     case "client-removed":
-      return logger.info(`Remove client ${event.client}`);
+      return logClient(event.client, `Remove client ${event.client}`);
     case "client-away":
       return logger.warning(
         `The connection to client ${event.client} broke. Its tasks and results are kept for ${event.seconds} s, ` +
@@ -101,6 +102,12 @@ export function logEvent(event: SchedulerEvent): void {
     default:
       return unreachable(event);
   }
+}
+
+/** Logs that a client came or left. Every task may open one, so those are logged only for debugging. */
+function logClient(client: ClientId, text: string): void {
+  if (isTaskClient(client)) logger.debug(text);
+  else logger.info(text);
 }
 
 function counted(count: number, noun: string): string {

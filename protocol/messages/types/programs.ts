@@ -21,6 +21,11 @@ export function taskClientName(program: string): string {
   return `of(${program})`;
 }
 
+/** Whether a task opened this client. */
+export function isTaskClient(client: ClientId): boolean {
+  return client.startsWith(OF_TASK);
+}
+
 /** Returns the program that a client belongs to. */
 export function programOf(client: ClientId): ProgramId { // hot: per task
   const id: string = client;
