@@ -23,9 +23,9 @@ import { importedUsesOf } from "./exported_functions.ts";
 import { Capture, type Plan, planOfValue } from "./function_plans.ts";
 import { FunctionSourceError, refusal, refuse } from "./function_refusals.ts";
 import { isFuture, noteErrorClass } from "./known_bodies.ts";
-import { programFiles } from "./program_files.ts";
+import { isInProgram } from "./shadowed_names.ts";
 import { asCaptured, asValueOfClosure } from "./refusal_advice.ts";
-import { type AnyFunction, isClass, type NamedFunctionBody, textOf } from "./source_body.ts";
+import { type AnyFunction, isClass, type NamedFunctionBody } from "./source_body.ts";
 import { KEY, variableWithKey, whyNotCaptured } from "./uncapturable_values.ts";
 
 /** Values of fewer bytes are in no warning, so their largest variable is not looked for. */
@@ -242,11 +242,6 @@ const OF_PACKAGE: Rejection = {
   why: "that is a function of a package or of the runtime, which can't be copied",
   whatToDo: "create the value inside the function",
 };
-
-/** Whether the program's files have the source of a function. */
-function isInProgram(fn: AnyFunction): boolean {
-  return programFiles().some((file) => file.offsetsOf(textOf(fn)).length > 0);
-}
 
 /**
  * Returns the error for a captured value. The keys of Maps are left out of its path, because they are data.

@@ -11,7 +11,7 @@ import { originOf } from "./captured_imports.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
 import { placeIn, refusal, refuse, refuseFree, shown } from "./function_refusals.ts";
 import type { Variable } from "./module_outline.ts";
-import { findShadowed } from "./shadowed_names.ts";
+import { findShadowed, isInProgram } from "./shadowed_names.ts";
 import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
 
 /**
@@ -71,7 +71,7 @@ export function outerVariablesOf(fn: AnyFunction, draft: NamedFunctionBody): Out
       if (declaredAround(fn, draft, known).includes(name)) missing.push(use);
     } else if (scope !== undefined) {
       const isOwn = TASK_NAMES.has(name)
-        ? declaredAround(fn, draft, known).includes(name)
+        ? declaredAround(fn, draft, known).includes(name) && !isOfPackage(name, valueIn(scope, name, draft))
         : !isTheGlobal(name, valueIn(scope, name, draft));
       if (isOwn) variables.set(name, { scope, start });
       known.wasSeen ||= isOwn;
@@ -80,6 +80,11 @@ export function outerVariablesOf(fn: AnyFunction, draft: NamedFunctionBody): Out
   if (missing.length === 0) return variables.size > 0 ? variables : undefined;
   const places = missing.map(({ name, start }) => placeIn(textOf(fn), name, start));
   throw refuseFree(draft.name, places, scopesNeed());
+}
+
+/** Whether a variable holds a package's function of the same name, as after a dynamic import. */
+function isOfPackage(name: string, value: unknown): boolean {
+  return typeof value === "function" && value.name === name && !isInProgram(value as AnyFunction);
 }
 
 function declaredAround(fn: AnyFunction, draft: NamedFunctionBody, known: Shadowing): readonly string[] {

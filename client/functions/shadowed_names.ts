@@ -11,6 +11,7 @@ import { globalsUsedIn, type NameUse } from "../../internal/syntax/free_variable
 import { TASK_NAMES } from "./executor_global_names.ts";
 import { outlineOf } from "./module_outline.ts";
 import { type ProgramFile, programFiles } from "./program_files.ts";
+import { type AnyFunction, textOf } from "./source_body.ts";
 
 /**
  * Returns those of `uses` that refer to a declaration outside the function, in any place where the program
@@ -21,6 +22,11 @@ import { type ProgramFile, programFiles } from "./program_files.ts";
 export function findShadowed(text: string, uses: readonly NameUse[]): NameUse[] {
   const files = programFiles();
   return uses.filter((use) => files.some((file) => isShadowedIn(file, text, use)));
+}
+
+/** Whether the program's files have the source of a function. */
+export function isInProgram(fn: AnyFunction): boolean {
+  return programFiles().some((file) => file.offsetsOf(textOf(fn)).length > 0);
 }
 
 function isShadowedIn(file: ProgramFile, text: string, { name, start }: NameUse): boolean {
