@@ -256,3 +256,34 @@ Deno.test("A client that does not connect to workers calls its actors through th
   await assertRejects(() => counter.fail(), TaskError, "at 50");
   await assertRejects(() => counter.exit(), ActorLostError);
 });
+
+/** An actor that names its thread, and can leave things behind in it. */
+class Visitor {
+  thread(): string {
+    return (globalThis as { id?: string }).id ??= crypto.randomUUID();
+  }
+  leaveTimer(): void {
+    setInterval(() => {}, 1000);
+  }
+  leaveSocket(): void {
+    Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  }
+}
+
+Deno.test("Client.actor reuses the threads of disposed actors, unless they left a timer or socket", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const visit = async (leave?: "leaveTimer" | "leaveSocket") => {
+    using actor = await cluster.client.actor(Visitor);
+    if (leave !== undefined) await actor[leave]();
+    return await actor.thread();
+  };
+  const spoiled = [await visit("leaveTimer"), await visit("leaveSocket")];
+  const seen = new Set<string>();
+  for (let reuses = 0; reuses < 10;) { // on a busy machine, an empty thread may end before the next actor
+    const thread = await visit();
+    assert(!spoiled.includes(thread), "An actor got a thread in which another had left something");
+    assert(seen.size < 50, "Threads are not reused");
+    if (seen.has(thread)) reuses++;
+    seen.add(thread);
+  }
+});

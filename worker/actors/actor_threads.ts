@@ -1,6 +1,6 @@
 /**
  * Assigns a worker's actors to threads. The first actors get a dedicated thread each. A thread costs 10 to 20
- * MB and 0.1 s to start, so further actors share threads.
+ * MB and 0.1 s to start, so further actors share threads, and an empty thread is kept for the next actor.
  *
  * @module
  */
@@ -28,7 +28,7 @@ export const ACTORS_PER_THREAD = 500;
  * timeout keeps running while other constructors use the thread.
  */
 const CONSTRUCTIONS_MAX = 16;
-/** Milliseconds that an empty shared thread is kept for new actors. */
+/** Milliseconds that an empty thread is kept for new actors. */
 const IDLE_MS = 1000;
 
 /**
@@ -147,11 +147,11 @@ export class ActorThread {
    * Sends a request that removes an actor, and calls `done` when it has finished. If the actor was busy, the
    * thread accepts no new actors until then.
    */
-  drop(request: ExecutionRequest, wasBusy: boolean, done: () => void): void {
+  drop(request: ExecutionRequest, wasBusy: boolean, done: OutcomeHandler): void {
     if (wasBusy) this.#orphaning++;
-    this.execute([request], () => {
+    this.execute([request], (outcome) => {
       if (wasBusy) this.#orphaning--;
-      done();
+      done(outcome);
     });
   }
 
@@ -195,7 +195,9 @@ export class ActorThreads {
   readonly #programs: Programs;
   readonly #own = new Set<ActorThread>();
   readonly #shared = new Set<ActorThread>();
-  /** Empty shared threads, each with the function that cancels its close timer. */
+  /** Dedicated threads in which the last actor has left nothing. */
+  readonly #vacant = new Set<ActorThread>();
+  /** Empty threads, each with the function that cancels its close timer. */
   readonly #idle = new Map<ActorThread, () => void>();
   readonly #ending = new AsyncTaskGroup({
     onError: (error) => logger.error(`Failed to close an actor thread: ${messageOf(error)}`),
@@ -212,11 +214,19 @@ export class ActorThreads {
     this.#programs.note(program);
     const { ownThreads } = this.#parts;
     // Permissions apply to a whole process, so an actor with its own permissions cannot share one.
-    const isAlone = this.#own.size < ownThreads || permissions !== undefined;
-    const thread = isAlone ? this.#start(this.#own) : this.#toShare(key);
+    const thread = permissions !== undefined
+      ? this.#start(this.#own)
+      : this.#ownInUse < ownThreads
+      ? this.#vacant.values().find((thread) => thread.takes(key)) ?? this.#start(this.#own)
+      : this.#toShare(key);
     this.#cancelClose(thread);
     thread.join(program);
     return thread;
+  }
+
+  /** Number of dedicated threads that have an actor. */
+  get #ownInUse(): number {
+    return this.#own.size - this.#idle.keys().filter(({ isShared }) => !isShared).toArray().length;
   }
 
   #toShare(key: Key): ActorThread {
@@ -239,16 +249,23 @@ export class ActorThreads {
   }
 
   /**
-   * Removes an actor from its thread. An empty thread is stopped: immediately, or after a delay if shared.
+   * Removes an actor from its thread. An empty thread is stopped after a delay. A dedicated one is stopped at
+   * once unless it is vacant, so that no actor's timers, files or sockets outlive it there.
+   *
+   * @param isVacant Resolves to whether the thread has removed the actor, and nothing of it is left.
    */
-  leave(thread: ActorThread): void {
+  leave(thread: ActorThread, isVacant?: Promise<boolean>): void {
     thread.leave();
     if (!thread.isEmpty) return;
-    if (!this.#shared.has(thread)) return this.#end(thread);
+    if (!this.#shared.has(thread)) {
+      if (isVacant === undefined || !this.#own.has(thread)) return this.#end(thread);
+      void isVacant.then((is) => is && this.#idle.has(thread) ? this.#vacant.add(thread) : this.#end(thread));
+    }
     this.#idle.set(thread, this.#parts.clock.timer(IDLE_MS, () => this.#end(thread)));
   }
 
   #cancelClose(thread: ActorThread): void {
+    this.#vacant.delete(thread);
     this.#idle.get(thread)?.();
     this.#idle.delete(thread);
   }

@@ -48,7 +48,7 @@ Deno.test("ActorThreads never shares a thread with an actor that has its own per
   assertEquals([join("a", { permissions: {} }).isShared, join("b").isShared], [false, true]);
 });
 
-Deno.test("ActorThreads keeps an empty shared thread for a while, but not a dedicated one", async () => {
+Deno.test("ActorThreads keeps an empty shared thread for a while, but not a dedicated one with a busy actor", async () => {
   const { threads, join, clock, counts } = threadsWith(1);
   const [own, shared] = [join("a"), join("b")];
   threads.leave(shared);
@@ -61,6 +61,22 @@ Deno.test("ActorThreads keeps an empty shared thread for a while, but not a dedi
   clock.expire();
   await nextTurn();
   assertEquals([counts.open, clock.timers.size], [0, 0]);
+});
+
+Deno.test("ActorThreads keeps a dedicated thread for a while if it is vacant", async () => {
+  const { threads, join, clock, counts } = threadsWith(2);
+  const [vacant, spoiled] = [join("a"), join("b")];
+  threads.leave(vacant, Promise.resolve(true));
+  threads.leave(spoiled, Promise.resolve(false));
+  await nextTurn();
+  assertEquals(counts.open, 1);
+  assertNotStrictEquals(join("c", { permissions: {} }), vacant);
+  assertStrictEquals(join("d"), vacant);
+  threads.leave(vacant, new Promise(() => {})); // as if a timer blocked the thread
+  assertEquals(join("e").isShared, false);
+  clock.expire();
+  await nextTurn();
+  assertEquals(counts.open, 2);
 });
 
 Deno.test("ActorThreads never puts two requests with the same key in one thread", () => {

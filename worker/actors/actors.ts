@@ -20,7 +20,7 @@ import type { ExecutionOutcome, ExecutionRequest, Executor, StopReason } from ".
 import { failureOf } from "../executor/failure_and_output_reports.ts";
 import { timeoutError } from "../executor/stopped_task_errors.ts";
 
-/** ID of the built-in function that removes an actor from a shared thread. */
+/** ID of the built-in function that removes an actor, and returns whether its thread is vacant then. */
 const DROP = "drop-actor" as FunctionHash;
 const DROP_BODY = encodeMsgpack({ kind: "actor-drop" });
 
@@ -234,8 +234,7 @@ export class Actors implements AsyncDisposable {
     const actor = this.#actors.get(key);
     this.#actors.delete(key);
     if (actor === undefined) return;
-    actor.close();
-    this.#threads.leave(actor.thread);
+    this.#threads.leave(actor.thread, actor.close());
   }
 
   /** See `Executor.collectGarbage`. */
@@ -370,32 +369,48 @@ class Actor {
   async isAlive(): Promise<boolean> {
     const [call] = this.call([serializeArguments([null])]);
     await call?.ended();
-    const outcome = call?.outcome;
-    return outcome?.kind === "success" && deserializeFrame(outcome.result.frames[0] as Uint8Array) === true;
+    return isTrue(call?.outcome);
   }
 
-  /** Ends the pending calls, and rejects new ones. */
-  close(): void {
+  /**
+   * Ends the pending calls, and rejects new ones. If the thread can remove the actor's object, returns a
+   * promise of whether the thread is vacant then. Otherwise only the end of the thread removes it.
+   */
+  close(): Promise<boolean> | undefined {
     this.#isClosed = true;
     this.thread.endConstruction(this.#key);
     const { executor, isShared } = this.thread;
-    if (executor === undefined) return;
+    if (executor === undefined) return undefined;
     // Withdraw the calls that have not started, so that clients can safely resend them. The executor reports
     // the withdrawals in the next microtask, so the remaining calls are ended only after that.
     if (executor.runsSeries) executor.withdraw([...this.#calls.keys()]);
-    if (isShared) this.#drop(executor);
+    const busy = this.making === undefined ? [...this.#calls.keys()] : [this.#key];
+    // A dedicated thread ends with a busy actor, which stops its work for sure. A process is never reused.
+    const mayReuse = busy.length === 0 && executor.isSandbox !== true;
+    const isVacant = isShared || mayReuse ? this.#drop(executor, busy) : undefined;
     queueMicrotask(() => {
       for (const call of this.#calls.values()) call.end(UNKNOWN);
       this.#calls.clear();
     });
+    return isVacant;
   }
 
-  /** Interrupts the actor's work on a shared thread, and removes its object from the thread. */
-  #drop(executor: Executor): void {
-    const busy = this.making === undefined ? [...this.#calls.keys()] : [this.#key];
+  /**
+   * Interrupts the actor's `busy` requests, and removes its object. Resolves to whether the thread is vacant.
+   */
+  #drop(executor: Executor, busy: readonly Key[]): Promise<boolean> {
     for (const key of busy) executor.interrupt(key, "cancelled");
     executor.addFunction(DROP, DROP_BODY);
     const request = this.#request(DROP, serializeArguments([this.#caller]));
-    this.thread.drop(request, busy.length > 0, () => executor.removeFunctions([this.#maker, this.#caller]));
+    return new Promise((resolve) =>
+      this.thread.drop(request, busy.length > 0, (outcome) => {
+        executor.removeFunctions([this.#maker, this.#caller]);
+        resolve(isTrue(outcome));
+      })
+    );
   }
+}
+
+function isTrue(outcome: Call["outcome"]): boolean {
+  return outcome?.kind === "success" && deserializeFrame(outcome.result.frames[0] as Uint8Array) === true;
 }

@@ -72,7 +72,7 @@ function checkHeap(): void {
 
 function onAwait(is: boolean): void {
   isAwaiting = is;
-  if (is) heapTimer ??= setInterval(checkHeap, HEAP_CHECK_MS);
+  if (is) heapTimer ??= setInterval(checkHeap, HEAP_CHECK_MS).unref(); // see `thread_activity.ts`
 }
 
 /**
