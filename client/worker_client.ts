@@ -74,7 +74,8 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
  * console.log(await total.result()); // 30
  * ```
  *
- * @throws {DistributedError} With code `"NO_TASK"`, if it is called outside a task.
+ * @throws {DistributedError} With code `"NO_TASK"`, if it is called outside a task, or `"TOO_MANY_WAITING"`,
+ * if 4,095 tasks of its thread have seceded already.
  */
 export async function workerClient(options: WorkerClientOptions = {}): Promise<Client> {
   checkOptions("workerClient", options, OPTIONS);
@@ -123,7 +124,12 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   void ended.then(() => closeAfterTask(client, session, beforeEnd === undefined));
   // Secede only after the client has connected. Seceding earlier would let all sibling tasks start before
   // this task has submitted any subtask, although subtasks should run first.
-  if (secedes) secede();
+  try {
+    if (secedes) secede();
+  } catch (error) {
+    await client.close({ cancel: true });
+    throw error;
+  }
   return client;
 }
 

@@ -47,7 +47,12 @@ export interface TaskServices {
   open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ProxiedStream>;
   /** Creates the task's client directly. For simulated clusters, which have no byte streams. */
   client?(options: object, secedes: boolean): Promise<object>;
-  /** Frees the calling task's slot for other tasks. Does nothing if no task is calling. */
+  /**
+   * Frees the calling task's slot for other tasks. Does nothing if no task is calling.
+   *
+   * @throws {DistributedError} With code `"TOO_MANY_WAITING"`, if no other task could start in the thread
+   * then.
+   */
   secede(): void;
   /**
    * Notes that the calling task has a client.
@@ -59,7 +64,7 @@ export interface TaskServices {
 
 /** The task that owns a client. */
 export interface ClientTask {
-  /** Frees the task's slot for other tasks while it waits for them. Does nothing if the task has ended. */
+  /** Like {@linkcode TaskServices.secede}, for this task. Does nothing if it has ended. */
   readonly secede: () => void;
   /**
    * Delays the task's outcome until `finish` has resolved. It is called in the task's context, once the

@@ -1,11 +1,13 @@
 /** Tasks that submit tasks. */
 
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import {
   Client,
   Config,
   currentTask,
   DistributedError,
+  type Future,
   Scheduler,
   TaskTimeoutError,
   TimeoutError,
@@ -14,8 +16,9 @@ import {
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
+import { runToEnd } from "../support/processes.ts";
 import { RuledPki } from "../support/pki/rules.ts";
-import { SLOTS } from "../../worker/executor/channel/shared_task_status.ts";
+import { SECEDED_MAX } from "../../worker/executor/channel/shared_task_status.ts";
 
 /** Adds up a tree of tasks, each of which waits for its children. */
 const sumTree = async (depth: number, self: string): Promise<number> => {
@@ -349,24 +352,57 @@ Deno.test("workerClient: a cancelled task that uses its signal keeps its client 
   await client.event("tidied").wait();
 });
 
+/** Starts `count` tasks that wait for the event "go", and resolves when all have seceded. */
+async function startWaiting(client: Client, count: number): Promise<Future<number>[]> {
+  const futures = client.map(async (x: number) => {
+    // As `workerClient` does, without the cost of thousands of clients.
+    void Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")).noteClient().secede();
+    const shared = globalThis as { own?: Promise<Client>; go?: Promise<unknown>; count?: number };
+    const own = shared.own ??= workerClient();
+    shared.go ??= own.then((own) => own.event("go").wait());
+    shared.count = (shared.count ?? 0) + 1;
+    if (shared.count === count) await (await own).event("waiting").set();
+    await shared.go;
+    return x;
+  }, Array(count).keys());
+  await client.event("waiting").wait();
+  return futures;
+}
+
+const subtask = async () => {
+  await using own = await workerClient();
+  return await own.submit(() => 1).result();
+};
+
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`A worker warns if waiting tasks fill all slots, and continues when they end, in ${executor}`, async () => {
-    using log = new LogWatch();
+  Deno.test(`workerClient fails rather than take the last slot, and other tasks go on, in ${executor}`, async () => {
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
     await using _worker = await Worker.start(scheduler.address, { nthreads: 1, executor });
     await using client = await Client.connect(scheduler.address);
-    const futures = client.map(async (x: number) => {
-      // As `workerClient` does, without the cost of thousands of clients.
-      void Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")).noteClient().secede();
-      const shared = globalThis as { go?: Promise<unknown> };
-      await (shared.go ??= workerClient().then((own) => own.event("go").wait()));
-      return x;
-    }, Array(SLOTS + 5).keys());
-    await log.line(/WARNING - (Thread|Process) 1 has 4096 seceded tasks/);
+    await using _cancel = { [Symbol.asyncDispose]: () => client.close({ cancel: true }) };
+    const futures = await startWaiting(client, SECEDED_MAX);
+    const error = await assertRejects(
+      () => client.submit(subtask).result(),
+      DistributedError,
+      "4095 waiting",
+    );
+    assertEquals(error.code, "TOO_MANY_WAITING");
+    assertEquals(await client.submit(() => 2).result(), 2);
     await client.event("go").set();
     assertEquals(await client.gather(futures), [...futures.keys()]);
+    assertEquals(await client.submit(subtask).result(), 1);
   });
 }
+
+Deno.test("workerClient leaves no lines in the scheduler's log", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  using log = new LogWatch();
+  await cluster.client.submit(subtask).result();
+  const other = await cluster.connect();
+  await other.close();
+  await log.line(new RegExp(`Remove client ${other.id}`));
+  assertEquals(log.lines.filter((line) => /INFO.*Client-of/.test(line)), []);
+});
 
 Deno.test("workerClient connects though its thread is busy for longer than the handshake timeout", async () => {
   const config = new Config().with({ "distributed.comm.limits.handshake-timeout": "2s" }, "a test");
@@ -450,4 +486,23 @@ Deno.test("workerClient gives up connecting when its task is stopped", async () 
     why = await client.with({ pure: false }).submit(() => Reflect.get(globalThis, "why")).result();
   }
   assertMatch(String(why), /because its task was stopped/);
+});
+
+Deno.test("workerClient can be taken from a dynamic import", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using stack = new AsyncDisposableStack();
+  const program = stack.adopt(await Deno.makeTempFile({ suffix: ".js" }), (path) => Deno.remove(path));
+  await Deno.writeTextFile(
+    program,
+    `const { Client, workerClient } = await import(Deno.args[0]);
+    const client = await Client.connect(Deno.args[1]);
+    console.log(await client.submit(async () => (await workerClient()).submit(() => "sub").result()).result());
+    await client.close();`,
+  );
+  const config = fileURLToPath(import.meta.resolve("../../deno.json"));
+  const args = [program, import.meta.resolve("../../mod.ts"), cluster.scheduler.address];
+  const { stdout, stderr } = await runToEnd({
+    command: [Deno.execPath(), "run", "-A", "--config", config, ...args],
+  });
+  assertEquals(stdout, "sub\n", stderr);
 });

@@ -36,7 +36,6 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   protected readonly entries: KeyTable<Key, Entry> = new KeyTable();
   readonly #onOutcomes: ExecutorOptions["onOutcomes"];
   readonly #bodies = new Map<FunctionHash, Uint8Array>();
-  #wasFull = false;
   /** Functions for which a crash of a thread or process was already logged. */
   readonly #blamed = new Set<FunctionHash>();
   /** Outcomes that will be reported in the next microtask. */
@@ -141,16 +140,6 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   protected failure({ request }: Entry, error: Error, thread: number, seconds: number): ExecutionOutcome {
     this.entries.delete(request.key);
     return failureOf(request, error, thread, seconds);
-  }
-
-  /** Warns, once per executor, that `count` seceded tasks fill all slots of `place`, such as `"Thread 1"`. */
-  protected logFull(place: string, count: number): void {
-    if (this.#wasFull) return;
-    this.#wasFull = true;
-    logger.warning(
-      `${place} has ${count} seceded tasks, and can start no other task until one finishes. If they wait ` +
-        "for a task that has not started, give that task a higher priority, or add threads or workers",
-    );
   }
 
   /** Logs that `place`, such as `"Process 1"`, has crashed. Logs only once per `culprit` function. */

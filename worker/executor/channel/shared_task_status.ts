@@ -20,6 +20,9 @@ export const SlotState = {
 /** Maximum number of tasks that a thread can hold at a time. */
 export const SLOTS = 4096;
 
+/** Maximum number of seceded tasks in a thread. The last slot stays free for the tasks that they wait for. */
+export const SECEDED_MAX = SLOTS - 1;
+
 /** A request to stop a task, with its reason. */
 export const StopRequest = {
   /** The task may continue. */

@@ -35,7 +35,14 @@ import { type IoPauses, LONG_MS } from "./yield_for_io.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
 import type { RunTasks, ThreadReport } from "../channel/messages.ts";
 import { frameView, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/batch_format.ts";
-import { NOBODY, type Slots, SlotState, STOP, StopRequest } from "../channel/shared_task_status.ts";
+import {
+  NOBODY,
+  SECEDED_MAX,
+  type Slots,
+  SlotState,
+  STOP,
+  StopRequest,
+} from "../channel/shared_task_status.ts";
 import { RunSpans } from "./task/tracing_spans.ts";
 import { Series } from "./task/task_chain_limits.ts";
 import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./guards/cancellation_checks.ts";
@@ -258,9 +265,10 @@ export class TaskLoop<Large> {
     };
   }
 
-  /** Frees the slot of a task that is in progress. */
+  /** See `TaskServices.secede`. */
   secede(job: Job | undefined): void {
     if (job === undefined || job.hasSeceded || job.isEnded) return;
+    if (this.#seceded.size >= SECEDED_MAX) throw tooManyWaiting();
     job.hasSeceded = true;
     if (this.#awaited.delete(job)) this.#seceded.add(job);
     if (job.isAlone) this.#isAlone = false;
@@ -470,7 +478,7 @@ export class TaskLoop<Large> {
       if (this.#isScheduled || this.#awaited.size > 0) return;
       if (!this.#isInspected) this.#inspect(this.#previous);
       this.#parts.governor.whenIdle(() => !this.#isScheduled && this.#awaited.size === 0);
-    }, IDLE_INSPECTION_MS / 2);
+    }, IDLE_INSPECTION_MS / 2).unref(); // see `thread_activity.ts`
   }
 
   /** Flushes outcomes soon, while asynchronous tasks are in progress. */
@@ -716,4 +724,12 @@ export class TaskLoop<Large> {
       }
     });
   }
+}
+
+function tooManyWaiting(): DistributedError {
+  return new DistributedError(
+    "TOO_MANY_WAITING",
+    `This task can't wait with workerClient: its thread has ${SECEDED_MAX} waiting tasks, which is the ` +
+      "limit. Check that a recursion ends, let fewer tasks wait at once, or add threads or workers",
+  );
 }

@@ -27,7 +27,6 @@ import type {
   ProcessUsage,
   StopReason,
 } from "../executor.ts";
-import { SLOTS } from "../channel/shared_task_status.ts";
 import { heapMibOf, settingsOf } from "../task_settings.ts";
 import { logFromTask } from "../failure_and_output_reports.ts";
 import { timeoutError } from "../stopped_task_errors.ts";
@@ -132,9 +131,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       onTakenBack: (_, entries) => this.#onTakenBack(entries),
       onStray: ({ number }, text) => logger.warning(`Uncaught error in process ${number}, ${text}`),
       onLog: (level, text, request) => logFromTask(level, text, request, options.onConsole),
-      onSecede: (process, { key }, seconds) => {
+      onSecede: (_process, { key }, seconds) => {
         options.onSecede?.(key, seconds);
-        if (process.secededCount === SLOTS) this.logFull(`Process ${process.number}`, SLOTS);
         this.#feed();
       },
       onEnd: (process, end) => this.#onEnd(process, end),

@@ -259,11 +259,6 @@ export class TaskProcess {
     return this.#entries.size - this.#seceded.size;
   }
 
-  /** Number of requests that have seceded. */
-  get secededCount(): number {
-    return this.#seceded.size;
-  }
-
   /** Whether the process has finished starting. */
   get isReady(): boolean {
     return this.#isReady;

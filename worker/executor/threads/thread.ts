@@ -24,7 +24,14 @@ import {
   type ThreadReport,
 } from "../channel/messages.ts";
 import { movable, OutcomeKind, type PackedOutcome, shared, transferList } from "../channel/batch_format.ts";
-import { ALL, SLOTS, type Slots, SlotState, StopRequest } from "../channel/shared_task_status.ts";
+import {
+  ALL,
+  SECEDED_MAX,
+  SLOTS,
+  type Slots,
+  SlotState,
+  StopRequest,
+} from "../channel/shared_task_status.ts";
 import { type Programs, Tenancy } from "../programs.ts";
 import type { TaskSettings } from "../task_settings.ts";
 import { Entries, type Entry } from "./request_records.ts";
@@ -178,11 +185,11 @@ export class ExecutorThread {
   }
 
   /**
-   * Number of assigned requests, excluding withdrawn and seceded ones. A seceded task that blocks the thread
-   * counts as 1, so that other threads get the work.
+   * Number of assigned requests, excluding withdrawn and seceded ones. Seceded tasks that block the thread,
+   * or leave no room for another, count as 1, so that other threads get the work.
    */
   get load(): number {
-    return this.activeCount + (this.#isHeld ? 1 : 0);
+    return this.activeCount + (this.#isHeld || this.#seceded.size >= SECEDED_MAX ? 1 : 0);
   }
 
   /** Number of assigned requests, excluding withdrawn and seceded ones. */
@@ -203,11 +210,6 @@ export class ExecutorThread {
   /** Whether a task has opened a client. */
   get hasHadClients(): boolean {
     return this.#links !== undefined;
-  }
-
-  /** Number of requests that have seceded. */
-  get secededCount(): number {
-    return this.#seceded.size;
   }
 
   /** Whether the thread must be replaced before another task runs. One that keeps state never is. */

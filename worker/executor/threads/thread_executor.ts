@@ -18,7 +18,6 @@ import type {
   StopReason,
   Threads,
 } from "../executor.ts";
-import { SLOTS } from "../channel/shared_task_status.ts";
 import { heapMibOf, settingsOf } from "../task_settings.ts";
 import { logFromTask } from "../failure_and_output_reports.ts";
 import { timeoutError } from "../stopped_task_errors.ts";
@@ -105,7 +104,6 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       onLog: (level, text, request) => logFromTask(level, text, request, options.onConsole),
       onSecede: (thread, { key }, seconds) => {
         options.onSecede?.(key, seconds);
-        if (thread.secededCount === SLOTS) this.logFull(`Thread ${thread.number}`, SLOTS);
         this.#feed(thread);
       },
       onEnd: (thread, end) => this.#onEnd(thread, end),
