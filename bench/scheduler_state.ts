@@ -85,7 +85,7 @@ function finished(key: Key, run_id: number): TaskFinished {
 
 /** Returns a scheduler's state machine with the default settings and extensions, and `workers` workers. */
 function schedulerWith(workers: number): SchedulerState {
-  const scheduler = standardState(schedulerSettings({}, new Config()).state);
+  const scheduler = standardState({ ...schedulerSettings({}, new Config()).state, taskMemory: Infinity });
   const stimuli: SchedulerStimulus[] = [{ op: "add-client", ask: 0, client: CLIENT }];
   for (let i = 0; i < workers; i++) {
     const address = `tls://10.0.${i >> 8}.${i & 255}:8788` as Address;

@@ -54,6 +54,7 @@ import { ConnectionCounters, type MetricsHost, metricsOf } from "./http/promethe
 import { Observers } from "./handlers/monitoring_requests.ts";
 import { schedulerOperations } from "./handlers/operations.ts";
 import { type SchedulerOptions, type SchedulerSettings, schedulerSettings } from "./driver/options.ts";
+import { graphValuesThatFit } from "./driver/memory_limits.ts";
 import { PeerLiveness } from "./streams/peer_liveness.ts";
 import { Peers } from "./driver/peer_registry.ts";
 import { closingError, Driver } from "./driver/driver.ts";
@@ -188,7 +189,7 @@ export class SchedulerShell {
       chooseWorker: (tried) => state.leastBusy("python", tried, clock.time()),
       materialise: withOtherReaders({
         materialise: (graphs, worker, signal) =>
-          materialise(graphs, worker, state.freeMemory(worker), pool, signal),
+          materialise(graphs, worker, state.freeMemory(worker), graphValuesThatFit(), pool, signal),
         otherReader: (tried, names) => state.otherReader(tried, names),
       }),
       deliver: driver.onClientMessages,

@@ -41,6 +41,7 @@ import type { Announce } from "../state/stimulus.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values/serialize.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { isSchedulerFull } from "../../protocol/messages/types/scheduler_full.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, valueToken, valueTokenYielding } from "../submit/tokenize.ts";
 import { ScatterBatcher } from "./scatter_batching.ts";
@@ -265,7 +266,8 @@ export class Scatterer {
       future.release();
       // If the Future was cancelled because the client closed, throw instead of retrying.
       this.#host.checkOpen();
-      if (tries === TRIES) throw this.#host.errorOf(stateOf(future));
+      const state = stateOf(future);
+      if (tries === TRIES || isSchedulerFull(state.reason)) throw this.#host.errorOf(state);
       logger.debug(
         `The workers that stored "${key}" left or freed it before the scheduler registered it; uploading it again`,
       );

@@ -25,6 +25,7 @@ import {
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import { isKeyInUse } from "../../protocol/messages/types/keys.ts";
+import { isSchedulerFull } from "../../protocol/messages/types/scheduler_full.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import { NoWorkerWarning, runningWorkers } from "./wait_for_workers.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
@@ -602,6 +603,9 @@ export class Session implements FutureOwner {
     }
     if (isKeyInUse(state.reason)) {
       return new DistributedError("KEY_IN_USE", `Task "${state.key}" was refused: ${state.reason}`);
+    }
+    if (isSchedulerFull(state.reason)) {
+      return new DistributedError("SCHEDULER_FULL", `Task "${state.key}" was refused: ${state.reason}`);
     }
     return this.#lost ?? new CancelledError(state.key, state.reason);
   }

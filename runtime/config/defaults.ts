@@ -44,6 +44,7 @@ export const DEFAULTS: ConfigSection = {
       "preload-argv": [],
       "rootish-taskgroup": 5,
       "rootish-taskgroup-dependencies": 5,
+      "task-memory": null, // not a Dask setting
       "transition-counter-max": null, // in Dask, an argument of `Scheduler`
       "unknown-task-duration": "500ms",
       validate: false,

@@ -8,7 +8,12 @@ import { defaultScheme, listenEndpoint, type Place } from "../../comm/core/plain
 import { blockedHandlers } from "../../comm/core/settings.ts";
 import { withConfigured } from "../../comm/core/options_from_config.ts";
 import { CONFIG, type Config, type ConfigOption } from "../../runtime/config/config.ts";
-import { type FullLinkLimits, type LinkLimits, linkLimits } from "../../comm/core/limits/limits.ts";
+import {
+  type FullLinkLimits,
+  type LinkLimits,
+  linkLimits,
+  settingOf,
+} from "../../comm/core/limits/limits.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { checkHttpOptions, HTTP_OPTIONS, type HttpOptions } from "../../comm/http/options.ts";
 import {
@@ -36,6 +41,7 @@ import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
 import { asksForTls, type Security } from "../../security/security.ts";
 import { VERIFY_CONTACT_ADDRESS } from "./reachability_check.ts";
 import { memoryPolicies } from "./memory_policies.ts";
+import { defaultTaskMemory, valuesThatFit } from "./memory_limits.ts";
 import type { StandardOptions } from "./create_state_machine.ts";
 import { JOURNAL_WAIT_MS } from "../../protocol/messages/types/journal.ts";
 
@@ -177,7 +183,7 @@ const DEFAULT_PORT = 8786;
 export function schedulerSettings(options: SchedulerOptions, config: Config): SchedulerSettings {
   checkHttpOptions(options);
   const hasTls = asksForTls(withConfigured(options.security, config));
-  const limits = linkLimits(config, options.limits);
+  const limits = schedulerLimits(config, options.limits);
   const clientTtl = config.seconds(CLIENT_TTL) ?? 0;
   return {
     place: listenEndpoint({ ...options, defaultPort: DEFAULT_PORT }, defaultScheme(hasTls, config), config),
@@ -192,6 +198,7 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
       restoredClientTtl: config.isGiven(CLIENT_TTL) ? clientTtl : JOURNAL_WAIT_MS / 1000,
       validate: options.validate ?? config.boolean(`${SCHEDULER}.validate`) ?? false,
       allowedFailures: options.allowedFailures ?? config.wholeNumber(`${SCHEDULER}.allowed-failures`) ?? 3,
+      taskMemory: config.bytes(`${SCHEDULER}.task-memory`, 1) ?? defaultTaskMemory(),
       workerSaturation: workerSaturation(config),
       stealingInterval: stealingInterval(config),
       groupRules: {
@@ -235,6 +242,13 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
         Infinity,
     },
   };
+}
+
+/** Returns the limits on peers. Unless it is given, the limit on a message's values suits the heap. */
+function schedulerLimits(config: Config, given: LinkLimits | undefined): FullLinkLimits {
+  const limits = linkLimits(config, given);
+  if (given?.messageValues !== undefined || config.isGiven(settingOf("messageValues"))) return limits;
+  return { ...limits, messageValues: Math.min(limits.messageValues, valuesThatFit()) };
 }
 
 /** Converts a time-out to seconds; null and undefined mean no limit. */

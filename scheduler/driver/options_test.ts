@@ -1,6 +1,7 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
+import { defaultTaskMemory } from "./memory_limits.ts";
 import { schedulerSettings } from "./options.ts";
 
 Deno.test("schedulerSettings: options override configuration, which overrides the defaults", () => {
@@ -23,6 +24,7 @@ Deno.test("schedulerSettings: options override configuration, which overrides th
     workerTtl: 300,
     idleTimeout: Infinity,
     manyInputs: 4,
+    taskMemory: defaultTaskMemory(),
     noWorkersTimeout: Infinity,
     rebalance: { senderMin: 0.3, recipientMax: 0.6, gap: 0.1, measure: "optimistic" },
     memoryMeasure: "optimistic",
@@ -135,4 +137,13 @@ Deno.test("An idle timeout of 0 disables the timeout, as in Dask", () => {
   const config = new Config().with({ "distributed.scheduler.idle-timeout": 0 });
   assertEquals(schedulerSettings({}, config).state.idleTimeout, Infinity);
   assertEquals(schedulerSettings({ idleTimeout: "0s" }, new Config()).state.idleTimeout, Infinity);
+});
+
+Deno.test("schedulerSettings: the limits that follow from the heap can be given", () => {
+  const config = new Config().with({
+    "distributed.scheduler.task-memory": "20 GB",
+    "distributed.comm.limits.message-values": 1e9,
+  });
+  const { state, limits } = schedulerSettings({}, config);
+  assertEquals([state.taskMemory, limits.messageValues], [20e9, 1e9]);
 });

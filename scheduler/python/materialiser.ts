@@ -18,7 +18,10 @@ import {
 } from "../../protocol/messages/types/python_graph.ts";
 import { argumentsOf, bodyOfSource, referencesOf } from "../../protocol/messages/types/opaque_deno_task.ts";
 import type { NativeSpec, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
-import { decodeMsgpack } from "../../protocol/msgpack/decode.ts";
+import { schedulerFull } from "../../protocol/messages/types/scheduler_full.ts";
+import { decodeMsgpack, Decoder } from "../../protocol/msgpack/decode.ts";
+import { NO_LIMITS } from "../../protocol/msgpack/decode_limits.ts";
+import { messageOf } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/encode.ts";
 import { joinFrames, ownBytes } from "../../protocol/framing/payload_shards.ts";
@@ -32,6 +35,8 @@ import { ALWAYS_FITS_BYTES, APART_BYTES, READ_GRAPHS } from "./graph_reader/pyth
 
 /** The pickled function for the `run` operation. */
 const FUNCTION = encodePickle(new PyObject(EVAL, READ_GRAPHS));
+
+const decoder = new Decoder();
 
 /** A pickle that consists of one out-of-band buffer: PROTO 5, NEXT_BUFFER, STOP. */
 const ONE_BUFFER = Uint8Array.of(0x80, 5, 0x97, 0x2e);
@@ -60,6 +65,7 @@ interface RawAnswer {
  * Asks a Python worker for the rows of graphs, all in one request.
  *
  * @param freeBytes Memory that the worker has left under its limit; `Infinity` if it has no limit.
+ * @param maxValues Number of values in the reply above which the graphs are refused without decoding it.
  * @returns The rows of each graph, or the reason why it has none.
  * @throws If the worker can't be reached, has too little memory to receive the graphs, or did not run the
  * function.
@@ -68,6 +74,7 @@ export async function materialise(
   graphs: readonly PickledGraph[],
   worker: Address,
   freeBytes: number,
+  maxValues: number,
   pool: Pick<ConnectionPool, "call">,
   signal: AbortSignal,
 ): Promise<(PythonGraph | FailedGraph)[]> {
@@ -93,7 +100,11 @@ export async function materialise(
     throw new Error(`Worker ${worker} failed to materialize graphs: ${reply.exception_text}`);
   }
   const [packed = new Uint8Array(), ...made] = joinFrames(reply.result);
-  const answers = decodeMsgpack(packed) as readonly RawAnswer[];
+  const answers = decodeAnswers(packed, maxValues);
+  if (answers === undefined) {
+    const exception = `This graph was refused: ${schedulerFull("it has too many tasks or dependencies")}`;
+    return graphs.map(({ keys }) => ({ op: "failed-graph", keys, exception, traceback: null }));
+  }
   const large = [...given, ...made];
   // Copy into separate buffers, so that a task does not retain the whole message.
   const bytesOf = (piece: Piece) => {
@@ -105,6 +116,16 @@ export async function materialise(
     return large[piece] = ownBytes(bytes);
   };
   return graphs.map((graph, i) => resultOf(graph, answers[i] ?? {}, bytesOf));
+}
+
+/** Returns the answers in a worker's reply; undefined if it has more than `values` values. */
+function decodeAnswers(packed: Uint8Array, values: number): readonly RawAnswer[] | undefined {
+  try {
+    return decoder.decode(packed, undefined, { ...NO_LIMITS, values }) as readonly RawAnswer[];
+  } catch (error) {
+    if (messageOf(error).endsWith(`more than ${values} values`)) return undefined;
+    throw error;
+  }
 }
 
 /**

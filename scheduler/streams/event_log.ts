@@ -36,6 +36,8 @@ export function logEvent(event: SchedulerEvent): void {
       );
     case "client-back":
       return logger.info(`Client ${event.client} reconnected`);
+    case "tasks-refused":
+      return logger.warning(`Refusing new tasks of client ${event.client}, because ${event.reason}`);
     case "worker-added":
       return logger.info(`Register worker addr: ${event.worker} name: ${event.name}`);
     case "worker-removed":

@@ -28,6 +28,7 @@ const OURS = [
   ...["GLIBC_TUNABLES", "MALLOC_TOP_PAD_"].map((name) => `distributed.nanny.pre-spawn-environ.${name}`),
   "distributed.scheduler.client-ttl",
   "distributed.scheduler.many-inputs",
+  "distributed.scheduler.task-memory",
   "distributed.scheduler.transition-counter-max",
   "distributed.scheduler.verify-contact-address",
 ];

@@ -58,7 +58,7 @@ export interface LinkLimits {
   /**
    * Maximum number of values in one message. A value can take one byte of the message and sixty bytes of
    * memory. A task in a graph is four values, plus three for each task that it depends on. Larger graphs are
-   * sent in several messages.
+   * sent in several messages. The default is lower in a scheduler whose heap is smaller than 4 GiB.
    * @default {10_000_000}
    */
   readonly messageValues?: number;
@@ -94,6 +94,9 @@ export type FullLinkLimits = { readonly [Name in keyof LinkLimits]-?: number };
 type Kind = readonly [read: "milliseconds" | "bytes" | "wholeNumber", least: number, most: number];
 
 const MOST = Number.MAX_SAFE_INTEGER;
+
+/** The lowest limit on the values of a message. Streams send batches of up to 2,000 messages. */
+export const MESSAGE_VALUES_MIN = 100_000;
 const KINDS: Readonly<Record<keyof LinkLimits, Kind>> = {
   handshakeTimeout: ["milliseconds", 1, TIMER_MAX_MS],
   handshakeBytes: ["bytes", 512, MOST], // a handshake has about 200 bytes; the rest is for future fields
@@ -107,7 +110,7 @@ const KINDS: Readonly<Record<keyof LinkLimits, Kind>> = {
   messageBytes: ["bytes", 65_536, MOST],
   messageFrames: ["wholeNumber", 16, MOST],
   messageDepth: ["wholeNumber", 16, 511],
-  messageValues: ["wholeNumber", 100_000, MOST], // streams send batches of up to 2,000 messages
+  messageValues: ["wholeNumber", MESSAGE_VALUES_MIN, MOST],
   queuedBytes: ["bytes", 65_536, MOST],
   queuedBytesPerHost: ["bytes", 65_536, MOST],
   answersPerPeer: ["wholeNumber", 1, MOST],

@@ -25,14 +25,16 @@ export class FireAndForget implements Extension {
   readonly clientStream: ExtensionHandlers = {
     "fire-and-forget": (m, cs, { keys }) => {
       this.#warnIfRefused(m, cs, keys);
-      this.#add(m, keys.filter((key) => !cs.refusedKeys.has(key)));
+      const added = this.#add(m, keys.filter((key) => !cs.refusedKeys.has(key)));
+      for (const key of added) m.journal?.record("fire-and-forget", [key], {});
     },
   };
 
   /** Warns a client whose tasks were refused, because nobody looks at their Futures. */
   #warnIfRefused(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
+    const ofUnknown = m.journal?.refusal ?? m.taskMemory.lastRefusal(cs);
     const refusal = keys.values()
-      .map((key) => cs.refusedKeys.get(key) ?? (m.tasks.has(key) ? undefined : m.journal?.refusal))
+      .map((key) => cs.refusedKeys.get(key) ?? (m.tasks.has(key) ? undefined : ofUnknown))
       .find((reason) => reason !== undefined);
     if (refusal === undefined) return void this.#warned.delete(cs);
     if (this.#warned.has(cs)) return;
@@ -41,16 +43,17 @@ export class FireAndForget implements Extension {
     m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [m.now, text] });
   }
 
-  #add(m: SchedulerMachine, keys: readonly Key[]): void {
+  /** Returns the keys of the tasks that are unfinished, and were not kept yet. */
+  #add(m: SchedulerMachine, keys: readonly Key[]): Key[] {
     const running = keys.filter((key) => {
       const ts = m.tasks.get(key);
       if (ts === undefined || hasEnded(ts) || this.#tasks.has(ts)) return false;
       this.#tasks.add(ts);
       m.watch(ts);
-      m.journal?.record("fire-and-forget", [key], {});
       return true;
     });
     holdAs(m, FIRE_AND_FORGET, running);
+    return running;
   }
 
   /** See {@linkcode Extension.restore}. */

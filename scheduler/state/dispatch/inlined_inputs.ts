@@ -34,14 +34,16 @@ const INLINED_BYTES_MAX = 16 * 2 ** 20;
 
 /**
  * Keeps a result that arrived inside `task-finished`, if it can be inlined, or can save a task with a
- * checksum from running again.
+ * checksum from running again. The copy is optional, so a program without room gets none.
  */
 // hot: per task
 export function noteSmallResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {
   assert(ts.smallResult === null, "A task still has the small result of an earlier run");
   if (frame === undefined || frame.length > HEAD_BYTES + INLINE_BYTES) return;
   if (ts.checksum === null && (frame.length > RESULT_BYTES_MAX || m.manyInputs === Infinity)) return;
+  if (!m.taskMemory.hasRoom(ts, frame.length)) return;
   ts.smallResult = isMarked(frame) ? bytesToString(frame) : frameToString(frame) ?? null;
+  m.taskMemory.recount(ts);
 }
 
 /** Returns the scheduler's copy of a result, if it is plain data and small enough for inlining. */

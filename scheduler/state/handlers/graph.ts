@@ -28,7 +28,8 @@ import { GraphRow, orderRows } from "./graph_order.ts";
 import { joinSpans } from "../model/spans.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
 import { TaskDetails } from "../model/task_options_and_failures.ts";
-import { State, type TaskState, withDependents } from "../model/task_state.ts";
+import type { Admission } from "../model/task_memory.ts";
+import { bytesOfArguments, State, type TaskState, withDependents } from "../model/task_state.ts";
 import type { Place } from "../model/fair_share.ts";
 import { discardResult, stopDeferring } from "../transitions/lost_results.ts";
 import { warnOfConcurrency } from "./concurrency_warning.ts";
@@ -70,6 +71,7 @@ export function addTasks(m: SchedulerMachine, cs: ClientState, graph: UpdateGrap
   m.extensions.graphArrived(m, cs, graph);
   const message = withoutConflicts(m, cs, graph);
   const tasks = takesResults(message) ? addLinked(m, cs, message) : addIndependent(m, cs, message);
+  m.taskMemory.add(tasks.created);
   if (tasks.known.length > 0) {
     beginGeneration(m, message.fifo_timeout);
     warnOfIgnoredOptions(m, cs, message, tasks.known);
@@ -91,15 +93,20 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
   const { sequence } = m;
   // Created only when needed, so that a graph without new tasks does not advance `m.generation` here.
   let factory: TaskFactory | undefined;
+  const admit = m.taskMemory.admission(cs);
   for (const group of message.groups) {
     const refusal = m.journal?.refusal ?? m.extensions.refusal(group.function);
     for (const row of group.tasks) { // hot: per task
       const ts = m.tasks.get(row[0]);
-      if (ts === undefined && refusal === "") {
+      if (ts !== undefined) {
+        if (ts.sequence < sequence) known.push(ts); // otherwise a duplicate within this message
+        continue;
+      }
+      const reason = refusal || admit(rowBytes(m, row));
+      if (reason === "") {
         factory ??= new TaskFactory(m, cs, message);
         created.push(factory.make(group, row, created.length));
-      } else if (ts === undefined) m.outbox.cancelKey(cs, row[0], refusal);
-      else if (ts.sequence < sequence) known.push(ts); // otherwise a duplicate within this message
+      } else m.outbox.cancelKey(cs, row[0], reason);
     }
   }
   factory?.end(created);
@@ -108,11 +115,15 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
   return { created, known };
 }
 
+function rowBytes(m: SchedulerMachine, row: TaskRow): number { // hot: per task
+  return m.taskMemory.estimate(row[0], bytesOfArguments(row[1]), row[2].length);
+}
+
 function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
   const known: TaskState[] = [];
   const byKey = new KeyTable<Key, GraphRow>(taskCount(message));
-  const ordered = collectRows(m, message, known, byKey);
-  if (linkRows(m, ordered, byKey)) {
+  const ordered = collectRows(m, message, m.taskMemory.admission(cs), known, byKey);
+  if (linkRows(m, cs, ordered, byKey)) {
     orderRows(ordered);
   } else {
     let order = 0;
@@ -126,6 +137,7 @@ function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): 
 function collectRows(
   m: SchedulerMachine,
   message: UpdateGraph,
+  admit: Admission,
   known: TaskState[],
   byKey: KeyTable<Key, GraphRow>,
 ): GraphRow[] {
@@ -136,7 +148,7 @@ function collectRows(
       const ts = m.tasks.get(row[0]);
       if (ts !== undefined) known.push(ts);
       else if (!byKey.has(row[0])) {
-        const made = new GraphRow(group, row, refusal);
+        const made = new GraphRow(group, row, refusal || admit(rowBytes(m, row)));
         byKey.set(row[0], made);
         rows.push(made);
       }
@@ -146,7 +158,12 @@ function collectRows(
 }
 
 /** Links rows to the rows that they refer to. Returns whether rows have to be ordered or refused. */
-function linkRows(m: SchedulerMachine, rows: readonly GraphRow[], byKey: KeyTable<Key, GraphRow>): boolean {
+function linkRows(
+  m: SchedulerMachine,
+  cs: ClientState,
+  rows: readonly GraphRow[],
+  byKey: KeyTable<Key, GraphRow>,
+): boolean {
   let linked = false;
   for (const row of rows) {
     for (const { 0: key } of row.row[2]) {
@@ -155,11 +172,17 @@ function linkRows(m: SchedulerMachine, rows: readonly GraphRow[], byKey: KeyTabl
         row.addDependency(dependency);
         linked = true;
       } else if (!m.tasks.has(key)) {
-        row.refusal ||= m.lostValues.reasonFor(key) ?? "lost dependencies";
+        row.refusal ||= m.lostValues.reasonFor(key) ?? reasonOfUnknownInput(m, cs);
       }
     }
   }
   return linked;
+}
+
+/** Returns the reason for refusing a task whose input the scheduler does not know. */
+export function reasonOfUnknownInput(m: SchedulerMachine, cs: ClientState): string {
+  const refusal = m.taskMemory.lastRefusal(cs);
+  return refusal === undefined ? "lost dependencies" : `lost dependencies, probably because ${refusal}`;
 }
 
 function accept(m: SchedulerMachine, cs: ClientState, row: GraphRow): boolean {

@@ -14,17 +14,17 @@ import { canonicalForm } from "../../../protocol/msgpack/canonical_keys.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { settlePromises } from "./client_stimuli.ts";
-import { beginGeneration, startTasks, wantTask } from "./graph.ts";
+import { beginGeneration, reasonOfUnknownInput, startTasks, wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { joinSpans } from "../model/spans.ts";
 import { TaskDetails } from "../model/task_options_and_failures.ts";
-import type { TaskState } from "../model/task_state.ts";
+import { bytesOfArguments, type TaskState } from "../model/task_state.ts";
 import type { Place } from "../model/fair_share.ts";
 
 /** Registers the tasks that the client asked for, and their dependencies. */
 export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: PythonGraph): void {
   const rows = new StringMap(graph.rows.map((row) => [row.key, row]));
-  const found = m.journal?.refusal ?? neededKeys(m, graph.keys, rows);
+  const found = m.journal?.refusal ?? admittedKeys(m, cs, graph.keys, rows);
   if (typeof found === "string") {
     m.outbox.sendToClient(cs, { op: "cancelled-keys", keys: graph.keys, reason: found });
     settlePromises(m, graph.keys);
@@ -54,6 +54,7 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
   for (const ts of created) {
     for (const key of rowOf(rows, ts.key).dependencies) ts.addDependency(taskOf(m, key));
   }
+  m.taskMemory.add(created);
   joinSpans(m, created, graph.collections ?? []);
   for (const key of new StringSet(graph.keys)) {
     const ts = taskOf(m, key);
@@ -126,12 +127,38 @@ export function failGraph(m: SchedulerMachine, cs: ClientState, graph: FailedGra
   logGraph(m, cs, { status: "error" });
 }
 
+/** Like {@linkcode neededKeys}, but also refuses the whole graph if its new tasks do not fit in memory. */
+function admittedKeys(
+  m: SchedulerMachine,
+  cs: ClientState,
+  keys: readonly Key[],
+  rows: ReadonlyMap<Key, PythonRow>,
+): Set<Key> | string {
+  const found = neededKeys(m, cs, keys, rows);
+  if (typeof found === "string") return found;
+  let bytes = 0;
+  const shared = new Set<Uint8Array>();
+  for (const key of found) {
+    if (m.tasks.has(key)) continue;
+    const { task, buffers = [], dependencies } = rowOf(rows, key);
+    bytes += m.taskMemory.estimate(
+      key,
+      bytesOfArguments(task instanceof Uint8Array ? task : task[1]),
+      dependencies.length,
+    );
+    for (const buffer of buffers) shared.add(buffer);
+  }
+  for (const { byteLength } of shared) bytes += byteLength;
+  return (bytes > 0 && m.taskMemory.admission(cs)(bytes)) || found;
+}
+
 /**
  * Returns `keys` and their transitive dependencies. If a key is unknown or in a cycle, returns the reason for
  * refusing the graph instead; no earlier step has checked this.
  */
 function neededKeys(
   m: SchedulerMachine,
+  cs: ClientState,
   keys: readonly Key[],
   rows: ReadonlyMap<Key, PythonRow>,
 ): Set<Key> | string {
@@ -147,7 +174,7 @@ function neededKeys(
     found.add(key);
     if (m.tasks.has(key)) continue; // an existing task keeps its definition
     const row = rows.get(key);
-    if (row === undefined) return "lost dependencies";
+    if (row === undefined) return reasonOfUnknownInput(m, cs);
     path.add(key);
     for (const dependency of row.dependencies) {
       if (path.has(dependency)) return "cyclic dependencies";

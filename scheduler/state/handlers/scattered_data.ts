@@ -25,7 +25,7 @@ import {
 } from "../dispatch/worker_accounting.ts";
 import { inMemoryReport, reportTask, reportToWanters } from "../dispatch/task_messages.ts";
 import type { UnwantedData } from "../model/stimulus.ts";
-import { NO_DETAILS } from "../model/task_options_and_failures.ts";
+import { NO_DETAILS, type TaskDetails } from "../model/task_options_and_failures.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
@@ -43,17 +43,19 @@ export function updateData(
   cs: ClientState,
   { who_has, nbytes, frees = {} }: UpdateData,
 ): void {
+  const admit = m.taskMemory.admission(cs);
   for (const name in who_has) {
     const key = name as Key;
     const workers = holdersOf(m, key, who_has[key] ?? [], frees);
     const known = m.tasks.get(key);
-    const refusal = workers.length === 0 ? NO_HOLDER : m.journal?.refusal;
-    if (known === undefined && refusal !== undefined) {
+    const obstacle = workers.length === 0 ? NO_HOLDER : m.journal?.refusal;
+    const refusal = known === undefined ? obstacle ?? admit(m.taskMemory.estimate(key, 0, 0)) : "";
+    if (refusal !== "") {
       for (const ws of workers) freeValue(m, key, ws);
       m.outbox.cancelKey(cs, key, refusal);
       continue;
     }
-    const ts = known ?? newData(m, key);
+    const ts = known ?? newData(m, key, cs.plainDetails);
     wantTask(m, cs, ts);
     if (known === undefined) m.journal?.reportLater(ts); // after a restart, the value can't be sent again
     if (ts.state === State.MEMORY) keepValue(m, ts, workers, nbytes[key] ?? -1);
@@ -74,7 +76,7 @@ export function dropData(m: SchedulerMachine, { who_has, nbytes, frees = {} }: U
     const workers = holdersOf(m, key, who_has[key] ?? [], frees);
     if (workers.length === 0) continue;
     const known = m.tasks.get(key);
-    const ts = known ?? newData(m, key);
+    const ts = known ?? newData(m, key, NO_DETAILS);
     if (ts.state === State.MEMORY) keepValue(m, ts, workers, nbytes[key] ?? -1);
     else rejectValue(m, ts, workers);
     if (known === undefined) m.recommendations.add(ts, State.FORGOTTEN);
@@ -128,8 +130,9 @@ function holdersOf(
 }
 
 /** Creates the task record of a scattered value, without holders. */
-function newData(m: SchedulerMachine, key: Key): TaskState {
-  const ts = m.addTask(key, null, m.groups.ofName(key), [0, m.generation, 0], NO_DETAILS);
+function newData(m: SchedulerMachine, key: Key, details: TaskDetails): TaskState {
+  const ts = m.addTask(key, null, m.groups.ofName(key), [0, m.generation, 0], details);
+  m.taskMemory.add([ts]);
   assert(ts.pool === null, "A scattered value must not have a worker pool");
   ts.setState(State.MEMORY);
   if (m.validate) m.touched.add(ts);

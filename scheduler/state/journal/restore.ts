@@ -49,6 +49,7 @@ export function openJournal(m: SchedulerMachine, { id, facts: all }: OpenJournal
   for (const { id: [limit], value } of facts.of("rate")) m.limiters.restore(limit, value.nextAt);
   journal.requests.restore(facts);
   m.extensions.restore(m, facts);
+  m.taskMemory.add(m.tasks.values()); // also beyond the limit: this work was accepted
   const clients = m.away.size;
   startNeededTasks(m);
 

@@ -131,6 +131,8 @@ export type SchedulerEvent =
   | { readonly event: "client-removed"; readonly client: ClientId }
   /** The client's connection broke. The keys that it wants are kept for `seconds`. */
   | { readonly event: "client-away"; readonly client: ClientId; readonly seconds: number }
+  /** New tasks of the client do not fit in the scheduler's memory. Not emitted for every refusal. */
+  | { readonly event: "tasks-refused"; readonly client: ClientId; readonly reason: string }
   /** The client resumed its session on a new connection. */
   | { readonly event: "client-back"; readonly client: ClientId }
   | { readonly event: "worker-added"; readonly worker: Address; readonly name: string }

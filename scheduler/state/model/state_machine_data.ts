@@ -41,6 +41,7 @@ import { WorkerNames } from "./worker_names.ts";
 import type { WorkerState } from "./worker_state.ts";
 import { Limiters } from "./limiters.ts";
 import { SuspendedTasks } from "./suspended_tasks.ts";
+import { TaskMemory } from "./task_memory.ts";
 import type { Journal } from "./journal.ts";
 
 /** Options; the names follow Dask's configuration. */
@@ -112,6 +113,8 @@ export interface SchedulerStateOptions {
    * Default: never, as in Dask.
    */
   readonly manyInputs?: number;
+  /** Bytes of the scheduler's memory that tasks may take (`task-memory`). Default: no limit. */
+  readonly taskMemory?: number;
   /** Encodes an error that the scheduler raises for a task. Default: its message. */
   readonly encodeError?: (error: Error) => ErrorPayload;
 }
@@ -207,6 +210,8 @@ export class SchedulerMachine {
   readonly away: DisconnectedClients = new DisconnectedClients();
   /** Groups of tasks. */
   readonly groups: TaskGroups;
+  /** The memory that each program's tasks take. */
+  readonly taskMemory: TaskMemory;
   /** Extensions of the machine. */
   readonly extensions: Extensions;
 
@@ -318,6 +323,7 @@ export class SchedulerMachine {
       ...GROUP_RULES,
       ...options.groupRules,
     });
+    this.taskMemory = new TaskMemory(this, options.taskMemory ?? Infinity);
     this.validate = options.validate ?? false;
     this.workerSaturation = options.workerSaturation ?? 1.1;
     this.workerQueueTime = Math.max(options.workerQueueTime ?? 0.1, 0);

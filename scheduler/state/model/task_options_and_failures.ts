@@ -108,7 +108,7 @@ export class DetailedTask {
     return this.#details;
   }
 
-  /** The client that submitted the task; null for a scattered value. */
+  /** The client that submitted the task or scattered the value; null if it is not known. */
   get submitter(): ClientId | null {
     return this.#details.submitter;
   }

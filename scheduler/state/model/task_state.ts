@@ -6,6 +6,7 @@
 
 import type { TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import {
   isNative,
   type OpaqueSpec,
@@ -103,6 +104,12 @@ export function stateName(state: State): StateName {
   return STATE_NAMES[state];
 }
 
+/** Returns the bytes of a task's arguments; for a Python task, of its pickle and buffers. */
+export function bytesOfArguments(args: TaskArguments | OpaqueSpec | null): number { // hot: per task
+  if (args instanceof Uint8Array) return args.byteLength;
+  return args instanceof Pickled ? args.totalBytes : args?.nbytes ?? 0;
+}
+
 function framesOf(args: TaskArguments | OpaqueSpec | null): readonly Uint8Array[] {
   if (args instanceof Uint8Array) return [args];
   const pickle = args instanceof Pickled ? args.header["pickled-obj"] : undefined;
@@ -113,6 +120,12 @@ function framesOf(args: TaskArguments | OpaqueSpec | null): readonly Uint8Array[
  * A task's priority: the negated user priority, the generation of its graph, and its position in the graph.
  */
 export type Rank = readonly [urgency: number, generation: number, order: number];
+
+/** The scheduler's memory that the tasks of one program take. Owned by `TaskMemory`. */
+export interface MemoryAccount {
+  readonly program: ProgramId;
+  bytes: number;
+}
 
 /** One task. Only transitions and handlers in `scheduler/state/` write its fields. */
 export class TaskState extends DetailedTask {
@@ -187,6 +200,10 @@ export class TaskState extends DetailedTask {
   needsScattered = false;
   /** How far the result has got. */
   exposure: Exposure = Exposure.NONE;
+  /** The account that the task counts for; null until it is counted. Owned by `TaskMemory`. */
+  account: MemoryAccount | null = null;
+  /** Bytes that the task adds to its account. Owned by `TaskMemory`. */
+  countedBytes = 0;
 
   #alone: Members<TaskState> | null = null;
 
@@ -267,9 +284,7 @@ export class TaskState extends DetailedTask {
 
   /** Bytes of the arguments; for a Python task, of its pickle and buffers. */
   get argumentBytes(): number { // hot: per task
-    const work = this.#work;
-    if (work instanceof Uint8Array) return work.byteLength;
-    return work instanceof Pickled ? work.totalBytes : work?.nbytes ?? 0;
+    return bytesOfArguments(this.#work);
   }
 
   /** The priority as it is sent to workers. */

@@ -19,6 +19,7 @@ function submitOpaque(fixture: SchedulerFixture, key: string): TaskState {
   const { machine } = fixture.state;
   machine.begin("submit-opaque", fixture.now++);
   const ts = machine.addTask(key as Key, PICKLE, machine.groups.ofName(key as Key), [0, 0, 0], NO_DETAILS);
+  machine.taskMemory.add([ts]);
   const alice = machine.clients.get(ALICE);
   assert(alice !== undefined);
   wantTask(machine, alice, ts);

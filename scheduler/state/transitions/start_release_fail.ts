@@ -200,6 +200,7 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   ts.setState(State.ERRED);
   ts.isDeferred = false;
   m.failures.add(ts);
+  m.taskMemory.recount(ts);
   m.turns.ended(ts);
   for (const dts of ts.waiters.list) m.recommendations.add(dts, State.ERRED);
   for (const dts of ts.dependencies.list) {
@@ -273,6 +274,7 @@ function removeTask(m: SchedulerMachine, ts: TaskState): void {
   ts.clearWanters();
   assertTask(m.tasks.delete(ts.key), ts, "is forgotten twice");
   if (m.pauses.size > 0) m.pauses.remove(ts);
+  m.taskMemory.remove(ts);
   const { group } = ts;
   if (group.taskCount > 0) return;
   m.groups.drop(group);

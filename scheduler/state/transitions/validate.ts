@@ -152,6 +152,7 @@ export function validateMachine(m: SchedulerMachine): void {
   for (const ws of m.workers.values()) checkWorker(check, ws);
   for (const pool of m.pools) checkPool(check, m, pool);
   checkGroups(check, m);
+  m.taskMemory.validate(m.tasks.values(), check);
   checkIncomingBytes(check, m);
   checkFollowers(check, m);
   checkHeldBack(check, m);
