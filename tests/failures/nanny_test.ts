@@ -1,6 +1,6 @@
 /** How nannies handle workers that die, hang, use too much memory or reach the end of their lifetime. */
 
-import { assert, assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import process from "node:process";
 import {
   Client,
@@ -109,8 +109,8 @@ Deno.test(
   },
 );
 
-Deno.test("Nanny replaces a worker that exceeds its memory limit, and reports it to the scheduler", async () => {
-  await using nursery = await Nursery.start({ memoryLimit: "600MB" });
+Deno.test("Nanny replaces a worker that exceeds its memory limit, and the task's error says so", async () => {
+  await using nursery = await Nursery.start({ memoryLimit: "600MB" }, { allowedFailures: 0 });
   const { client } = nursery;
   const first = await nursery.pid();
   const news = await client.topic("worker-restart-memory").subscribe();
@@ -121,7 +121,7 @@ Deno.test("Nanny replaces a worker that exceeds its memory limit, and reports it
   });
   const { value } = await news.next();
   assertEquals((value?.message as { pid?: number }).pid, first);
-  await hoard.cancel();
+  assertMatch(String(await hoard.exception()), /exceeded its memory limit of 572.2 MiB\. .*--memory-limit/);
   assert(await nursery.pid() !== first);
 });
 

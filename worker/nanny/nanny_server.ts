@@ -16,7 +16,7 @@ import { startWithRetries } from "../../comm/core/startup_retry.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { configOf, recipeOf } from "../../runtime/config/load.ts";
 import { getLogger, relayedLine } from "../../runtime/config/logging.ts";
-import { orAborted } from "../../internal/async/deadline.ts";
+import { Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { mayPass } from "../../internal/js_runtime_compat.ts";
 import { bytesText } from "../../internal/units.ts";
@@ -61,6 +61,8 @@ const logger = getLogger("distributed.nanny");
 
 /** Milliseconds between two ticks of the supervisor. */
 const TICK_MS = 1000;
+/** Milliseconds that the kill of a suspended worker waits for the scheduler to hear its reason. */
+const REPORT_MS = 5000;
 
 /** The resources that start-up creates before the {@linkcode NannyShell}. */
 interface NannyResources {
@@ -371,7 +373,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       case "kill":
         return this.#child?.kill("SIGKILL");
       case "memory-exceeded":
-        return this.#onMemoryExceeded(effect.memory);
+        return void this.#killForMemory(effect.memory);
       case "end":
         return this.#end(effect.code);
       case "log":
@@ -461,15 +463,24 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     passOn({ text: relayedLine(text, name), stream });
   }
 
-  #onMemoryExceeded(memory: number): void {
-    const { workerAddress: worker, pid } = this;
+  /**
+   * Kills the worker once the scheduler knows why: it fails the worker's tasks as soon as the connection
+   * ends. Until then the process is suspended, so that it can't grow. Windows can't do that, and kills it at
+   * once.
+   */
+  async #killForMemory(memory: number): Promise<void> {
+    const [{ workerAddress: worker, pid }, child] = [this, this.#child];
+    child?.kill(Deno.build.os === "windows" ? "SIGKILL" : "SIGSTOP");
     logger.warning(
       `Worker ${worker} (pid=${pid}) exceeded its memory budget: ${bytesText(memory)}. Restarting...`,
     );
     const msg = { worker, pid, rss: memory };
-    this.#ask(SCHEDULER_OPERATIONS.log_event, { topic: [MEMORY_RESTART_TOPIC], msg }).catch((error) => {
+    const event = { topic: [MEMORY_RESTART_TOPIC], msg };
+    using deadline = new Deadline({ timeout: REPORT_MS }, () => new Error("no answer"), this.#platform.clock);
+    await this.#ask(SCHEDULER_OPERATIONS.log_event, event, deadline.signal).catch((error) => {
       logger.debug(`Cannot report the memory restart to the scheduler: ${messageOf(error)}`);
     });
+    child?.kill("SIGKILL");
   }
 
   /** Sends one request to the scheduler on a new connection. */

@@ -8,6 +8,7 @@ import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Address, ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
+import { MEMORY_RESTART_TOPIC } from "../../../protocol/messages/requests/nanny_operations.ts";
 import { CONSOLE_TOPIC } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
@@ -44,6 +45,10 @@ export class Topics implements Extension {
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
     log_event: (m, { topic, msg }) => {
+      if (topic.includes(MEMORY_RESTART_TOPIC)) {
+        const ws = m.workers.get((msg as { worker?: Address } | null)?.worker as Address);
+        if (ws !== undefined) ws.hasExceededMemory = true;
+      }
       this.logEvent(m, topic, msg);
       return null;
     },

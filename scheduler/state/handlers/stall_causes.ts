@@ -5,6 +5,8 @@
  * @module
  */
 
+import { bytesText } from "../../../internal/units.ts";
+import { MEMORY_CURE } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { poolOf } from "../model/task_classification.ts";
 import { State, type TaskState } from "../model/task_state.ts";
@@ -57,13 +59,23 @@ const INTERRUPTED: Cause = {
     "into shorter tasks. Otherwise see the workers' logs",
 };
 
+/** Returns the cause of a task whose workers are killed at a memory limit of `limit` bytes. */
+function killedAt(limit: number): Cause {
+  const reason = `its workers are killed for exceeding their memory limit of ${bytesText(limit)}`;
+  return { ...INTERRUPTED, reason, cure: MEMORY_CURE };
+}
+
 /** Records that a worker left while it was running these tasks, or held their only results. */
-export function noteInterrupted({ stranded }: SchedulerMachine, tasks: Iterable<TaskState>): void {
+export function noteInterrupted(
+  { stranded }: SchedulerMachine,
+  ws: WorkerState,
+  tasks: Iterable<TaskState>,
+): void {
   for (const ts of tasks) {
     const count = (stranded.interruptions.get(ts) ?? 0) + 1;
     stranded.interruptions.set(ts, count);
     if (count < INTERRUPTIONS_MIN) continue;
-    stranded.interrupted.add(ts);
+    stranded.interrupted.set(ts, ws.hasExceededMemory ? ws.info.memory_limit ?? 0 : undefined);
     stranded.hasChanged = true;
   }
 }
@@ -76,9 +88,9 @@ export function blockOf(ws: WorkerState): Cause | undefined {
 
 /** Yields the tasks that can make no progress now. A task can have several causes. */
 export function* stalledTasks(m: SchedulerMachine): Generator<readonly [TaskState, Cause], void, undefined> {
-  for (const ts of m.stranded.interrupted) {
+  for (const [ts, limit] of m.stranded.interrupted) {
     const isUnfinished = ts.state !== State.RELEASED && ts.state < State.MEMORY;
-    if (isUnfinished) yield [ts, INTERRUPTED];
+    if (isUnfinished) yield [ts, limit === undefined ? INTERRUPTED : killedAt(limit)];
     else m.stranded.interrupted.delete(ts);
   }
   for (const { workers, unrunnable, queued } of m.pools) {

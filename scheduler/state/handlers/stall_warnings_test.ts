@@ -78,3 +78,26 @@ Deno.test("A client is warned if workers keep retiring while they run its task",
   assertEquals([seen[0], seen[2]], ["", ""]);
   assertMatch(seen[1] ?? "", /^.*task "long" has to start again and again, as .* --lifetime.*$/);
 });
+
+Deno.test("A client is told the limit if workers keep being killed for memory while they run its task", () => {
+  const fixture = new SchedulerFixture();
+  const worker = (i: number) => `tls://10.0.0.9:${i}` as Address;
+  fixture.addWorker(worker(0));
+  fixture.client(ALICE, updateGraph([["large"]]));
+  const seen = [0, 1].map((i) => {
+    const heartbeat = { worker: worker(i), metrics: METRICS, executing: { large: 5 } };
+    const request = {
+      op: "log_event",
+      topic: ["worker-restart-memory"],
+      msg: { worker: worker(i) },
+    } as const;
+    fixture.state.handle([
+      { op: "heartbeat", ask: 100 + i, ...heartbeat },
+      { op: "request", ask: 200 + i, request },
+    ], fixture.now++);
+    fixture.removeWorker(worker(i));
+    fixture.addWorker(worker(i + 1));
+    return warnings(fixture);
+  });
+  assertMatch(seen[1] ?? "", /task "large" .* exceeding their memory limit of .*--memory-limit/);
+});

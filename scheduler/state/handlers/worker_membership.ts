@@ -156,8 +156,8 @@ export function removeWorker(
     assert(ws.networkBytes === 0, "A removed worker still has bytes to fetch");
     // Classify the lost results only now, because the transitions have shown which ones can be recomputed.
     sortLosses(unique, loss);
-    noteInterrupted(m, processing.filter(({ key }) => Object.hasOwn(ws.executing, key)));
-    noteInterrupted(m, unique.slice(0, EXAMINED_MAX));
+    noteInterrupted(m, ws, processing.filter(({ key }) => Object.hasOwn(ws.executing, key)));
+    noteInterrupted(m, ws, unique.slice(0, EXAMINED_MAX));
     m.extensions.logEvent(m, [ws.address, "all"], {
       "action": "remove-worker",
       "worker": ws.address,
@@ -223,7 +223,7 @@ function unregister(m: SchedulerMachine, ws: WorkerState): void {
 
 function failWithKilledWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   assert(ts.processingOn === ws, () => `Task "${ts.key}" is not assigned to the worker that died`);
-  const error = new KilledWorker(ts.key, ws.info, ts.suspicious);
+  const error = new KilledWorker(ts.key, ws.info, ts.suspicious, ws.hasExceededMemory);
   ts.failure = { culprit: ts.key, exception: m.encodeError(error), traceback: null };
   // Fail the task immediately. If `erred` were only recommended, a later recommendation could replace it.
   transition(m, ts, State.ERRED);

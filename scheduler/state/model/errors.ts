@@ -4,6 +4,7 @@
  * @module
  */
 
+import { bytesText } from "../../../internal/units.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { PyGlobal, PyObject } from "../../../protocol/pickle/decode.ts";
 import { pythonKey } from "../../../protocol/values/python/convert.ts";
@@ -16,6 +17,11 @@ import type { WorkerInfo } from "./worker_state.ts";
 /** Python module that defines Dask's equivalents of these classes. */
 const MODULE = "distributed.scheduler";
 
+/** What to do about tasks whose workers are killed for memory. */
+export const MEMORY_CURE =
+  "Split the data into smaller parts (in a Bag: a lower blockSize, or more partitions), " +
+  "run fewer tasks at once with --nthreads, or start workers with a higher --memory-limit";
+
 /** Too many workers died while they ran the task. */
 export class KilledWorker extends Error {
   /** Class name. */
@@ -27,13 +33,19 @@ export class KilledWorker extends Error {
   readonly #deaths: number;
   readonly #info: WorkerInfo;
 
-  /** @param deaths Number of workers that died while running the task. */
-  constructor(key: Key, last: WorkerInfo, deaths: number) {
+  /**
+   * @param deaths Number of workers that died while running the task.
+   * @param wasForMemory Whether the last one was killed for exceeding its memory limit.
+   */
+  constructor(key: Key, last: WorkerInfo, deaths: number, wasForMemory = false) {
+    const why = wasForMemory
+      ? `, which exceeded its memory limit of ${bytesText(last.memory_limit ?? 0)}. ${MEMORY_CURE}`
+      : ". Its log may tell what went wrong";
     super(
       `Attempted to run task "${
         keyText(key)
       }" on ${deaths} workers, but all of them died while running it. ` +
-        `The last one was ${last.address}. Its log may tell what went wrong`,
+        `The last one was ${last.address}${why}`,
     );
     this.stack = stackOf(this);
     this.key = key;

@@ -31,8 +31,11 @@ export class StallWarnings {
   readonly graphs: Map<ClientState, number> = new Map();
   /** How often each task has lost its work because a worker left. */
   readonly interruptions: WeakMap<TaskState, number> = new WeakMap();
-  /** Tasks to which that happened repeatedly. The next check removes those that have ended. */
-  readonly interrupted: Set<TaskState> = new Set();
+  /**
+   * Tasks to which that happened repeatedly, each with the memory limit that its last worker exceeded, if it
+   * did. The next check removes those that have ended.
+   */
+  readonly interrupted: Map<TaskState, number | undefined> = new Map();
   /** The reasons that the last check found, by client. */
   warned: ReadonlyMap<ClientState, ReadonlySet<string>> = new Map();
 }

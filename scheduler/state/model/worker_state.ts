@@ -219,6 +219,8 @@ export class WorkerState {
   isExpired = false;
   /** Whether this worker was removed. */
   hasLeft = false;
+  /** Whether its nanny has reported that it kills this worker for exceeding its memory limit. */
+  hasExceededMemory = false;
   /** Messages to be sent. Owned by `Outbox`. */
   outbox: SchedulerCommand[] = [];
   /** Messages that wait until the worker has rejoined a restarted scheduler; null unless it is absent. */

@@ -52,7 +52,7 @@ export type NannyEffect =
   | { readonly op: "kill" }
   /** Close the nanny with this exit code. */
   | { readonly op: "end"; readonly code: number }
-  /** Report that the worker exceeded its memory limit; a `kill` follows. */
+  /** Report that the worker exceeded its memory limit, and then kill its process. */
   | { readonly op: "memory-exceeded"; readonly memory: number }
   /** Write to the log. */
   | { readonly op: "log"; readonly level: "info" | "warning" | "error"; readonly text: string };
@@ -199,8 +199,7 @@ export class Supervisor {
     this.#silence = 0;
     this.#hasLoaded = true;
     if (memory <= this.#memoryMax || this.#phase !== "running") return;
-    this.#effects.push({ op: "memory-exceeded", memory });
-    this.#kill();
+    this.#kill({ op: "memory-exceeded", memory });
   }
 
   #onTick(): void {
@@ -221,10 +220,10 @@ export class Supervisor {
   }
 
   /** Kills the process. `#onExit` decides what happens next. */
-  #kill(): void {
+  #kill(effect: NannyEffect = { op: "kill" }): void {
     this.#phase = "closing";
     this.#countdown = CLOSING_SECONDS; // kill again if it has not exited by then
-    this.#effects.push({ op: "kill" });
+    this.#effects.push(effect);
   }
 
   #onExit(code: number, signal: string | null): void {

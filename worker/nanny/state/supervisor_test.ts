@@ -95,7 +95,7 @@ Deno.test("Supervisor allows ten minutes for loading modules before the first he
 Deno.test("Supervisor kills a process that uses too much memory, if there is a limit", () => {
   const { say } = supervise(UP);
   assertEquals(say({ op: "alive", memory: 950 }), []);
-  assertEquals(say({ op: "alive", memory: 951 }, { op: "alive", memory: 952 }), ["memory-exceeded", "kill"]);
+  assertEquals(say({ op: "alive", memory: 951 }, { op: "alive", memory: 952 }), ["memory-exceeded"]);
   assertEquals(say(KILLED), ["spawn"]);
   assertEquals(say({ op: "alive", memory: 2000 }), []); // the limit is not known yet
   assertEquals(say({ op: "up", memoryLimit: 0 }, { op: "alive", memory: 1e12 }), []);
