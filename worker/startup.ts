@@ -102,6 +102,9 @@ export async function startWorkerShell(
       ...executorSettings(settings),
       localCluster: options.localCluster,
       memoryBytes: memory?.limit ?? 0,
+      killBytes: parts.nanny === undefined
+        ? Infinity
+        : (memory?.limit || Infinity) * settings.memory.terminate,
       parking: memory?.parking,
       scheduler: comm.peerAddress,
       clientSettings: taskClientSettings(config),

@@ -22,7 +22,8 @@ const Published = {
   mayFree: 4,
   isSpilling: 5,
   wantsTrim: 6,
-  count: 7,
+  collections: 7,
+  count: 8,
 } as const;
 
 /** The shared memory through which a thread takes part in a ledger. */
@@ -105,6 +106,15 @@ export class Ledger implements Limits {
 
   set wantsTrim(wants: boolean) {
     this.#published[Published.wantsTrim] = wants ? 1 : 0;
+  }
+
+  /** Rises with each garbage collection of the main thread; 0 if the process has never had a governor. */
+  get collections(): number {
+    return this.#published[Published.collections] as number;
+  }
+
+  set collections(count: number) {
+    this.#published[Published.collections] = count;
   }
 
   /** Sets the limits of the process. */

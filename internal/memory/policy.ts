@@ -64,6 +64,27 @@ const STUCK_MARGIN = 0.05;
  */
 const HARD_LIMIT = 2;
 
+/**
+ * Memory of a worker's process besides the old generation of one thread's heap: its idle size, and the young
+ * generation of that thread.
+ */
+const BESIDE_HEAP_BYTES = 170 * MIB;
+/** Fraction of a thread's share of the limit that a task may spend on decoding ahead. */
+const READ_AHEAD_SHARE = 1 / 16;
+
+/**
+ * Returns the limit of a thread's heap in a process that is killed at `killBytes`: as much as one task could
+ * ever keep there. V8 knows only this limit, and lets garbage fill much of it before it collects.
+ */
+export function heapLimit(configured: number, killBytes: number): number {
+  return Math.min(configured, Math.max(killBytes - BESIDE_HEAP_BYTES, killBytes / 4));
+}
+
+/** Returns how much a task in one of `threads` threads may decode at once, if it could do with less. */
+export function readAheadBudget(limit: number, threads: number): number {
+  return Math.min(limit / threads, NOMINAL_LIMIT) * READ_AHEAD_SHARE;
+}
+
 /** Returns the budget that all caches of a process share. */
 export function cacheBudget(limit: number): number {
   return (limit === Infinity ? NOMINAL_LIMIT : limit) * CACHE_SHARE;

@@ -5,6 +5,8 @@
  * @module
  */
 
+import { bestFit, newSize } from "./buffer_sizes.ts";
+
 /**
  * Minimum size in bytes of a buffer that is recycled for another result. `malloc` reuses smaller ones itself.
  */
@@ -24,4 +26,13 @@ export function sharedCopy(bytes: Uint8Array): Uint8Array<SharedArrayBuffer> {
   const copy = sharedMemory(bytes.byteLength);
   copy.set(bytes);
   return copy;
+}
+
+/**
+ * Returns shared memory for a frame: a fitting spare buffer, which is removed from `spares`, or a new one.
+ */
+export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
+  const index = bestFit(spares, nbytes);
+  const memory = index < 0 ? sharedMemory(newSize(spares, nbytes)) : spares.splice(index, 1)[0] as Uint8Array;
+  return memory.subarray(0, nbytes);
 }

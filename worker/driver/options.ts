@@ -127,8 +127,8 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
   localCluster?: "threads" | "processes";
   /**
    * JavaScript heap limit of each task thread or process: bytes, or a string such as `"4GiB"`. A task that
-   * exceeds it fails. The contents of typed arrays do not count. Default: `distributed.worker.thread-heap`, 2
-   * GiB.
+   * exceeds it fails. The contents of typed arrays do not count. With a nanny, the memory limit caps it.
+   * Default: `distributed.worker.thread-heap`, 2 GiB.
    */
   threadHeap?: number | string;
   /**

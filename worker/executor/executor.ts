@@ -319,6 +319,8 @@ export interface ExecutorOptions {
   readonly isIrreplaceable?: boolean;
   /** Bytes of JavaScript heap that each task may use; typed arrays don't count. Default: 2 GiB. */
   readonly heapBytes?: number;
+  /** Bytes at which the worker's process is killed, which also bounds the heaps in it. Default: never. */
+  readonly killBytes?: number;
   /** Bytes of memory that each process that runs tasks may use; 0 for no limit. Default: 0. */
   readonly memoryBytes?: number;
   /** Where threads may park large results on their way to the worker. Default: nowhere. */

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { heapLimit } from "../../internal/memory/policy.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import { messageMax } from "../../protocol/values/errors/size_limits.ts";
@@ -84,6 +85,9 @@ export function settingsOf(options: ExecutorOptions): TaskSettings {
 }
 
 /** Returns the limit of a JavaScript heap in MiB, as V8 takes it. */
-export function heapMibOf({ heapBytes = HEAP_BYTES_DEFAULT }: Pick<ExecutorOptions, "heapBytes">): number {
-  return Math.max(1, Math.round(heapBytes / 2 ** 20));
+export function heapMibOf(
+  { heapBytes = HEAP_BYTES_DEFAULT }: Pick<ExecutorOptions, "heapBytes">,
+  killBytes = Infinity,
+): number {
+  return Math.max(1, Math.round(heapLimit(heapBytes, killBytes) / 2 ** 20));
 }

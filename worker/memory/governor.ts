@@ -158,8 +158,10 @@ export class MemoryGovernor {
     }));
     resources.defer(this.#process.onCollected(() => {
       this.#collected = ledger.dropped;
+      ledger.collections++;
       if (this.#isTight) trim();
     }));
+    ledger.collections++;
     this.#running = { clock, resources };
   }
 
@@ -220,10 +222,12 @@ export class MemoryGovernor {
     }
     if (ledger.dropped !== this.#dropped.bytes) this.#dropped = { bytes: ledger.dropped, at: now };
     const isDue = hasDroppedEnough(ledger, used, this.#garbage, now - this.#dropped.at >= IDLE_MS);
-    if (isDue || asks("collect")) {
+    // The count of garbage misses what was still in use at the last collection, such as by a disk write.
+    const mayRefuse = ledger.wanted > 0 && used + ledger.wanted > ledger.killBytes;
+    if (isDue || mayRefuse || asks("collect")) {
       for (const { worker } of this.#members) worker.askThreads(this.#isTight);
       const isHeldUp = asks("pause") || ledger.wanted + this.admissions.wanted > 0;
-      this.#process.collect(urgencyOf(this.#garbage, isHeldUp));
+      this.#process.collect(mayRefuse ? Infinity : urgencyOf(this.#garbage, isHeldUp));
     }
     // After a replacement, the next check shows whether a pause is still needed.
     const paused = this.#replaceIdle(unmanaged) ? [] : decided;

@@ -9,6 +9,7 @@
 import type { Config } from "../../runtime/config/config.ts";
 import { relayedLine } from "../../runtime/config/logging.ts";
 import { needsPackageFiles, packageModule } from "../../internal/modules/package_files.ts";
+import { heapLimit } from "../../internal/memory/policy.ts";
 import { checkVariable } from "../../internal/environment_variables.ts";
 import { preloadsOf } from "../../runtime/plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../../runtime/processes/child.ts";
@@ -17,12 +18,14 @@ import { coreCount } from "../../runtime/processes/cgroup_limits.ts";
 import { hasAuthority } from "../../security/live/tls_warm_up.ts";
 import { executorFlags } from "../driver/executor_selection.ts";
 import { threadHeapOf } from "../driver/options.ts";
+import { machineMemory, parseMemoryLimit } from "../memory/memory_limit.ts";
 import {
   environmentOf,
   mayStartThreads,
   type NannyOptions,
   nannyPreloads,
   optionalPermissions,
+  supervisorOptions,
 } from "./options.ts";
 import type {} from "./worker_process.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import type { Preparation, WorkerStartMessage } from "./ipc_messages.ts";
@@ -60,7 +63,7 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     given: options.denoFlags ?? [],
   });
   const env = guarded(await environmentOf(options, config));
-  return { flags, env, preparation: preparationOf(options, config) };
+  return { flags, env, preparation: await preparationOf(options, config) };
 }
 
 /**
@@ -85,11 +88,17 @@ export function mayStartAhead(options: NannyOptions, config: Config): boolean {
   return preloads.length === 0 && (options.plugins ?? []).length === 0;
 }
 
-function preparationOf(options: NannyOptions, config: Config): Preparation {
+async function preparationOf(options: NannyOptions, config: Config): Promise<Preparation> {
   const speaksTls = hasAuthority(options.security, config);
   const { nthreads = coreCount() } = options;
   if (!mayStartThreads(options, config)) return { speaksTls, nthreads: 0, threadHeap: 0 };
-  return { speaksTls, nthreads, threadHeap: threadHeapOf(options, config) };
+  let limit = 0;
+  try {
+    limit = parseMemoryLimit(options.memoryLimit ?? "auto", nthreads, await machineMemory());
+  } catch { // the worker reports that, unless it has a permission that this process lacks
+  }
+  const killBytes = (limit || Infinity) * supervisorOptions(options, config).terminate;
+  return { speaksTls, nthreads, threadHeap: heapLimit(threadHeapOf(options, config), killBytes) };
 }
 
 /**

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { announceMemory } from "../../../internal/memory/task_memory.ts";
 import process from "node:process";
 import { type ClientTask, registerTaskServices } from "../../../internal/task_client_interface.ts";
 import { setErrorLength } from "../../../protocol/values/errors/size_limits.ts";
@@ -127,6 +128,11 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   watchImportsBy(globals);
   hostFusedRuns(host.slots, () => loop.caller());
   announceTasks(() => loop.currentTask());
+  const caller = () => loop.caller();
+  announceMemory({
+    readAheadBytes: () => host.governor.readAheadBytes,
+    check: (nbytes, describe) => host.governor.duringTask(caller, nbytes, describe),
+  });
   const links = new TaskConnections((message) => post({ op: "link", message }), pauses);
   registerTaskServices({
     scheduler: settings.scheduler,

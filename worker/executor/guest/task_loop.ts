@@ -25,6 +25,7 @@ import { Inbox } from "./batch_queue.ts";
 import { type Batch, Job, TaskInfo } from "./task/thread_task_state.ts";
 import { encodeResult } from "./encode_result.ts";
 import { ParkedResult } from "./memory/parked_result.ts";
+import { sparesOf } from "./inputs/spare_buffers.ts";
 import { MEASURE_MS } from "./memory/thread_governor.ts";
 import { shareCapturedBy } from "./functions/closure_function.ts";
 import { callImportedBy, classesOf, inputUseOfFunction } from "./functions/load_function.ts";
@@ -620,12 +621,9 @@ export class TaskLoop<Large> {
     try {
       governor.afterParking();
       const { nbytes } = parked;
-      governor.makeRoom(
-        job,
-        nbytes,
-        () => ({ text: `its result has ${bytesText(nbytes)}`, totalBytes: nbytes }),
-      );
-      this.#report(job, ended, typename, parked.read());
+      const describe = () => ({ text: `its result has ${bytesText(nbytes)}`, totalBytes: nbytes });
+      const read = parked.read(sparesOf(job) ?? [], (needed) => governor.makeRoom(job, needed, describe));
+      this.#report(job, ended, typename, read);
     } catch (error) {
       this.#fail(job, error);
     }

@@ -88,8 +88,13 @@ function start(entry: string, heapMib: number, settings: TaskSettings | undefine
     workerData,
     transferList: [port2],
     env: SHARE_ENV, // copying the environment would make Deno prompt for permission
-    resourceLimits: { maxOldGenerationSizeMb: heapMib },
+    resourceLimits: { maxOldGenerationSizeMb: heapMib, maxYoungGenerationSizeMb: youngMibOf(heapMib) },
   });
   worker.on("exit", () => processLedger.settle(ledger));
   return { worker, port: port1, mailboxes, slots, heapMib, startedAt };
+}
+
+/** V8's default of 96 MiB suits a large heap, but beside a small one it would be a third of all garbage. */
+function youngMibOf(heapMib: number): number {
+  return heapMib < 512 ? 24 : heapMib < 1024 ? 48 : 96;
 }

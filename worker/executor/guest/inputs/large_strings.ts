@@ -9,7 +9,7 @@
 import { Buffer, isAscii } from "node:buffer";
 import { PayloadKind, payloadOfKind } from "../../../../protocol/values/payload_kinds.ts";
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
-import { memoryFor } from "./spare_buffers.ts";
+import { memoryFor } from "../../../../internal/v8/shared_memory.ts";
 
 /** Minimum number of characters. Shorter strings fit into the encoder's reusable buffer. */
 const LENGTH_MIN = 2 ** 18;

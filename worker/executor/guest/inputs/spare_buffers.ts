@@ -4,8 +4,7 @@
  * @module
  */
 
-import { bestFit, newSize } from "../../../../internal/v8/buffer_sizes.ts";
-import { RECYCLED_BYTES_MIN, sharedMemory } from "../../../../internal/v8/shared_memory.ts";
+import { memoryFor, RECYCLED_BYTES_MIN } from "../../../../internal/v8/shared_memory.ts";
 import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";
 import type { Job } from "../task/thread_task_state.ts";
@@ -23,15 +22,6 @@ export function sparesOf({ task, batch }: Job): Uint8Array[] | undefined { // ho
 
 function buffersAt(bytes: PackedBytes, places: readonly number[]): Uint8Array[] {
   return places.map((place) => new Uint8Array(bufferAt(bytes, place)));
-}
-
-/**
- * Returns shared memory for a frame: a fitting spare buffer, which is removed from `spares`, or a new one.
- */
-export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
-  const index = bestFit(spares, nbytes);
-  const memory = index < 0 ? sharedMemory(newSize(spares, nbytes)) : spares.splice(index, 1)[0] as Uint8Array;
-  return memory.subarray(0, nbytes);
 }
 
 /**

@@ -6,7 +6,8 @@
  * @module
  */
 
-import { sharedMemory } from "../../../../internal/v8/shared_memory.ts";
+import { sum } from "../../../../internal/sum.ts";
+import { memoryFor, RECYCLED_BYTES_MIN, sharedMemory } from "../../../../internal/v8/shared_memory.ts";
 import { BIG_FRAME_BYTES } from "../../../../protocol/framing/frames.ts";
 import { Serialized, type SerializedHeader } from "../../../../protocol/msgpack/serialized.ts";
 import { forEachSlice, type SlicedPayload } from "../../../../protocol/msgpack/sliced_payload.ts";
@@ -49,15 +50,21 @@ export class ParkedResult implements Disposable {
   /**
    * Reads the result. Its large frames are in shared memory.
    *
+   * @param spares Buffers that the worker has lent for the result. It can't free them, so they must be used.
+   * @param makeRoom Called with the bytes that are needed besides those.
    * @throws {Error} If the file can't be read.
    */
-  read(): Serialized {
+  read(spares: readonly Uint8Array[], makeRoom: (nbytes: number) => void): Serialized {
+    const unused = [...spares];
+    // New memory becomes resident only when it is written.
+    const frames = this.#lengths.map((length) => {
+      if (length >= RECYCLED_BYTES_MIN) return memoryFor(length, unused);
+      return length >= BIG_FRAME_BYTES ? sharedMemory(length) : new Uint8Array(length);
+    });
+    const lent = new Set(spares.map(({ buffer }) => buffer));
+    makeRoom(sum(frames, ({ buffer, length }) => lent.has(buffer) ? 0 : length));
     this.#file.seekSync(0, SeekMode.Start);
-    const frames = this.#lengths
-      .map((length) =>
-        readExactly(this.#file, length >= BIG_FRAME_BYTES ? sharedMemory(length) : new Uint8Array(length))
-      );
-    return new Serialized(this.#header, frames);
+    return new Serialized(this.#header, frames.map((frame) => readExactly(this.#file, frame)));
   }
 
   /** Deletes the file. */

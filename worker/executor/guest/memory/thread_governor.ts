@@ -1,7 +1,7 @@
 /**
  * The memory governor's part in an executor thread or task process. Only a thread itself can collect its
- * garbage and drop its caches, so it applies the policy (`internal/memory/policy.ts`) between tasks and
- * before it copies a large value.
+ * garbage and drop its caches, so it applies the policy (`internal/memory/policy.ts`) between tasks, before
+ * it copies a large value, and when a long task asks for it.
  *
  * @module
  */
@@ -14,11 +14,14 @@ import {
   hasGrownEnough,
   headroom,
   IDLE_MS,
+  PATIENCE_MS,
+  readAheadBudget,
   Stall,
   STEP_BYTES,
   urgencyOf,
 } from "../../../../internal/memory/policy.ts";
 import { doesNotFit } from "../../../../internal/memory/does_not_fit.ts";
+import type { DescribeNeed } from "../../../../internal/memory/task_memory.ts";
 import { bytesText } from "../../../../internal/units.ts";
 import {
   collectGarbage,
@@ -56,9 +59,12 @@ export class ThreadGovernor {
   readonly #slots: Slots;
   /** The smallest sizes of the heap and of the buffers since the last collection between two tasks. */
   #least = { heap: 0, buffers: 0 };
+  /** Those sizes after the last collection within the running task, if there was one. */
+  #live: { heap: number; buffers: number } | undefined = undefined;
   /** The ledger's count of dropped bytes at the last collection. */
   #collected: number;
   #measuredAt = 0;
+  #checkedAt = 0;
   /** Bytes that may still be copied without measuring again. */
   #allowed = 0;
   /** When the thread last ran out of tasks; undefined if no timer waits for it to stay idle. */
@@ -78,6 +84,7 @@ export class ThreadGovernor {
 
   /** Collects the garbage of earlier tasks if there is a lot. `time` is `performance.now()`. */
   betweenTasks(time: number, isIdle = false): void { // hot: per task
+    this.#live = undefined;
     if (time - this.#measuredAt < MEASURE_MS && !isIdle) return;
     this.#measuredAt = time;
     const { heapUsed, external, rss } = memoryUsage();
@@ -102,8 +109,33 @@ export class ThreadGovernor {
     if (this.#hasGrown(heapUsed + external, rss)) collectGarbageSync();
   }
 
-  #hasGrown(own: number, used: number): boolean {
-    const { heap, buffers } = this.#least;
+  /** See `TaskMemory.readAheadBytes`. */
+  get readAheadBytes(): number {
+    return readAheadBudget(this.ledger.limit, this.#threads);
+  }
+
+  /** See `TaskMemory.check`. `caller` returns the running task. */
+  duringTask(caller: () => Job | undefined, nbytes: number, describe: DescribeNeed): void { // hot: per batch
+    if (nbytes < STEP_BYTES && now() - this.#checkedAt < MEASURE_MS) return;
+    let { heapUsed, external, rss } = memoryUsage();
+    if (this.#hasGrown(heapUsed + external, rss, this.#live)) {
+      collectGarbageSync();
+      ({ heapUsed, external, rss } = memoryUsage());
+      this.#live = { heap: heapUsed, buffers: external };
+    }
+    // A task with less than half of the memory may not be the cause, and would succeed if it ran alone.
+    const totalBytes = heapUsed + external + nbytes;
+    const isCause = rss + nbytes + STEP_BYTES > this.ledger.killBytes &&
+      totalBytes > this.ledger.capacity / 2;
+    const job = isCause ? caller() : undefined;
+    if (job !== undefined) {
+      this.#allowed = -1;
+      this.makeRoom(job, nbytes, () => ({ text: describe(totalBytes), totalBytes }));
+    }
+    this.#checkedAt = now();
+  }
+
+  #hasGrown(own: number, used: number, { heap, buffers } = this.#least): boolean {
     const thread = { growth: own - heap - buffers, liveHeap: heap, threads: this.#threads };
     return hasGrownEnough(this.ledger, used, thread);
   }
@@ -171,12 +203,14 @@ export class ThreadGovernor {
 
   /**
    * Returns whether `wanted` bytes may be allocated. A task that `fitsAlone` is not refused while other tasks
-   * or the disk are still at work, however long they take.
+   * or the disk are still at work, however long they take. No task is refused before the main thread has
+   * collected its garbage, which a busy machine can delay.
    */
   #awaitRoom({ slot }: Job, wanted: number, fitsAlone: boolean): boolean {
     const { ledger } = this;
     const stall = new Stall();
     let used = memoryUsage().rss;
+    let collections = ledger.collections;
     for (let isFirst = true; !this.#slots.mustStop(slot); isFirst = false) {
       if (used + wanted > ledger.killBytes) ledger.shed();
       if (isFirst || this.#dropped > 0) collectGarbageSync();
@@ -184,8 +218,12 @@ export class ThreadGovernor {
       used = memoryUsage().rss;
       const awaitsOthers = fitsAlone && (ledger.isSpilling || ledger.busyThreads > 0);
       if (awaitsOthers && used + wanted > ledger.killBytes) stall.restart(now(), used);
-      const verdict = admission(ledger, used + wanted, ledger.mayFree, stall.msAt(now(), used));
-      if (verdict !== "wait") return verdict === "admit";
+      const stalledMs = stall.msAt(now(), used);
+      if (stalledMs < PATIENCE_MS / 2) collections = ledger.collections;
+      const verdict = admission(ledger, used + wanted, ledger.mayFree, stalledMs);
+      if (verdict === "admit") return true;
+      // The first collection may have begun too early.
+      if (verdict === "refuse" && (collections === 0 || ledger.collections >= collections + 2)) return false;
     }
     return used + wanted <= ledger.killBytes;
   }

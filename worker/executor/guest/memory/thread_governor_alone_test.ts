@@ -4,6 +4,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { systemClock } from "../../../../internal/async/clock.ts";
 import { processLedger } from "../../../../internal/memory/ledger.ts";
 import { PATIENCE_MS } from "../../../../internal/memory/policy.ts";
+import { sharedMemory } from "../../../../internal/v8/shared_memory.ts";
 import { deserializeValue } from "../../../../protocol/values/serialize.ts";
 import { failure, Harness, success } from "../../../../tests/support/executor_harness.ts";
 import { pollUntil } from "../../../../tests/support/poll.ts";
@@ -17,6 +18,7 @@ function fullProcess(killBytes: number): Disposable {
       processLedger.publish({ limit: Infinity, pauseBytes: Infinity, killBytes: Infinity });
       processLedger.capacity = Infinity;
       processLedger.isSpilling = false;
+      processLedger.collections = 0;
     },
   };
 }
@@ -84,4 +86,28 @@ Deno.test("A thread that is replaced first reports the result that it has on dis
   }) as Uint8Array;
   assertEquals([result.length, result[0], result.at(-1)], [40e6, 7, 7]);
   await Deno.remove(directory); // fails unless it is empty
+});
+
+Deno.test("ThreadGovernor refuses no task before the main thread has collected its garbage", async () => {
+  await using harness = await Harness.start();
+  using _full = fullProcess(1);
+  processLedger.collections = 1;
+  const key = startCopy(harness, 10e6);
+  await pollUntil(() => processLedger.wanted > 0);
+  await systemClock.sleep(1.25 * PATIENCE_MS);
+  assert(!harness.has(key));
+  await pollUntil(() => (processLedger.collections++, harness.has(key)));
+  assertMatch(failure(await harness.outcome(key)).exceptionText, /own copy of 9.5 MiB/);
+});
+
+Deno.test("A result that is on disk needs no room if the worker has lent a buffer for it", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "dask-parking-" });
+  await using harness = await Harness.start({ parking: { directory, maxBytes: null } });
+  const spare = sharedMemory(40e6).fill(9);
+  using _full = fullProcess(1);
+  const request = { ...harness.request(() => new Uint8Array(40e6).fill(7), []), spares: [spare] };
+  harness.executor.execute([request]);
+  const result = deserializeValue(success(await harness.outcome(request.key)).result) as Uint8Array;
+  assertEquals([result.length, result.at(-1), spare.at(-1)], [40e6, 7, 7]);
+  await Deno.remove(directory);
 });
