@@ -19,6 +19,7 @@ import { lastStage, type Plan } from "./plans.ts";
 import { partitionRows, persistedPieces } from "./results.ts";
 import {
   aggregated,
+  inBlocks,
   passes,
   repartitioned,
   shuffled,
@@ -202,7 +203,7 @@ export class Bag<out T> implements AsyncIterable<T> {
     checkOptions("Bag.join", options, JOIN_OPTIONS);
     const { partitions, how } = options;
     const keepsUnmatched = how === "left";
-    return this.#then((job, stage, other) => {
+    return this.#then(async (job, stage, other) => {
       if (other.partitions.length === 1 && partitions === undefined) {
         const table = passes<Piece>(job, other, "join", { kind: "table", ...ofRight });
         return {
@@ -210,6 +211,7 @@ export class Bag<out T> implements AsyncIterable<T> {
           partitions: stage.partitions.map((one) => ({ ...one, tables: [...one.tables ?? [], ...table] })),
         };
       }
+      [stage, other] = [await inBlocks(job, stage), await inBlocks(job, other)];
       const count = partitions ?? shuffleWidth(job, stage) + shuffleWidth(job, other);
       const rights = shuffled(job, other, "join", ofRight, count);
       const both = shuffled(job, stage, "join", ofLeft, count).map((pieces, i) => ({
@@ -300,7 +302,7 @@ export class Bag<out T> implements AsyncIterable<T> {
   async toArray(options: JobOptions = {}): Promise<T[]> {
     return await this.#run("Bag.toArray", options, async (job, stage) => {
       const outputs = await job.run(
-        passes<Output<T[]>>(job, stage, "rows", { kind: "rows", limit: Infinity }),
+        passes<Output<T[]>>(job, await inBlocks(job, stage), "rows", { kind: "rows", limit: Infinity }),
       );
       return outputs.flatMap((output) => job.valueOf(output));
     });
@@ -379,7 +381,8 @@ export class Bag<out T> implements AsyncIterable<T> {
   #shuffle<U>(name: string, keying: Keying, start: Start, options: ShuffleOptions): Bag<U> {
     checkOptions(`Bag.${name}`, options, SHUFFLE_OPTIONS);
     const { partitions } = options;
-    return this.#then((job, stage) => {
+    return this.#then(async (job, given) => {
+      const stage = await inBlocks(job, given);
       const all = shuffled(job, stage, name, keying, partitions ?? shuffleWidth(job, stage));
       return stageOf(name, all.map((pieces) => ({ pieces })), start);
     });

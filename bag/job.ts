@@ -64,7 +64,7 @@ export class Job implements Disposable {
   readonly passOptions: TaskOptions;
   /** Whether the job has the option `cache`. */
   readonly isCached: boolean;
-  /** Whether the program can tell where partitions begin, so that small files must not share one. */
+  /** Whether the program can tell where partitions begin, so that files are neither packed nor cut. */
   keepsPartitions: boolean;
   /** The packs that the job's rows come from, by id, in the order of their files. */
   readonly packs: Map<string, SourcePack> = new Map();
@@ -75,6 +75,8 @@ export class Job implements Disposable {
   readonly #submitter: Submitter;
   readonly #options: JobOptions;
   readonly #planned = new Map<Source, Promise<Planned>>();
+  /** The packs into which oversized packs have been cut, by the id of those. */
+  readonly #cuts = new Map<string, readonly Pack[]>();
   readonly #futures = new Set<Future<unknown>>();
   readonly #skipped = new Map<string, Skipped[string]>();
 
@@ -100,6 +102,15 @@ export class Job implements Disposable {
     for (const pack of planned.packs) this.packs.set(pack.id, { ...pack, source });
     this.columnOrder ??= planned.order;
     return planned;
+  }
+
+  /** Returns the blocks of each of some oversized packs. A task reads through each, once per job. */
+  async cut(packs: readonly Pack[]): Promise<(readonly Pack[])[]> {
+    const cut = taskFunction("cutPack", { name: "cutFile", shared: undefined, options: { pure: false } });
+    const due = packs.filter(({ id }) => !this.#cuts.has(id));
+    const blocks = await this.fetch(this.submit(due.map(({ splits }) => cut(splits))));
+    due.forEach(({ id }, i) => this.#cuts.set(id, blocks[i] as Pack[]));
+    return packs.map(({ id }) => this.#cuts.get(id) as Pack[]);
   }
 
   /** Submits tasks as one graph. The job owns the Futures. */
@@ -184,7 +195,7 @@ export class Job implements Disposable {
 
   /** Throws if the outputs so far have skipped every row of a source. */
   async checkSkipped(): Promise<void> {
-    for (const packs of Map.groupBy(this.packs.values(), ({ source }) => source).values()) {
+    for (const packs of Map.groupBy(this.#packsRead(), ({ source }) => source).values()) {
       if (packs.some(({ id }) => this.#skipped.get(id)?.[1])) continue;
       const skipped = await this.#describe(packs);
       if (skipped === undefined) continue;
@@ -199,11 +210,18 @@ export class Job implements Disposable {
   async finishReading(): Promise<void> {
     await this.storage.finish();
     await this.checkSkipped();
-    const skipped = await this.#describe([...this.packs.values()]);
+    const skipped = await this.#describe(this.#packsRead());
     if (skipped === undefined) return;
     const [{ onSkipped }, { count, first }] = [this.#options, skipped];
     if (onSkipped !== undefined) onSkipped(skipped);
     else logger.warning(`Skipped ${count} bad ${count === 1 ? "row" : "rows"}. The first: ${first}`);
+  }
+
+  /** Returns the packs as tasks have read them. */
+  #packsRead(): SourcePack[] {
+    return [...this.packs.values()].flatMap((pack) =>
+      this.#cuts.get(pack.id)?.map((block) => ({ ...block, source: pack.source })) ?? pack
+    );
   }
 
   async #describe(packs: readonly Pack[]): Promise<SkippedRows | undefined> {

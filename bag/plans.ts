@@ -39,7 +39,7 @@ export function lastStage(job: Job, last: Plan): Promise<Stage> {
     const inputs: Stage[] = [];
     for (const input of plan.inputs) inputs.push(built.get(input) ?? await build(input));
     const own = { ...await plan.build(job, ...inputs), isPure: plan.pure === true };
-    const stage = uses.get(plan) === 1 ? own : { ...computed(job, own), isPure: own.isPure };
+    const stage = uses.get(plan) === 1 ? own : { ...await computed(job, own), isPure: own.isPure };
     built.set(plan, stage);
     return stage;
   };

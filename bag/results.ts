@@ -9,7 +9,7 @@ import { isDelayed } from "../client/submit/delayed.ts";
 import { delayedIn } from "../client/submit/graph.ts";
 import { replaceHandles } from "../client/submit/nested_futures.ts";
 import type { Job } from "./job.ts";
-import { type LaterPiece, passes, passFunction, type Stage } from "./stages.ts";
+import { inBlocks, type LaterPiece, passes, passFunction, type Stage } from "./stages.ts";
 import type { Output, Partition, Piece } from "./tasks/pass.ts";
 
 /**
@@ -30,17 +30,21 @@ export async function* partitionRows(
   const inputs = [...delayedIn(partitions)];
   const held = new Map<unknown, Future<unknown>>(job.submit(inputs).map((future, i) => [inputs[i], future]));
   const pass = passFunction<Output<unknown[]>>(job, stage, "rows", { kind: "rows", limit });
-  const taskAt = (index: number) =>
-    pass(
-      replaceHandles(partitions[index], isDelayed, (task) => held.get(task)) as Partition<LaterPiece>,
-      index,
-    );
+  const taskOf = (partition: Partition<LaterPiece>, index: number) =>
+    pass(replaceHandles(partition, isDelayed, (task) => held.get(task)) as Partition<LaterPiece>, index);
   const pending: Future<Output<unknown[]>>[] = [];
-  for (let done = 0; done < partitions.length; done++) {
-    const end = Math.min(partitions.length, done + Math.min(ahead, 2 ** done));
-    while (done + pending.length < end) pending.push(job.submit([taskAt(done + pending.length)])[0] as never);
-    for (const output of await job.fetch(pending.splice(0, 1))) yield job.valueOf(output);
+  let done = 0;
+  const nextRows = async () => job.valueOf((await job.fetch(pending.splice(0, 1)))[0] as Output<unknown[]>);
+  for (const partition of partitions) {
+    // Files are cut as the loop nears them. If that fails, so does the pass, when it is its turn.
+    const whole = { ...stage, partitions: [partition] };
+    const blocks = limit < Infinity ? whole : await inBlocks(job, whole).catch(() => whole);
+    for (const block of blocks.partitions) {
+      pending.push(job.submit([taskOf(block, done + pending.length)])[0] as never);
+      for (; pending.length >= Math.min(ahead, 2 ** done); done++) yield await nextRows();
+    }
   }
+  while (pending.length > 0) yield await nextRows();
 }
 
 /** Computes the partitions of a stage, and returns their Futures, which the caller must release. */

@@ -10,7 +10,7 @@ import { type Delayed, delayed } from "../client/submit/delayed.ts";
 import type { TaskOptions } from "../client/submit/task_options.ts";
 import type { Job } from "./job.ts";
 import { taskFunction } from "./task_functions.ts";
-import type { Aggregate, End, Keying, Output, Partition, Piece, Start, Step } from "./tasks/pass.ts";
+import type { Aggregate, End, Keying, Output, Pack, Partition, Piece, Start, Step } from "./tasks/pass.ts";
 
 /** A piece, or the task or Future that gives it. */
 export type LaterPiece = Piece | Delayed<Piece> | Future<Piece>;
@@ -58,6 +58,18 @@ export function withStep(stage: Stage, step: Step): Stage {
 }
 
 /**
+ * Prepares a stage for tasks that hold their rows: cuts the partitions that planning could not keep to the
+ * size of a block, such as a gzip file or a large row group. Tasks that stream their rows need no such cut.
+ */
+export async function inBlocks(job: Job, stage: Stage): Promise<Stage> {
+  const large = stage.partitions.filter(({ pack }) => pack?.isOversized);
+  if (large.length === 0 || job.keepsPartitions) return stage;
+  const blocks = await job.cut(large.map(({ pack }) => pack as Pack));
+  const cuts = new Map(large.map((one, i) => [one, blocks[i]?.map((pack) => ({ ...one, pack }))]));
+  return { ...stage, size: undefined, partitions: stage.partitions.flatMap((one) => cuts.get(one) ?? one) };
+}
+
+/**
  * Returns the default number of partitions after a shuffle of a stage: as many as before, unless they are
  * small.
  */
@@ -102,9 +114,9 @@ export function passes<R>(
 }
 
 /** Returns a stage with the same rows, on which none of the user's functions is pending. */
-export function computed(job: Job, stage: Stage): Stage {
+export async function computed(job: Job, stage: Stage): Promise<Stage> {
   if (stage.start.kind === "rows" && stage.steps.length === 0) return stage;
-  const pieces = passes<Piece>(job, stage, "shared", { kind: "piece" });
+  const pieces = passes<Piece>(job, await inBlocks(job, stage), "shared", { kind: "piece" });
   return stageOf("shared", pieces.map((piece) => ({ pieces: [piece] })));
 }
 
@@ -119,7 +131,8 @@ export function aggregated(job: Job, stage: Stage, end: Aggregate): Delayed<Outp
 }
 
 /** Returns a stage with `count` partitions, and the same rows in the same order. */
-export function repartitioned(job: Job, stage: Stage, count: number): Stage {
+export async function repartitioned(job: Job, given: Stage, count: number): Promise<Stage> {
+  const stage = count === given.partitions.length ? given : await inBlocks(job, given);
   const { length } = stage.partitions;
   if (count === length) return stage;
   let runs: LaterPiece[][];

@@ -16,7 +16,7 @@ import type { ReadCsvOptions } from "./format.ts";
 import { unescapeFormula } from "./formulas.ts";
 import { quoted, type Reader } from "./reader.ts";
 import { blocksOf } from "./text_file.ts";
-import { invalidText, TextSplit } from "./text_split.ts";
+import { type BoundaryFinder, cutText, invalidText, TextSplit } from "./text_split.ts";
 
 /** Reads CSV files with a header, or with the names in the option `header`. */
 export const csvReader: Reader = {
@@ -30,14 +30,17 @@ export const csvReader: Reader = {
   columnsOf: ({ layout }) =>
     (layout as CsvLayout).columns.map(({ name, type, index }) => ({ name, type, isInFile: index >= 0 })),
 
+  cut(storage, split, size) {
+    const layout = split.layout as CsvLayout;
+    return cutText(storage, split, size, finderOf(new CsvSyntax(layout), layout));
+  },
+
   async *read(storage, split, onSkip) {
     const layout = split.layout as CsvLayout;
     const { newline, maxRecordSize } = layout;
     const syntax = new CsvSyntax(layout);
     const parser = new RecordParser(syntax, layout, split.options);
-    const findBoundary = (window: string, endsFile: boolean) =>
-      syntax.findBoundary(window, endsFile, maxRecordSize);
-    const input = new TextSplit(storage, split, findBoundary, onSkip);
+    const input = new TextSplit(storage, split, finderOf(syntax, layout), onSkip);
     /** A record whose quoted field continues in the next piece, and the line on which it begins. */
     let open = "";
     let openLine = 0;
@@ -75,6 +78,10 @@ export const csvReader: Reader = {
     }
   },
 };
+
+function finderOf(syntax: CsvSyntax, { maxRecordSize }: CsvLayout): BoundaryFinder {
+  return (window, endsFile) => syntax.findBoundary(window, endsFile, maxRecordSize);
+}
 
 /** A record that can't be read, and its position in the text. */
 interface Fault {

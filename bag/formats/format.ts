@@ -184,6 +184,10 @@ export interface Split {
   readonly end: number;
   /** About how many bytes its rows have. */
   readonly size: number;
+  /** If `blockSize` does not bound its rows: about how many bytes they take in a task that holds them. */
+  readonly uncutSize?: number | undefined;
+  /** What its format knows about this split alone. */
+  readonly detail?: unknown;
   /** The columns in the names of its folders, if there are any. */
   readonly fromFolders?: Readonly<Record<string, unknown>>;
   /** What planning found out about the file, such as its encoding and header. Only its format reads it. */

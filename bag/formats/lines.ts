@@ -8,15 +8,17 @@ import { messageOf } from "../../internal/errors.ts";
 import { displayUrl, type Storage } from "../../storage/storage.ts";
 import type { SkippedRow, Split } from "./format.ts";
 import { parseJson } from "./json.ts";
-import { BadFileError, type PlanRequest, type Reader } from "./reader.ts";
+import { BadFileError, type Cut, type PlanRequest, type Reader } from "./reader.ts";
 import { blocksOf, refuseWebPage, type Sample, sampleText, type TextLayout } from "./text_file.ts";
-import { invalidText, TextSplit } from "./text_split.ts";
+import { type BoundaryFinder, cutText, invalidText, TextSplit } from "./text_split.ts";
 
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
 
 /** Reads lines, without their line ends. Empty lines are rows too. */
 export const textReader: Reader = {
   plan: async (request) => blocksOf(request, (await sampleOf(request)).layout),
+
+  cut,
 
   async *read(storage, split, onSkip) {
     for await (const lines of linesOf(open(storage, split, onSkip), split)) {
@@ -43,6 +45,8 @@ export const ndjsonReader: Reader = {
     return blocksOf(request, sample.layout);
   },
 
+  cut,
+
   async *read(storage, split, onSkip) {
     const text = open(storage, split, onSkip);
     for await (const lines of linesOf(text, split)) {
@@ -66,8 +70,15 @@ function sampleOf(request: PlanRequest): Promise<Sample> {
 }
 
 function open(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void): TextSplit {
-  const { newline } = split.layout as TextLayout;
-  return new TextSplit(storage, split, (window) => window.indexOf(newline) + 1 || -1, onSkip);
+  return new TextSplit(storage, split, finderOf(split), onSkip);
+}
+
+function cut(storage: Storage, split: Split, size: number): AsyncGenerator<Cut> {
+  return cutText(storage, split, size, finderOf(split));
+}
+
+function finderOf({ layout }: Split): BoundaryFinder {
+  return (window) => window.indexOf((layout as TextLayout).newline) + 1 || -1;
 }
 
 /** Yields the lines of each piece, with `undefined` for one that was skipped for its invalid bytes. */

@@ -1,50 +1,59 @@
 /**
- * Fetches and decodes the row groups of one Parquet file, with few requests.
+ * Reads the rows of one Parquet file, in slices of bounded size however large its row groups are.
  *
  * @module
  */
 
 import {
-  type AsyncBuffer,
   type FileMetaData,
   parquetMetadataAsync,
-  parquetScan,
   parquetSchema,
   type RowGroup,
   type SchemaTree,
 } from "hyparquet";
-import { messageOf } from "../../internal/errors.ts";
+import { taskMemory } from "../../internal/memory/task_memory.ts";
+import { sum } from "../../internal/sum.ts";
 import type { FileInfo, Storage } from "../../storage/storage.ts";
+import { mapConcurrently } from "./concurrency.ts";
+import { FileBytes } from "./parquet_bytes.ts";
+import { type Chunk, ChunkReader, type PagePlace } from "./parquet_chunk.ts";
 import type { Field } from "./parquet_columns.ts";
-import { compressors, verifyPages } from "./parquet_pages.ts";
+import { decodeColumn } from "./parquet_decode.ts";
+import { type FooterPart, locateGroups, readFooterPart } from "./parquet_footer.ts";
 import { type Stored, takeSchema } from "./parquet_schema.ts";
-import { textOf } from "./parquet_values.ts";
-import { BadFileError, quoted } from "./reader.ts";
+import { BadFileError } from "./reader.ts";
 
-/** Ranges with at most this many bytes between them are fetched as one: a request costs more than these. */
-const GAP_BYTES = 128 * 1024;
 /** Small row groups are fetched together, while they lie within this many bytes. */
 const WINDOW_BYTES = 8 * 1024 * 1024;
-/** Number of requests at the same time. */
-const CONCURRENCY = 8;
+/** About how many bytes a value takes in a row, besides those that the file has for it. */
+const VALUE_BYTES = 16;
+/** The smallest request for the pages of a chunk, in bytes. */
+const REQUEST_BYTES_MIN = 16 * 1024;
 
-/** The library's own parser would replace invalid bytes. */
-const parsers = { stringFromBytes: (bytes?: Uint8Array) => bytes && textOf(bytes) };
-
-interface Range {
-  readonly start: number;
-  end: number;
-}
-
-/** A row group, with the index of its first row and the ranges of the wanted columns. */
-interface Group {
-  readonly group: RowGroup;
+/** A run of a file's row groups, and the index of its first row. */
+export interface GroupRun extends FooterPart {
   readonly first: number;
-  readonly chunks: readonly (Range & { readonly column: string })[];
 }
 
-/** The values of a row group. */
-export interface GroupValues {
+/** A range of a file's rows. */
+export interface RowRange {
+  readonly start: number;
+  readonly end: number;
+  /** If it begins within a row group: where the wanted chunks have its first row. */
+  readonly resume?: readonly PagePlace[] | undefined;
+}
+
+/** A row group, with the index of its first row and the chunks of the wanted columns. */
+interface Group {
+  readonly first: number;
+  readonly rows: number;
+  /** See {@linkcode decodedSize}. */
+  readonly size: number;
+  readonly chunks: readonly Chunk[];
+}
+
+/** The values of consecutive rows. */
+export interface Slice {
   /** The index of its first row in the file. */
   readonly first: number;
   readonly size: number;
@@ -57,159 +66,164 @@ export class ParquetFile {
   readonly metadata: FileMetaData;
   readonly fields: readonly Field<Stored>[];
   readonly #bytes: FileBytes;
-  readonly #schema: SchemaTree;
+  readonly #columns: ReadonlyMap<string, SchemaTree>;
+  /** The index of the first row that `metadata` describes. */
+  readonly #first: number;
 
-  private constructor(bytes: FileBytes, metadata: FileMetaData) {
+  private constructor(bytes: FileBytes, metadata: FileMetaData, first: number) {
     this.#bytes = bytes;
     this.metadata = metadata;
-    this.#schema = parquetSchema(metadata);
-    this.fields = takeSchema(this.#schema);
+    this.#first = first;
+    const schema = parquetSchema(metadata);
+    this.#columns = new Map(schema.children.map((node) => [node.element.name, node]));
+    this.fields = takeSchema(schema);
   }
 
-  /** Reads the footer of a file. */
-  static async open(storage: Storage, file: FileInfo): Promise<ParquetFile> {
+  /** Reads the footer of a file, or only what it says about `run`. */
+  static async open(storage: Storage, file: FileInfo, run?: GroupRun): Promise<ParquetFile> {
     if (file.size === Infinity) {
       throw new BadFileError(file, undefined, "Parquet needs a server that answers range requests.");
     }
     const bytes = new FileBytes(storage, file);
-    return await bytes.guard(
-      undefined,
-      async () => new ParquetFile(bytes, await parquetMetadataAsync(bytes)),
-    );
+    return await bytes.guard(undefined, async () => {
+      const metadata = await (run === undefined ? parquetMetadataAsync(bytes) : readFooterPart(bytes, run));
+      return new ParquetFile(bytes, metadata, run?.first ?? 0);
+    });
   }
 
-  /** Makes {@linkcode groups} return the undecoded bytes of a column of text or JSON. */
+  /** See {@linkcode locateGroups}. */
+  locateGroups(): ReturnType<typeof locateGroups> {
+    return this.#bytes.guard(undefined, () => locateGroups(this.#bytes, this.metadata));
+  }
+
+  /** Makes {@linkcode slices} return the undecoded bytes of a column of text or JSON. */
   keepBytes(column: string): void {
-    const node = this.#schema.children.find(({ element }) => element.name === column);
+    const node = this.#columns.get(column);
     delete node?.element.converted_type;
     delete node?.element.logical_type;
   }
 
-  /** Yields some columns of the row groups that begin at the rows from `start` up to `end`. */
-  async *groups(columns: readonly string[], start: number, end: number): AsyncGenerator<GroupValues> {
+  /** Yields some columns of a range of rows. A slice has the rows of one group at most. */
+  async *slices(columns: readonly string[], range: RowRange): AsyncGenerator<Slice> {
+    for (const column of columns.filter((column) => hasProtoField(this.#node(column)))) {
+      await this.#bytes.guard(column, () => Promise.reject(new Error('a field has the name "__proto__"')));
+    }
+    const budget = taskMemory.readAheadBytes();
+    for (const window of windowsOf(this.#groupsIn(columns, range))) {
+      const isSmall = ({ first, rows, size }: Group) =>
+        size <= budget && first >= range.start && first + rows <= range.end;
+      await this.#bytes.hold(window.filter(isSmall).flatMap(({ chunks }) => chunks));
+      for (const group of window) {
+        const [from, to] = [
+          Math.max(range.start - group.first, 0),
+          Math.min(range.end - group.first, group.rows),
+        ];
+        const readers = this.#readersOf(group, isSmall(group), from > 0 ? range.resume : undefined);
+        const step = stepFor(group, to - from, budget);
+        for (let start = from; start < to; start += step) {
+          const end = Math.min(start + step, to);
+          const data = await this.#decode(readers, columns, start, end);
+          yield { first: group.first + start, size: end - start, data };
+        }
+      }
+    }
+  }
+
+  /** Divides a range of whole row groups into ranges in which some columns take about `size` bytes. */
+  async *cut(columns: readonly string[], range: RowRange, size: number): AsyncGenerator<RowRange> {
+    let [open, filled]: [Omit<RowRange, "end">, number] = [{ start: range.start }, 0];
+    for (const group of this.#groupsIn(columns, range)) {
+      const [readers, step] = [this.#readersOf(group, false), stepFor(group, group.rows, size)];
+      for (let row = 0; row < group.rows; row += step) {
+        const added = group.size * step / group.rows;
+        if (row > 0 || (filled > 0 && filled + added > size)) {
+          yield { ...open, end: group.first + row };
+          const resume = row === 0 ? undefined : await this.#each(readers, (reader) => reader.placeOf(row));
+          [open, filled] = [{ start: group.first + row, resume }, 0];
+        }
+        filled += added;
+      }
+    }
+    yield { ...open, end: range.end };
+  }
+
+  #node(column: string): SchemaTree {
+    return this.#columns.get(column) as SchemaTree;
+  }
+
+  *#groupsIn(columns: readonly string[], { start, end }: RowRange): Generator<Group> {
     const wanted = new Set(columns);
-    for (const { path } of this.#schema.children.filter(hasProtoField)) {
-      if (!wanted.has(path[0] as string)) continue;
-      const fault = new Error('a field has the name "__proto__"');
-      await this.#bytes.guard(path[0], () => Promise.reject(fault));
-    }
-    for (const window of windowsOf(this.#groupsIn(wanted, start, end))) {
-      await this.#bytes.hold(window.flatMap(({ chunks }) => chunks));
-      for (const group of window) yield await this.#decode(group, columns);
-    }
-  }
-
-  *#groupsIn(columns: ReadonlySet<string>, start: number, end: number): Generator<Group> {
-    let next = 0;
+    let next = this.#first;
     for (const group of this.metadata.row_groups) {
-      const first = next;
-      next += Number(group.num_rows);
-      if (first < start || first >= end || next === first) continue;
-      const chunks = group.columns.flatMap(({ meta_data: chunk }) => {
-        const column = chunk?.path_in_schema[0];
-        if (chunk === undefined || column === undefined || !columns.has(column)) return [];
-        const start = Number(chunk.dictionary_page_offset || chunk.data_page_offset);
-        return { column, start, end: start + Number(chunk.total_compressed_size) };
+      const [first, rows] = [next, Number(group.num_rows)];
+      next += rows;
+      if (next <= start || first >= end || rows === 0) continue;
+      const chunks = group.columns.flatMap((metadata) => {
+        const { meta_data } = metadata;
+        const [column, ...path] = meta_data?.path_in_schema ?? [];
+        if (meta_data === undefined || column === undefined || !wanted.has(column)) return [];
+        const start = Number(meta_data.dictionary_page_offset || meta_data.data_page_offset);
+        const [end, depth] = [
+          start + Number(meta_data.total_compressed_size),
+          depthOf(this.#node(column), path),
+        ];
+        return { column, start, end, depth, rows, metadata: { ...metadata, meta_data } };
       });
-      yield { group, first, chunks };
+      yield { first, rows, chunks, size: decodedSize(group, (column) => wanted.has(column)) };
     }
   }
 
-  async #decode({ group, first, chunks }: Group, columns: readonly string[]): Promise<GroupValues> {
-    const [file, size] = [this.#bytes, Number(group.num_rows)];
-    for (const { column, start, end } of chunks) {
-      await file.guard(column, async () => verifyPages(await file.view(start, end)));
-    }
-    const metadata = { ...this.metadata, row_groups: [group] };
-    const scan = await file.guard(
-      undefined,
-      () => parquetScan({ file, metadata, columns: [...columns], compressors, parsers, utf8: false }),
+  #readersOf({ chunks }: Group, isHeld: boolean, resume?: readonly PagePlace[]): ChunkReader[] {
+    const share = Math.min(taskMemory.readAheadBytes() / 4, 4 * WINDOW_BYTES) / chunks.length;
+    const readAhead = isHeld ? Infinity : Math.max(Math.ceil(share), REQUEST_BYTES_MIN);
+    return chunks.map((chunk, i) => new ChunkReader(this.#bytes, chunk, readAhead, resume?.[i]));
+  }
+
+  #each<T>(readers: readonly ChunkReader[], read: (reader: ChunkReader) => Promise<T>): Promise<T[]> {
+    return mapConcurrently(readers, (reader) => this.#bytes.guard(reader.chunk.column, () => read(reader)));
+  }
+
+  async #decode(
+    readers: readonly ChunkReader[],
+    columns: readonly string[],
+    start: number,
+    end: number,
+  ): Promise<ArrayLike<unknown>[]> {
+    const excerpts = await this.#each(
+      readers,
+      async (reader) => ({ ...await reader.excerpt(start, end), chunk: reader.chunk }),
     );
+    const leaves = Map.groupBy(excerpts, ({ chunk }) => chunk.column);
     const data: ArrayLike<unknown>[] = [];
     for (const column of columns) {
-      await file.guard(column, async () => {
-        const values = await scan.readColumn({ column, rowStart: 0, rowEnd: size });
-        if (values.length !== size) throw new Error("it has the wrong length");
-        data.push(values);
-      });
+      const decode = () => decodeColumn(this.#node(column), leaves.get(column) ?? [], start, end);
+      data.push(await this.#bytes.guard(column, decode));
     }
-    return { first, size, data };
+    return data;
   }
 }
 
-/** A file as hyparquet reads it. It serves ranges from the blocks that it holds, where it can. */
-class FileBytes implements AsyncBuffer {
-  readonly byteLength: number;
-  readonly #storage: Storage;
-  readonly #file: FileInfo;
-  #blocks: { readonly start: number; readonly bytes: Uint8Array }[] = [];
-  #readError: unknown;
+/** Estimates how many bytes some columns of a row group take in rows. */
+export function decodedSize({ columns }: RowGroup, isWanted: (column: string) => boolean): number {
+  return sum(
+    columns,
+    ({ meta_data: chunk }) =>
+      chunk !== undefined && isWanted(chunk.path_in_schema[0] ?? "")
+        ? VALUE_BYTES * Number(chunk.num_values) + Number(chunk.total_uncompressed_size)
+        : 0,
+  );
+}
 
-  constructor(storage: Storage, file: FileInfo) {
-    this.byteLength = file.size;
-    this.#storage = storage;
-    this.#file = file;
-  }
+/** Returns the length of equal runs, of about `size` bytes at most, that `count` rows of a group make. */
+function stepFor(group: Group, count: number, size: number): number {
+  return Math.ceil(count / (Math.ceil(group.size * count / group.rows / size) || 1));
+}
 
-  readonly slice = async (start: number, end = this.byteLength): Promise<ArrayBuffer> =>
-    (await this.view(start, end)).slice().buffer;
-
-  /** Returns bytes that the caller must not change. */
-  async view(start: number, end: number): Promise<Uint8Array> {
-    const held = this.#held(start, end);
-    if (held !== undefined) return held;
-    try {
-      const bytes = await this.#storage.readBytes(this.#file, start, end);
-      this.#blocks.push({ start, bytes });
-      return bytes;
-    } catch (error) {
-      throw this.#readError = error;
-    }
-  }
-
-  /** Fetches some ranges, and drops the blocks that it held for others. */
-  async hold(ranges: readonly Range[]): Promise<void> {
-    const merged: Range[] = [];
-    for (const { start, end } of ranges.toSorted((a, b) => a.start - b.start)) {
-      if (!(start >= 0 && start <= end && end <= this.byteLength)) {
-        throw new BadFileError(
-          this.#file,
-          undefined,
-          "the Parquet file is damaged: a column lies outside it.",
-        );
-      }
-      const last = merged.at(-1);
-      if (last !== undefined && start - last.end <= GAP_BYTES) last.end = Math.max(last.end, end);
-      else merged.push({ start, end });
-    }
-    this.#blocks = merged.flatMap(({ start, end }) => {
-      const bytes = this.#held(start, end);
-      return bytes === undefined ? [] : { start, bytes };
-    });
-    for (let i = 0; i < merged.length; i += CONCURRENCY) {
-      const reads = merged.slice(i, i + CONCURRENCY).map(({ start, end }) => this.view(start, end));
-      await Promise.allSettled(reads); // so that no read outlives a failure
-      await Promise.all(reads);
-    }
-  }
-
-  /** Runs an operation of hyparquet, and adds the names of the file and the column to its errors. */
-  async guard<T>(column: string | undefined, operation: () => Promise<T>): Promise<T> {
-    try {
-      return await operation();
-    } catch (cause) {
-      const subject = column === undefined ? "the file" : `the column ${quoted(column)}`;
-      const reason = `${subject} can't be read as Parquet (${messageOf(cause)}).`;
-      throw this.#readError ?? new BadFileError(this.#file, undefined, reason, { cause });
-    }
-  }
-
-  #held(start: number, end: number): Uint8Array | undefined {
-    const block = this.#blocks.find((block) =>
-      block.start <= start && end <= block.start + block.bytes.length
-    );
-    return block?.bytes.subarray(start - block.start, end - block.start);
-  }
+/** Returns the number of lists on a path from a node to a leaf. */
+function depthOf(node: SchemaTree | undefined, [name, ...rest]: readonly string[]): number {
+  if (node === undefined) return 0;
+  const child = node.children.find(({ element }) => element.name === name);
+  return Number(node.element.repetition_type === "REPEATED") + depthOf(child, rest);
 }
 
 /** Divides row groups into the runs that are fetched together. */

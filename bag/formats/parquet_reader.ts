@@ -1,5 +1,5 @@
 /**
- * Reads Parquet, one row group at a time, and only the wanted columns. All files of a source give rows of
+ * Reads Parquet, a slice of rows at a time, and only the wanted columns. All files of a source give rows of
  * one type, which is decided from their footers.
  *
  * @module
@@ -9,7 +9,7 @@ import { displayUrl, type FileInfo } from "../../storage/storage.ts";
 import { BadValue, locateColumns, nameSearch, placesIn, rowTemplate } from "./columns.ts";
 import type { Split } from "./format.ts";
 import { type Declared, declaredFields, type Field } from "./parquet_columns.ts";
-import { ParquetFile } from "./parquet_file.ts";
+import { decodedSize, type GroupRun, ParquetFile, type RowRange } from "./parquet_file.ts";
 import { commonType, defaultType, type Stored, storedName } from "./parquet_schema.ts";
 import { converterOf } from "./parquet_values.ts";
 import { BadFileError, describeFault, quoted, type Reader, SKIP_ADVICE } from "./reader.ts";
@@ -30,10 +30,17 @@ interface FileSchema {
 /** The layout that `unify` gives: the columns of the rows, with their names in the file if it has them. */
 type ParquetLayout = readonly (Field<Declared> & { readonly column: string | undefined })[];
 
-/** Reads Parquet files. A split is a run of row groups. */
+/** The `detail` of a split. */
+interface Detail extends Pick<RowRange, "resume"> {
+  /** The row groups that have its rows, unless it is the only split of its file. */
+  readonly run?: GroupRun;
+}
+
+/** Reads Parquet files. A split is a run of row groups, until it is cut. */
 export const parquetReader: Reader = {
-  async plan({ storage, file, blockSize }) {
-    const { metadata, fields } = await ParquetFile.open(storage, file);
+  async plan({ storage, file, options, blockSize }) {
+    const source = await ParquetFile.open(storage, file);
+    const { metadata, fields } = source;
     const filled = new Set<string | undefined>();
     for (const { meta_data: chunk } of metadata.row_groups.flatMap(({ columns }) => columns)) {
       const [name, ...nested] = chunk?.path_in_schema ?? [];
@@ -41,17 +48,28 @@ export const parquetReader: Reader = {
     }
     const layout = fields.map((field) => ({ ...field, isEmpty: !filled.has(field.name) }));
 
-    const splits: { start: number; end: number; size: number; layout: unknown }[] = [];
-    for (const group of metadata.row_groups) {
-      const size = Number(group.total_byte_size);
-      const start = splits.at(-1)?.end ?? 0;
-      const end = start + Number(group.num_rows);
-      const last = splits.at(-1);
-      if (last !== undefined && last.size + size <= blockSize) {
-        Object.assign(last, { end, size: last.size + size });
-      } else if (end > start) splits.push({ start, end, size, layout });
-    }
-    return splits;
+    const declared = options.columns && nameSearch(Object.keys(options.columns));
+    const wanted = new Set(fields.map(({ name }) => name).filter((name) => declared?.(name).length !== 0));
+    const runs: { start: number; end: number; size: number; uncutSize: number; groups: [number, number] }[] =
+      [];
+    metadata.row_groups.forEach((group, index) => {
+      const [size, rows] = [Number(group.total_byte_size), Number(group.num_rows)];
+      let last = runs.at(-1);
+      if (last === undefined || last.size + size > blockSize) {
+        if (rows === 0) return;
+        const start = last?.end ?? 0;
+        runs.push(last = { start, end: start, size: 0, uncutSize: 0, groups: [index, index] });
+      }
+      last.end += rows;
+      last.size += size;
+      last.uncutSize += decodedSize(group, (column) => wanted.has(column));
+      last.groups[1] = index + 1;
+    });
+    const locate = runs.length > 1 ? await source.locateGroups() : undefined;
+    return runs.map(({ groups, ...range }) => {
+      const detail: Detail | undefined = locate && { run: { ...locate(...groups), first: range.start } };
+      return { ...range, layout, detail };
+    });
   },
 
   unify(splits, folderColumns) {
@@ -69,8 +87,18 @@ export const parquetReader: Reader = {
       { name, type: type.kind + (type.isNullable ? "?" : ""), isInFile: column !== undefined }
     )),
 
-  async *read(storage, { file, options, start, end, layout }, onSkip) {
-    const source = await ParquetFile.open(storage, file);
+  async *cut(storage, { file, start, end, layout, detail }, size) {
+    const { run } = (detail ?? {}) as Detail;
+    const source = await ParquetFile.open(storage, file, run);
+    const columns = (layout as ParquetLayout).flatMap(({ column }) => column ?? []);
+    for await (const { resume, ...rows } of source.cut(columns, { start, end }, size)) {
+      yield { ...rows, detail: { run, resume } };
+    }
+  },
+
+  async *read(storage, { file, options, start, end, layout, detail }, onSkip) {
+    const { run, resume } = (detail ?? {}) as Detail;
+    const source = await ParquetFile.open(storage, file, run);
     const types = new Map(source.fields.map(({ name, type }) => [name, type]));
     const template = rowTemplate((layout as ParquetLayout).map(({ name }) => name));
     const columns = (layout as ParquetLayout).flatMap(({ name, type, column }) => {
@@ -80,15 +108,15 @@ export const parquetReader: Reader = {
       if (isRaw) source.keepBytes(column);
       return { name, column, convert: converterOf(isRaw ? { kind: "bytes" } : stored, type) };
     });
-    for await (const group of source.groups(columns.map(({ column }) => column), start, end)) {
-      for (let first = 0; first < group.size; first += BATCH_ROWS) {
+    for await (const slice of source.slices(columns.map(({ column }) => column), { start, end, resume })) {
+      for (let first = 0; first < slice.size; first += BATCH_ROWS) {
         const rows = Array.from(
-          { length: Math.min(BATCH_ROWS, group.size - first) },
+          { length: Math.min(BATCH_ROWS, slice.size - first) },
           () => ({ ...template }),
         );
         const faults = new Map<number, { name: string; fault: BadValue }>();
         columns.forEach(({ name, convert }, c) => {
-          const values = group.data[c] as ArrayLike<unknown>;
+          const values = slice.data[c] as ArrayLike<unknown>;
           rows.forEach((row, i) => { // hot: per value
             const value = row[name] = convert(values[first + i]);
             if (value instanceof BadValue && !faults.get(i)?.fault.isAmbiguous) {
@@ -97,7 +125,7 @@ export const parquetReader: Reader = {
           });
         });
         for (const [i, { name, fault }] of [...faults].sort(([a], [b]) => a - b)) {
-          const place = `row ${group.first + first + i + 1}`;
+          const place = `row ${slice.first + first + i + 1}`;
           const reason = `the value in the column ${quoted(name)} ${fault.message}`;
           if (fault.isAmbiguous) throw new BadFileError(file, place, reason);
           if (options.badRows !== "skip") throw new BadFileError(file, place, reason + SKIP_ADVICE);

@@ -22,7 +22,7 @@ export async function* withColumns(
   const converters = source.fields.map(({ type }) => converterOf(type, defaultType(type)));
   const places = columns.map(({ name }) => names.indexOf(name));
   const file = new FileEncoder();
-  for await (const { size, data } of source.groups(names, 0, Infinity)) {
+  for await (const { size, data } of source.slices(names, { start: 0, end: Infinity })) {
     const rows = Array.from({ length: size }, (_, i) => places.map((c) => converters[c]?.(data[c]?.[i])));
     yield file.rowGroup(writtenFields(columns), rows);
   }

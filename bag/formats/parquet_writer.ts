@@ -8,7 +8,7 @@ import { ByteWriter, ParquetWriter } from "hyparquet-writer";
 import { type Declared, declaredFields, type Field } from "./parquet_columns.ts";
 import { encoderOf, schemaOf } from "./parquet_encoders.ts";
 import { type Inferred, writtenFields } from "./parquet_parts.ts";
-import { BadRowError, type Batches, type Encoding, Table } from "./writer.ts";
+import { type Batches, type Encoding, sizeOf, Table } from "./writer.ts";
 
 /** A row group ends at this many rows, or at about this many bytes. */
 const GROUP_ROWS = 100_000;
@@ -87,7 +87,7 @@ async function* rowGroups(
     table ??= new Table(encoding, batch[0]);
     for (const row of batch) {
       const values = table.valuesOf(row);
-      for (const value of values) bytes += sizeOf(value, 0);
+      for (const value of values) bytes += sizeOf(value);
       if (rows.push(values) < GROUP_ROWS && bytes < GROUP_BYTES) continue;
       yield { names: table.names, rows };
       [rows, bytes] = [[], 0];
@@ -103,20 +103,6 @@ function inferredType(rows: readonly Row[], index: number): Inferred | undefined
   if (type === "number") return rows.some((row) => typeof row[index] === "bigint") ? "bigint" : type;
   if (type === "string" || type === "bigint" || type === "boolean") return type;
   return value instanceof Date ? "date" : value instanceof Uint8Array ? "bytes" : "json";
-}
-
-/** Estimates the bytes of a value. */
-function sizeOf(value: unknown, depth: number): number { // hot: per value
-  if (typeof value === "string") return 8 + value.length;
-  if (typeof value !== "object" || value === null || value instanceof Date) return 8;
-  if (ArrayBuffer.isView(value)) return 8 + value.byteLength;
-  if (depth > 500) throw new BadRowError("a row contains itself, or is nested more than 500 levels deep.");
-  if ("toJSON" in value) return 64;
-  let bytes = 8;
-  for (const part of Array.isArray(value) ? value : Object.values(value)) {
-    bytes += 8 + sizeOf(part, depth + 1);
-  }
-  return bytes;
 }
 
 function hasNegativeZero(value: unknown): boolean {

@@ -17,6 +17,8 @@ const MIB = 1024 * 1024;
 const OPEN_BYTES = 4096;
 /** Small files are packed into no fewer partitions, because the work on a row may take long. */
 const PACKS_MIN = 64;
+/** The largest default of `blockSize`. */
+const BLOCK_BYTES_MAX = 32 * MIB;
 
 const READERS: Record<Source["format"], () => Promise<Reader>> = {
   text: async () => (await import("./lines.ts")).textReader,
@@ -106,6 +108,20 @@ export function packSplits(source: Source, splits: readonly Split[]): Split[][] 
   return packs;
 }
 
+/** Whether a task that holds the rows of a split may need much more memory than for a block. */
+export function isOversized({ uncutSize = 0, options }: Split): boolean {
+  return uncutSize > (options.blockSize ?? BLOCK_BYTES_MAX);
+}
+
+/** Divides an oversized split into blocks, for which it reads it once. Yields any other split as it is. */
+export async function* cutSplit(split: Split): AsyncGenerator<Split> {
+  if (!isOversized(split)) return yield split;
+  const [reader, size] = [await READERS[split.format](), split.options.blockSize ?? BLOCK_BYTES_MAX];
+  for await (const cut of reader.cut(new Storage(split.options), split, size)) {
+    yield { ...split, ...cut, size, uncutSize: undefined };
+  }
+}
+
 /**
  * Reads a split as batches of rows, none of them empty. With `badRows: "skip"`, it calls `onSkip` for each
  * row that it leaves out.
@@ -148,5 +164,6 @@ function withPathColumns(batch: unknown[], { format, file, options, fromFolders 
  * their keys.
  */
 function blockSizeOf({ options }: Source, total: number): number {
-  return options.blockSize ?? Math.min(32 * MIB, Math.max(4 * MIB, 2 ** Math.round(Math.log2(total / 16))));
+  return options.blockSize ??
+    Math.min(BLOCK_BYTES_MAX, Math.max(4 * MIB, 2 ** Math.round(Math.log2(total / 16))));
 }

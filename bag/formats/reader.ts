@@ -28,7 +28,10 @@ export interface PlanRequest {
 }
 
 /** A part of a file, as its format plans it. All parts of a file have the same layout. */
-export type Range = Pick<Split, "start" | "end" | "size" | "layout">;
+export type Range = Pick<Split, "start" | "end" | "size" | "uncutSize" | "detail" | "layout">;
+
+/** What distinguishes a part of a split from the whole. */
+export type Cut = Pick<Split, "start" | "end" | "detail">;
 
 /** A column of the rows that a reader gives. */
 export interface FileColumn {
@@ -50,6 +53,10 @@ export interface Reader {
   unify?(splits: readonly Split[], folderColumns: readonly string[]): Split[];
   /** Returns the columns of a split's rows, in order. */
   columnsOf?(split: Split): FileColumn[];
+  /**
+   * Reads through a split that has an `uncutSize`, and yields its consecutive parts of about `size` bytes.
+   */
+  cut(storage: Storage, split: Split, size: number): AsyncGenerator<Cut>;
   /** Reads a split as batches of rows. */
   read(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void): AsyncGenerator<unknown[]>;
 }

@@ -37,8 +37,8 @@ const NOT_TEXT = [
 /** How to get from a file's bytes to its *content*: bytes in which a line ends with one ASCII byte. */
 export interface Packaging {
   readonly compression: Compression | undefined;
-  /** Set if the file is UTF-16. Its content is then converted to UTF-8. */
-  readonly utf16: string | undefined;
+  /** The file's encoding, if its content is converted to UTF-8. That is always so for UTF-16. */
+  readonly convertedFrom: string | undefined;
 }
 
 /** How a text file is stored. */
@@ -70,7 +70,9 @@ export async function sampleText(
 ): Promise<Sample> {
   let bytes = asBuffer(await storage.readBytes(file, 0, size));
   const compression = compressionOf(bytes);
-  if (compression) bytes = await head(content(storage, file, { compression, utf16: undefined }), size);
+  if (compression) {
+    bytes = await head(content(storage, file, { compression, convertedFrom: undefined }), size);
+  }
 
   const start = bytes.toString("latin1", 0, 64);
   const other = NOT_TEXT.find(([magic]) => start.startsWith(magic));
@@ -85,12 +87,19 @@ export async function sampleText(
     );
   }
   const { encoding } = new TextDecoder(label);
-  const utf16 = encoding.startsWith("utf-16") ? encoding : undefined;
-  if (utf16) bytes = await head(content(storage, file, { compression, utf16 }), size);
-  const dataStart = utf16 ? 0 : mark.length;
+  const convertedFrom = encoding.startsWith("utf-16") ? encoding : undefined;
+  if (convertedFrom) bytes = await head(content(storage, file, { compression, convertedFrom }), size);
+  const dataStart = convertedFrom ? 0 : mark.length;
   const newline = bytes.includes("\n") || !bytes.subarray(0, -1).includes("\r") ? "\n" : "\r";
   return {
-    layout: { compression, utf16, encoding: utf16 ? "utf-8" : encoding, newline, dataStart, maxRecordSize },
+    layout: {
+      compression,
+      convertedFrom,
+      encoding: convertedFrom ? "utf-8" : encoding,
+      newline,
+      dataStart,
+      maxRecordSize,
+    },
     bytes: bytes.subarray(dataStart),
     isWhole: bytes.length < size,
   };
@@ -107,8 +116,8 @@ export function refuseWebPage(file: FileInfo, { bytes }: Sample): void {
 }
 
 /** Whether offsets in the content are offsets in the file, so that tasks can read blocks of it. */
-export function isSeekable(file: FileInfo, { compression, utf16 }: Packaging): boolean {
-  return file.size < Infinity && compression === undefined && utf16 === undefined;
+export function isSeekable(file: FileInfo, { compression, convertedFrom }: Packaging): boolean {
+  return file.size < Infinity && compression === undefined && convertedFrom === undefined;
 }
 
 /** Divides a file into blocks of equal size; the last may reach past the end. Other files are one block. */
@@ -118,7 +127,7 @@ export function blocksOf(
 ): Range[] {
   if (!isSeekable(file, layout)) {
     const size = file.size * (layout.compression === undefined ? 1 : COMPRESSION_RATIO);
-    return [{ start: layout.dataStart, end: Infinity, size, layout }];
+    return [{ start: layout.dataStart, end: Infinity, size, uncutSize: size, layout }];
   }
   const size = file.size - layout.dataStart;
   const step = Math.ceil(size / Math.ceil(size / blockSize));
@@ -133,17 +142,17 @@ export function blocksOf(
 export async function* content(
   storage: Storage,
   file: FileInfo,
-  { compression, utf16 }: Packaging,
+  { compression, convertedFrom }: Packaging,
 ): AsyncGenerator<Uint8Array> {
   const chunks = compression ? decompress(storage.read(file), compression) : storage.read(file);
   try {
-    if (utf16 === undefined) return yield* chunks;
-    const decoder = new TextDecoder(utf16, { fatal: true });
+    if (convertedFrom === undefined) return yield* chunks;
+    const decoder = new TextDecoder(convertedFrom, { fatal: true });
     const convert = (chunk?: Uint8Array): Uint8Array => {
       try {
         return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }));
       } catch (cause) {
-        throw new BadFileError(file, undefined, `the file is not valid ${utf16}.`, { cause });
+        throw new BadFileError(file, undefined, `the file is not valid ${convertedFrom}.`, { cause });
       }
     };
     for await (const chunk of chunks) yield convert(chunk);

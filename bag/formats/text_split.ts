@@ -10,8 +10,9 @@
 
 import { Buffer } from "node:buffer";
 import type { Storage } from "../../storage/storage.ts";
+import { contentOf } from "./content_cursors.ts";
 import type { SkippedRow, Split } from "./format.ts";
-import { BadFileError, describeFault, SKIP_ADVICE } from "./reader.ts";
+import { BadFileError, type Cut, describeFault, SKIP_ADVICE } from "./reader.ts";
 import { asBuffer, content, isSeekable, type TextLayout } from "./text_file.ts";
 
 /** Bytes per piece, and so per batch. The rows of a small batch die young, which is cheap to collect. */
@@ -133,12 +134,8 @@ export class TextSplit {
   async *#bytes(): AsyncGenerator<Uint8Array> {
     const { file, start, end } = this.#split;
     if (!isSeekable(file, this.#layout)) {
-      let skip = this.#start = start;
-      for await (const chunk of content(this.#storage, file, this.#layout)) {
-        yield chunk.subarray(skip);
-        skip = Math.max(0, skip - chunk.length);
-      }
-      return;
+      this.#start = start;
+      return yield* contentOf(this.#storage, this.#split);
     }
     const step = end - start;
     let position = start === this.#layout.dataStart ? start : await this.#boundary(start, step);
@@ -156,7 +153,7 @@ export class TextSplit {
   async #boundary(start: number, step: number): Promise<number | undefined> {
     const { file } = this.#split;
     const from = start - 1; // a record starts at `start` if the byte before is a newline
-    const most = 2 * this.#layout.maxRecordSize + FIRST_WINDOW_BYTES;
+    const most = longestWindow(this.#layout);
     let window = "";
     for (let size = FIRST_WINDOW_BYTES;; size = Math.min(most, size * 12)) {
       for await (const chunk of this.#storage.read(file, from + window.length, from + size)) {
@@ -168,6 +165,37 @@ export class TextSplit {
       if (endsFile || size === most) return undefined;
     }
   }
+}
+
+/** Reads through a file that has no blocks, and yields ranges of whole records of about `size` bytes. */
+export async function* cutText(
+  storage: Storage,
+  split: Split,
+  size: number,
+  findBoundary: BoundaryFinder,
+): AsyncGenerator<Cut> {
+  let [start, position] = [split.start, split.start];
+  /** The content from `from` on, where the search for the next boundary begins. */
+  let [window, from] = ["", start + size - 1];
+  const cuts = function* (endsFile: boolean): Generator<Cut> {
+    for (let index; (index = findBoundary(window, endsFile)) > 0 && from + index < position;) {
+      yield { start, end: start = from + index };
+      [window, from] = [window.slice(index + size - 1), start + size - 1];
+    }
+    if (window.length > longestWindow(split.layout as TextLayout)) [window, from] = ["", position];
+  };
+  for await (const chunk of contentOf(storage, split)) {
+    window += asBuffer(chunk).toString("latin1", Math.max(from - position, 0));
+    position += chunk.length;
+    yield* cuts(false);
+  }
+  yield* cuts(true);
+  yield { start, end: Infinity };
+}
+
+/** Returns the number of bytes in which a boundary is found, if there is one. */
+function longestWindow({ maxRecordSize }: TextLayout): number {
+  return 2 * maxRecordSize + FIRST_WINDOW_BYTES;
 }
 
 /** Returns the reason why a line with invalid bytes is bad. */

@@ -12,7 +12,7 @@ import type { Columns, ColumnValues, Destination, Part, PartFile, Sink } from ".
 import { folderOf } from "./hive.ts";
 import { declaredFields } from "./parquet_columns.ts";
 import type { InferredColumns } from "./parquet_parts.ts";
-import { asObject, BadRowError, type Batches, type Encoder, type Encoding } from "./writer.ts";
+import { asObject, BadRowError, type Batches, type Encoder, type Encoding, sizeOf } from "./writer.ts";
 
 const ENCODERS: Record<Sink["format"], () => Promise<Encoder>> = {
   text: async () => (await import("./text_writers.ts")).encodeText,
@@ -21,8 +21,11 @@ const ENCODERS: Record<Sink["format"], () => Promise<Encoder>> = {
   parquet: async () => (await import("./parquet_writer.ts")).encodeParquet,
 };
 const SUFFIXES = { gzip: ".gz", zstd: ".zst" };
-/** With `partitionBy`, the number of rows after which a task writes those that it has collected. */
+/**
+ * With `partitionBy`, a task writes the rows that it has collected at this many, or about this many bytes.
+ */
 const HELD_ROWS = 250_000;
+const HELD_BYTES = 64 * 1024 * 1024;
 
 type Rows = AsyncIterable<readonly unknown[]> | Iterable<readonly unknown[]>;
 
@@ -175,7 +178,7 @@ async function* byFolder(
   types: Types,
 ): AsyncGenerator<Map<string, object[]>> {
   let groups = new Map<string, object[]>();
-  let held = 0;
+  let [held, bytes] = [0, 0];
   const listed: readonly string[] = Array.isArray(columns) ? columns : Object.keys(columns ?? {});
   const { encoderOf } = format === "parquet" ? await import("./parquet_encoders.ts") : {};
   const checks = new Map(
@@ -193,11 +196,12 @@ async function* byFolder(
         path += `${folder}/`;
       }
       const rest = Object.fromEntries(Object.entries(row).filter(([name]) => !names.includes(name)));
+      bytes += sizeOf(rest);
       if (groups.get(path)?.push(rest) === undefined) groups.set(path, [rest]);
     }
-    if ((held += batch.length) < HELD_ROWS) continue;
+    if ((held += batch.length) < HELD_ROWS && bytes < HELD_BYTES) continue;
     yield groups;
-    [groups, held] = [new Map(), 0];
+    [groups, held, bytes] = [new Map(), 0, 0];
   }
   yield groups;
 }

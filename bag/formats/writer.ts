@@ -70,6 +70,20 @@ export function toJson(value: unknown): string {
     : JSON.stringify(value);
 }
 
+/** Estimates the bytes of a value. */
+export function sizeOf(value: unknown, depth = 0): number { // hot: per value
+  if (typeof value === "string") return 8 + value.length;
+  if (typeof value !== "object" || value === null || value instanceof Date) return 8;
+  if (ArrayBuffer.isView(value)) return 8 + value.byteLength;
+  if (depth > 500) throw new BadRowError("a row contains itself, or is nested more than 500 levels deep.");
+  if ("toJSON" in value) return 64;
+  let bytes = 8;
+  for (const part of Array.isArray(value) ? value : Object.values(value)) {
+    bytes += 8 + sizeOf(part, depth + 1);
+  }
+  return bytes;
+}
+
 /** Names the type of a value for a message. */
 export function typeName(value: unknown): string {
   if (value === null || value === undefined) return String(value);

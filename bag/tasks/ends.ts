@@ -8,7 +8,7 @@ import { aggregate, copierOf } from "./aggregates.ts";
 import { hashOf, KeyIndex } from "./keys.ts";
 import { WatchedFold } from "./neutrality.ts";
 import type { Batches, End, Fold, Keying, Output, UserFunction } from "./pass.ts";
-import { checkCancelled, type PassContext } from "./pass_context.ts";
+import { checkTask, type PassContext } from "./pass_context.ts";
 import { BATCH_ROWS, type Chunk, chunkOf, chunksOfRows, packPieces, pieceOf } from "./pieces.ts";
 import { compareBy } from "../../protocol/values/serialize.ts";
 import { collect } from "./steps.ts";
@@ -60,7 +60,7 @@ export async function endRows(end: End, batches: Batches, context: PassContext):
 /** Passes batches on until the task is cancelled. */
 export async function* checked(batches: Batches): AsyncGenerator<unknown[]> {
   for await (const batch of batches) {
-    checkCancelled();
+    checkTask();
     yield batch;
   }
 }

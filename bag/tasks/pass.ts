@@ -31,6 +31,8 @@ export interface Pack {
   readonly id: string;
   /** A `Set` of them, which keeps what they share from being repeated. */
   readonly splits: Hidden;
+  /** Set if its rows may be far more than a block, so that it should be cut before a task holds them. */
+  readonly isOversized?: true;
 }
 
 /** The partitions of a source. */

@@ -6,7 +6,7 @@
 
 import { currentTask } from "../../worker/executor/current_task.ts";
 import type { PassInput, Piece, Skipped } from "./pass.ts";
-import { type Batch, chunksIn, fromBytes } from "./pieces.ts";
+import { type Batch, checkMemory, chunksIn, fromBytes } from "./pieces.ts";
 
 /** The state of a running pass. */
 export class PassContext {
@@ -21,7 +21,7 @@ export class PassContext {
   /** Decodes the batches in `pieces`, one at a time. */
   *read(pieces: readonly Piece[] = []): Generator<Required<Omit<Batch, "skipped">>> {
     for (const { bytes } of chunksIn(pieces)) {
-      checkCancelled();
+      checkTask();
       const { rows, keys = [], isSuspect = false, skipped } = fromBytes(bytes) as Batch;
       Object.assign(this.skipped, skipped);
       yield { rows, keys, isSuspect };
@@ -29,7 +29,11 @@ export class PassContext {
   }
 }
 
-/** Throws if the running task was cancelled or has timed out. This package's loops have no stop checks. */
-export function checkCancelled(): void {
+/**
+ * Throws if the running task was cancelled, has timed out, or is about to exhaust its worker's memory. This
+ * package's loops have no stop checks.
+ */
+export function checkTask(): void {
   currentTask().signal.throwIfAborted();
+  checkMemory(0);
 }

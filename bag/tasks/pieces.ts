@@ -6,9 +6,12 @@
  * @module
  */
 
+import { taskMemory } from "../../internal/memory/task_memory.ts";
+import { bytesText } from "../../internal/units.ts";
 import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
+import { concatenate } from "../../storage/backend.ts";
 import type { Piece, Skipped } from "./pass.ts";
 
 /** Maximum number of rows in a batch that this package makes. */
@@ -68,7 +71,9 @@ export function* inBatches(rows: readonly unknown[]): Generator<unknown[]> {
 
 /** Concatenates chunks. */
 export function pieceOf(chunks: readonly Chunk[]): Piece {
-  const piece = new Uint8Array(chunks.reduce((size, { bytes }) => size + HEADER_BYTES + bytes.length, 0));
+  const size = chunks.reduce((size, { bytes }) => size + HEADER_BYTES + bytes.length, 0);
+  checkMemory(size);
+  const piece = new Uint8Array(size);
   const view = new DataView(piece.buffer);
   let at = 0;
   for (const { target, bytes } of chunks) {
@@ -100,4 +105,36 @@ export function* chunksIn(pieces: readonly Piece[]): Generator<Chunk> {
       at = end;
     }
   }
+}
+
+/** Yields the chunks of a piece that arrives in parts, each as a piece of its own. */
+export async function* piecesIn(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Piece> {
+  let [held, size, needed]: [Uint8Array[], number, number] = [[], 0, HEADER_BYTES];
+  for await (const part of parts) {
+    held.push(part);
+    if ((size += part.length) < needed) continue;
+    let rest = concatenate(held);
+    const lengthOf = () => HEADER_BYTES + new DataView(rest.buffer, rest.byteOffset).getUint32(4, true);
+    while (rest.length >= (needed = rest.length < HEADER_BYTES ? HEADER_BYTES : lengthOf())) {
+      yield rest.subarray(0, needed);
+      rest = rest.subarray(needed);
+    }
+    [held, size] = [[rest], rest.length];
+  }
+  if (size > 0) throw new Error("The staged rows of a Bag are incomplete");
+}
+
+/**
+ * Lets the thread collect its garbage before `nbytes` more are allocated for rows.
+ *
+ * @throws {RangeError} If the task would get its worker killed.
+ */
+export function checkMemory(nbytes: number): void {
+  taskMemory.check(nbytes, describeRows);
+}
+
+function describeRows(heldBytes: number): string {
+  return `one partition of its Bag takes ${bytesText(heldBytes)} or more (a key has too many rows; or ` +
+    "blockSize is too high; or mapPartitions, persist, cache, rate or timeout keeps a compressed file or a " +
+    "row group in one partition)";
 }

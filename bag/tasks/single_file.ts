@@ -11,7 +11,7 @@ import { splitUrl } from "../formats/manifest.ts";
 import { lostPart, stagedUrl, writeSingleFile } from "../formats/write.ts";
 import type { Batches } from "./pass.ts";
 import { PassContext } from "./pass_context.ts";
-import { chunksOfRows, pieceOf } from "./pieces.ts";
+import { chunksOfRows, pieceOf, piecesIn } from "./pieces.ts";
 
 /** Stages the rows of the partition at `index`. */
 export async function stageRows(destination: Destination, index: number, batches: Batches): Promise<Part> {
@@ -37,7 +37,9 @@ export function mergeRows(destination: Destination, paths: readonly string[]): P
     for (const url of paths.map((path) => stagedUrl(destination, path))) {
       const file = await storage.stat(url);
       if (file === undefined) throw lostPart(url);
-      for (const { rows } of context.read([await storage.readBytes(file)])) yield rows;
+      for await (const piece of piecesIn(storage.read(file))) {
+        for (const { rows } of context.read([piece])) yield rows;
+      }
     }
   };
   return writeSingleFile(destination, splitUrl(destination.sink.path)[1], batches());

@@ -9,7 +9,7 @@ import { isPromiseLike } from "../../internal/async/promise_like.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";
 import type { Batches, Piece, Step, UserFunction } from "./pass.ts";
-import { checkCancelled, type PassContext } from "./pass_context.ts";
+import { checkTask, type PassContext } from "./pass_context.ts";
 import { BATCH_ROWS } from "./pieces.ts";
 import { groupsIn, pairs } from "./starts.ts";
 
@@ -43,7 +43,7 @@ export async function collect(batches: Batches, limit = Infinity): Promise<unkno
 
 async function settled(promise: PromiseLike<unknown>): Promise<unknown> {
   const value = await promise;
-  checkCancelled();
+  checkTask();
   return value;
 }
 
@@ -72,7 +72,7 @@ async function* filter(batches: Batches, fn: UserFunction): AsyncGenerator<unkno
 async function* flatMap(batches: Batches, fn: UserFunction, what: string): AsyncGenerator<unknown[]> {
   let rows: unknown[] = [];
   const flush = () => {
-    checkCancelled();
+    checkTask();
     const full = rows;
     rows = [];
     return full;

@@ -13,23 +13,33 @@ import type { Outcome } from "../formats/output_folder.ts";
 import type { InferredColumns } from "../formats/parquet_parts.ts";
 import { mergeAggregates } from "./aggregates.ts";
 import { checked, endRows } from "./ends.ts";
-import type { Aggregate, Hidden, Output, Pass, PassInput, Piece, Planned } from "./pass.ts";
-import { PassContext } from "./pass_context.ts";
+import type { Aggregate, Hidden, Output, Pack, Pass, PassInput, Piece, Planned } from "./pass.ts";
+import { checkTask, PassContext } from "./pass_context.ts";
 import { chunksIn, fromBytes, packPieces, toBytes } from "./pieces.ts";
 import { startRows } from "./starts.ts";
 import { applySteps } from "./steps.ts";
 
 /** Divides the files of a source into partitions. With `keepsFiles`, no two files share one. */
 export async function plan(keepsFiles: boolean, hidden: Hidden): Promise<Planned> {
-  const { columnOrderOf, packSplits, planSplits } = await import("../formats/read.ts");
+  const { columnOrderOf, isOversized, packSplits, planSplits } = await import("../formats/read.ts");
   const source = fromBytes(hidden) as Source;
   const all = await planSplits(source);
-  const packs = (keepsFiles ? all.map((split) => [split]) : packSplits(source, all)).map((own) => {
-    const splits = toBytes(new Set(own), "splits");
-    const [{ file, start }, hash] = [own[0] as Split, createHash("sha256").update(splits).digest("hex")];
-    return { id: `${displayUrl(file.url)} from byte ${start} (${hash.slice(0, 16)})`, splits };
-  });
+  const packs = (keepsFiles ? all.map((split) => [split]) : packSplits(source, all))
+    .map((own): Pack => ({ ...packOf(own), ...own.some(isOversized) && { isOversized: true } }));
   return { packs, size: all.reduce((sum, { size }) => sum + size, 0), order: await columnOrderOf(all[0]) };
+}
+
+/** Divides the splits of an oversized pack into packs of about a block. */
+export async function cutPack(_: undefined, splits: Hidden): Promise<Pack[]> {
+  const { cutSplit } = await import("../formats/read.ts");
+  const packs: Pack[] = [];
+  for (const split of fromBytes(splits) as Set<Split>) {
+    for await (const block of cutSplit(split)) {
+      checkTask();
+      packs.push(packOf([block]));
+    }
+  }
+  return packs;
 }
 
 /** Runs a pass over one partition. */
@@ -99,4 +109,10 @@ export async function describeSkipped(_: undefined, splits: Hidden): Promise<str
     if (first !== undefined) break;
   }
   return await first?.describe();
+}
+
+function packOf(own: readonly Split[]): Pack {
+  const splits = toBytes(new Set(own), "splits");
+  const [{ file, start }, hash] = [own[0] as Split, createHash("sha256").update(splits).digest("hex")];
+  return { id: `${displayUrl(file.url)} from byte ${start} (${hash.slice(0, 16)})`, splits };
 }

@@ -2,6 +2,7 @@
 
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { relative } from "node:path";
+import { gzipSync } from "node:zlib";
 import { from, readCsv, readNdjson, readParquet, readText, type SkippedRows } from "../../bag.ts";
 import { Client, closure } from "../../mod.ts";
 import { ProcessCluster, startWorkerProcess } from "../support/clusters/process_cluster.ts";
@@ -46,6 +47,22 @@ Deno.test("Bags of files on a cluster of processes", async (t) => {
   const { client } = cluster;
   const path = `${folder}/rows.ndjson`;
   await Deno.writeTextFile(path, rows.map((row) => `${JSON.stringify(row)}\n`).join(""));
+
+  await t.step("a gzip file is cut for tasks that hold its rows, unless the program could tell", async () => {
+    const text = await Deno.readTextFile(path);
+    await Deno.writeFile(`${path}.gz`, gzipSync(`${text}bad\n`));
+    const bag = readNdjson<typeof rows[number]>(client, `${path}.gz`, { blockSize: 2000, badRows: "skip" });
+    const skipped: SkippedRows[] = [];
+    const options = { onSkipped: (one: SkippedRows) => void skipped.push(one) };
+    assertEquals(await Array.fromAsync(bag.values(options)), rows);
+    const groups = bag.groupBy(({ id }) => id);
+    assertEquals(await groups.reduce(() => 1, 0, (a, b) => a + b, options), 7); // counts partitions
+    assertEquals(await groups.mapPartitions((all) => [all.length]).toArray(options), [500]);
+    assertEquals(
+      skipped.map(({ count, first }) => [count, first.includes("line 501")]),
+      Array(3).fill([1, true]),
+    );
+  });
 
   await t.step("an imported function can use its module", async () => {
     assertEquals(await from(client, [2, 3]).map(withTax).toArray(), [3, 4.5]);

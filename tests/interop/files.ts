@@ -4,11 +4,12 @@
  * @module
  */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { announceMemory, taskMemory } from "../../internal/memory/task_memory.ts";
 import { installDuckDb } from "../../tools/duckdb.ts";
-import { Folder, readRows, writeRows } from "../support/files.ts";
+import { cutSplits, Folder, readRows, rowsOfSplits, writeRows } from "../support/files.ts";
 import { runToEnd } from "../support/processes.ts";
 import { pythonProgram } from "../support/python.ts";
 
@@ -56,4 +57,22 @@ Deno.test("readParquet verifies the checksums of pages", async () => {
   const bytes = readFileSync(path);
   bytes.write("M", bytes.indexOf("marker"));
   await assertRejects(() => readRows("parquet", folder.file("b.parquet", bytes)), Error, "checksum");
+});
+
+Deno.test("readParquet reads a row group in slices and in blocks, wherever pyarrow has ended its pages", async () => {
+  using folder = new Folder();
+  const script = fileURLToPath(new URL("pages.py", import.meta.url));
+  const { code, stdout, stderr } = await runToEnd({ command: [pythonProgram(), script, folder.path] });
+  assertEquals(code, 0, stderr);
+  using restore = new DisposableStack();
+  restore.adopt(taskMemory, announceMemory);
+  announceMemory({ ...taskMemory, readAheadBytes: () => 20_000 });
+  const expected = JSON.parse(stdout);
+  for (const { name } of Deno.readDirSync(folder.path)) {
+    const path = `${folder.path}/${name}`;
+    assertEquals(await readRows("parquet", path), expected, name);
+    const blocks = await cutSplits("parquet", path, { blockSize: 50_000 });
+    assert(blocks.length > 5, name);
+    assertEquals(await rowsOfSplits(blocks), expected, name);
+  }
 });

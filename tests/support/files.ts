@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { SinkOptions, SkippedRow, SourceOptions } from "../../bag/formats/format.ts";
+import type { SinkOptions, SkippedRow, SourceOptions, Split } from "../../bag/formats/format.ts";
 import { sinkOf, sourceOf } from "../../bag/formats/options.ts";
-import { planSplits, readSplit } from "../../bag/formats/read.ts";
+import { cutSplit, planSplits, readSplit } from "../../bag/formats/read.ts";
 import { writePart } from "../../bag/formats/write.ts";
 
 /** A temporary folder that is deleted when it is disposed. */
@@ -40,6 +40,26 @@ export async function readSplits<F extends keyof SourceOptions>(
     );
   }
   return { splits, skipped: await Promise.all(skipped.map((row) => row.describe())) };
+}
+
+/** Returns the splits of a source, cut as before a shuffle. */
+export async function cutSplits<F extends keyof SourceOptions>(
+  format: F,
+  path: string,
+  options?: SourceOptions[F],
+): Promise<Split[]> {
+  const blocks: Split[][] = [];
+  for (const split of await planSplits(sourceOf(format, path, options))) {
+    blocks.push(await Array.fromAsync(cutSplit(split)));
+  }
+  return structuredClone(blocks.flat());
+}
+
+/** Returns the rows of some splits, which it reads in order. */
+export async function rowsOfSplits(splits: readonly Split[]): Promise<unknown[]> {
+  const batches: unknown[][] = [];
+  for (const split of splits) for await (const batch of readSplit(split)) batches.push(batch);
+  return batches.flat();
 }
 
 /** Returns all rows of a source. */

@@ -1,0 +1,33 @@
+"""Writes the same rows as Parquet files with many small pages, and prints them as JSON. `pages.py FOLDER`"""
+
+import json
+import random
+import sys
+
+import pyarrow
+import pyarrow.parquet
+
+random.seed(1)
+
+
+def numbers(most):
+    return random.choice([None, [random.choice([None, random.random()]) for _ in range(random.randrange(most))]])
+
+
+rows = [
+    {
+        "id": i + 0.5,
+        "name": random.choice([None, f"name {random.randrange(i + 1)}"]),
+        "list": numbers(900 if i % 97 == 0 else 9),  # some span several pages
+        "nested": [{"tag": f"t{i % 5}", "items": numbers(5)} for _ in range(i % 4)],
+    }
+    for i in range(1500)
+]
+table = pyarrow.Table.from_pylist(rows)
+small = {"data_page_size": 300, "write_batch_size": 37, "dictionary_pagesize_limit": 2000}
+for version, codec, group in [("1.0", "snappy", 1500), ("1.0", "none", 700), ("2.0", "zstd", 1500)]:
+    path = f"{sys.argv[1]}/{version}-{codec}.parquet"
+    pyarrow.parquet.write_table(
+        table, path, data_page_version=version, compression=codec, row_group_size=group, **small
+    )
+print(json.dumps(rows))
