@@ -2,9 +2,10 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, Nanny, Scheduler, Security } from "../../mod.ts";
+import { from } from "../../bag.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { seedOf } from "../../internal/random.ts";
-import { nameOf, runCase, SWEEP } from "../support/memory_sweep.ts";
+import { BAG_SWEEP, nameOf, runBagCase, runCase, SWEEP } from "../support/memory_sweep.ts";
 
 const MIB = 2 ** 20;
 /** Selects the sample. `MEMORY_SEED=N` selects another one. */
@@ -22,6 +23,48 @@ for (const load of [0.25, 2]) {
     },
   );
 }
+
+for (const file of ["gzip", "row group"]) {
+  const cases = BAG_SWEEP.filter((one) => one.file === file);
+  const one = cases[seedOf(`${SEED} ${file}`) % cases.length] as typeof cases[number];
+  Deno.test(
+    `A worker is not killed by ${one.job} of a Bag from one large ${file}`,
+    { ignore: Deno.build.os !== "linux" },
+    async () => void await runBagCase(one),
+  );
+}
+
+Deno.test("A worker with 500 MiB survives what a task allocates while it runs", async (t) => {
+  const security = await Security.temporary();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
+  await using _nanny = await Nanny.start(scheduler.address, {
+    nthreads: 1,
+    memoryLimit: 500 * MIB,
+    security,
+  });
+  await using client = await Client.connect(scheduler.address, { security });
+  /** Allocates `total` MB in arrays of 1 kB, and keeps the last `live` MB. */
+  const churn = (live: number, total: number) => {
+    const ring = new Array(live * 1000);
+    for (let i = 0; i < total * 1000; i++) ring[i % ring.length] = new Array(124).fill(i);
+    return ring.length / 1000;
+  };
+
+  await t.step("a task can keep half of the limit in its heap", async () => {
+    assertEquals(await client.submit(churn, 250, 250).result(), 250);
+  });
+  await t.step("garbage of twice the limit is collected in time", async () => {
+    assertEquals(await client.submit(churn, 100, 1000).result(), 100);
+  });
+  await t.step("a partition that can't fit fails with the cause and the cure", async () => {
+    const rows = from(client, [0]).flatMap(function* () {
+      for (let i = 0; i < 1e6; i++) yield new Uint8Array(1000).fill(1);
+    });
+    const error = await assertRejects(() => rows.persist());
+    assertEquals(codeOf(error), "INPUTS_TOO_LARGE", messageOf(error));
+    assertMatch(messageOf(error), /limit of 500.0 MiB: one partition .*persist.*--memory-limit/);
+  });
+});
 
 Deno.test("A worker with 500 MiB takes large results, and fails only the tasks that can't fit", async (t) => {
   const security = await Security.temporary();

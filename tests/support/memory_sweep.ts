@@ -1,7 +1,7 @@
 /**
  * Runs data of one size in many shapes through a worker with a nanny, and measures the worker's peak memory.
  * Needs Linux. `deno run -A tests/support/memory_sweep.ts [PATTERN]` runs the whole sweep with a limit of
- * 1 GiB, or the cases whose names match. `tests/failures/memory_test.ts` runs a sample.
+ * 1 GiB (500 MiB for Bags), or the cases whose names match. `tests/failures/memory_test.ts` runs a sample.
  *
  * @module
  */
@@ -10,6 +10,8 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client, type Future, Nanny, Scheduler, Security, wait } from "../../mod.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { printLine } from "../../tools/run.ts";
+import { Folder } from "./files.ts";
+import { BAG_FILES, BAG_JOBS } from "./memory_sweep_bags.ts";
 
 const MIB = 2 ** 20;
 /** Most pieces with a task each, and in one value. Beyond that, tasks and objects outweigh the bytes. */
@@ -39,6 +41,16 @@ export const SWEEP: readonly SweepCase[] = ([0.25, 2] as const).flatMap((load) =
 export function nameOf({ executor, role, piece, load }: SweepCase): string {
   return `${load} of the limit, ${executor}, ${role}, pieces of ${piece} B`;
 }
+
+/** A case of the sweep that runs a Bag on one file whose rows don't fit in the worker at once. */
+export interface BagCase {
+  readonly file: keyof typeof BAG_FILES;
+  readonly job: keyof typeof BAG_JOBS;
+}
+
+/** All cases of Bags. */
+export const BAG_SWEEP = Object.keys(BAG_FILES)
+  .flatMap((file) => Object.keys(BAG_JOBS).map((job) => ({ file, job }))) as readonly BagCase[];
 
 /** What a case measured. Memory is the peak above the idle size, in the process that grew most. */
 export interface Measured {
@@ -75,6 +87,11 @@ function family(pid: number): number[] {
 
 function statusBytes(pid: number, field: "VmRSS" | "VmHWM"): number {
   return 1024 * Number(Deno.readTextFileSync(`/proc/${pid}/status`).match(`${field}:\\s+(\\d+)`)?.[1]);
+}
+
+function printFailure(name: string, error: unknown): void {
+  Deno.exitCode = 1;
+  printLine(`${name}: FAILED: ${messageOf(error).replaceAll("\n", " ").slice(0, 300)}`);
 }
 
 /**
@@ -134,8 +151,34 @@ export async function runCase({ executor, role, piece, load }: SweepCase, limit:
   return { dataBytes: count * bytes, peakBytes: peakBytes ?? peak(), wasRefused };
 }
 
+/**
+ * Runs a case of Bags on a new worker of 500 MiB. Returns the worker's peak memory.
+ *
+ * @throws {Error} If rows are missing, or the worker is killed.
+ */
+export async function runBagCase({ file, job }: BagCase): Promise<number> {
+  using folder = new Folder();
+  const { rows, read } = BAG_FILES[file](folder);
+  const security = await Security.temporary();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
+  await using nanny = await Nanny.start(scheduler.address, { nthreads: 1, memoryLimit: 500 * MIB, security });
+  await using client = await Client.connect(scheduler.address, { security });
+  const pid = nanny.pid as number;
+  assertEquals(await BAG_JOBS[job](read(client), `${folder.path}/out`), rows);
+  assertEquals(nanny.pid, pid, "the worker was restarted");
+  return statusBytes(pid, "VmHWM");
+}
+
 if (import.meta.main) {
   const pattern = new RegExp(Deno.args[0] ?? "");
+  for (const one of BAG_SWEEP) {
+    const name = `Bag, ${one.file}, ${one.job}`;
+    if (!pattern.test(name)) continue;
+    await runBagCase(one).then(
+      (peak) => printLine(`${name}: peak ${Math.round(peak / MIB)} MiB`),
+      (error) => printFailure(name, error),
+    );
+  }
   for (const one of SWEEP.filter((one) => pattern.test(nameOf(one)))) {
     const start = performance.now();
     try {
@@ -144,8 +187,7 @@ if (import.meta.main) {
       const verdict = wasRefused ? "refused" : `${(peakBytes / dataBytes).toFixed(2)}x`;
       printLine(`${nameOf(one)}: ${sizes}, ${verdict}, ${Math.round((performance.now() - start) / 1000)} s`);
     } catch (error) {
-      Deno.exitCode = 1;
-      printLine(`${nameOf(one)}: FAILED: ${messageOf(error).replaceAll("\n", " ").slice(0, 300)}`);
+      printFailure(nameOf(one), error);
     }
   }
 }
