@@ -34,6 +34,8 @@ import type { Job } from "../task/thread_task_state.ts";
 
 /** Minimum milliseconds between two measurements of memory. Less work than that allocates little. */
 export const MEASURE_MS = 10;
+/** Room that a growing task must leave, for its next batch, and for what collecting and trimming allocate. */
+const RESERVE_BYTES = 40 * 2 ** 20;
 
 // Captured at load time, because tasks can replace them.
 const { memoryUsage } = Deno;
@@ -125,12 +127,12 @@ export class ThreadGovernor {
     }
     // A task with less than half of the memory may not be the cause, and would succeed if it ran alone.
     const totalBytes = heapUsed + external + nbytes;
-    const isCause = rss + nbytes + STEP_BYTES > this.ledger.killBytes &&
+    const isCause = rss + nbytes + RESERVE_BYTES > this.ledger.killBytes &&
       totalBytes > this.ledger.capacity / 2;
     const job = isCause ? caller() : undefined;
     if (job !== undefined) {
       this.#allowed = -1;
-      this.makeRoom(job, nbytes, () => ({ text: describe(totalBytes), totalBytes }));
+      this.makeRoom(job, nbytes + RESERVE_BYTES, () => ({ text: describe(totalBytes), totalBytes }));
     }
     this.#checkedAt = now();
   }
