@@ -11,7 +11,8 @@ random.seed(1)
 
 
 def numbers(most):
-    return random.choice([None, [random.choice([None, random.random()]) for _ in range(random.randrange(most))]])
+    items = [random.choice([None, random.random()]) for _ in range(random.randrange(most))]
+    return random.choice([None, items])
 
 
 rows = [

@@ -1,4 +1,4 @@
-"""Writes split_rows.parquet, whose pages end within rows. Needs pyarrow 14: newer ones end them between rows."""
+"""Writes split_rows.parquet, whose pages end within rows. Needs an old pyarrow, such as 14."""
 
 import pyarrow
 import pyarrow.parquet
