@@ -38,8 +38,10 @@ export function mustPause(m: SchedulerMachine, ws: WorkerState): boolean {
 
 /** If all workers that may run a task have expired certificates, returns one of them. */
 export function onlyExpired(m: SchedulerMachine, ts: TaskState): WorkerState | undefined {
+  const { workers } = poolOf(ts);
+  if (!workers.some((ws) => ws.isExpired)) return undefined; // saves testing the constraints
   let found: WorkerState | undefined;
-  for (const ws of poolOf(ts).workers) {
+  for (const ws of workers) {
     if (!isPossibleWorker(m, ts, ws)) continue;
     if (!ws.isExpired) return undefined;
     found ??= ws;
