@@ -13,7 +13,6 @@ import type { AnyPlugin, PluginSet } from "../runtime/plugins/plugin_set.ts";
 import { decodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import { encodeError } from "../protocol/values/errors/remote_error.ts";
 import { deserializeArguments } from "../protocol/values/serialize.ts";
-import { loadFunction } from "./executor/guest/functions/load_function.ts";
 
 /** The first byte of a pickle. Plugins from JavaScript clients never start with it. */
 const PICKLE = 0x80;
@@ -59,6 +58,8 @@ async function makePlugin(bytes: Uint8Array): Promise<object> {
   if (!(body instanceof Uint8Array && args instanceof Uint8Array)) {
     throw new MessageError("Cannot add a plugin: the serialized plugin lacks its function or arguments");
   }
+  // Only plugins run a client's code in this thread, so start-up does without the loader.
+  const { loadFunction } = await import("./executor/guest/functions/load_function.ts");
   const plugin: unknown = await loadFunction(body)(...deserializeArguments(args));
   if (typeof plugin === "object" && plugin !== null) return plugin;
   throw new TypeError(

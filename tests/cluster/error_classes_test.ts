@@ -14,6 +14,7 @@ const EXPORTED: Readonly<Record<string, unknown>> = { ...api, ...security, ...te
 const INSIDE: Readonly<Record<string, readonly string[]>> = {
   "is caught, and at most the cause of an exported one": [
     "bag/formats/compression.ts DecompressionError",
+    "bag/formats/thrift.ts IncompleteError",
     "bag/formats/writer.ts BadRowError",
     "client/session/reconnect.ts Unanswered",
     "comm/core/handshake.ts HandshakeError",
@@ -28,6 +29,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "protocol/msgpack/error.ts MsgpackError",
     "security/x509/strict_der.ts Fault",
     "storage/requests.ts TransientError",
+    "worker/executor/reschedule.ts InputsSkipped",
     "worker/worker_server.ts Restarted",
   ],
   "becomes an exit code or a status of HTTP": ["cli/flags.ts UsageError", "comm/http/http1.ts BadRequest"],
@@ -38,6 +40,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "scheduler/state/model/extension_requests.ts RequestError",
     "storage/backend.ts",
     "worker/executor/guest/functions/load_error.ts FunctionLoadError",
+    "worker/executor/guest/modules/package_checks.ts NotInstalledError",
     "worker/executor/processes/permission_error.ts",
     "worker/executor/processes/process_executor.ts",
     "worker/executor/threads/thread_executor.ts ThreadEndedError",

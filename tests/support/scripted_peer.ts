@@ -51,7 +51,9 @@ export class Peer implements AsyncDisposable {
 
   async #greet(comm: Comm): Promise<void> {
     const request = await comm.read() as { readonly op: string };
-    this.#slot(request.op).resolve(comm);
+    if (request.op !== "outer_hosts") return this.#slot(request.op).resolve(comm);
+    await comm.write([]); // a worker asks before it registers
+    await this.#greet(comm);
   }
 
   #slot(op: string): PromiseWithResolvers<Comm> {

@@ -6,7 +6,12 @@
 
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { Address, ClientId } from "../../../protocol/messages/types/field_validators.ts";
+import {
+  type Address,
+  type ClientId,
+  isRecord,
+  isString,
+} from "../../../protocol/messages/types/field_validators.ts";
 import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
 import { MEMORY_RESTART_TOPIC } from "../../../protocol/messages/requests/nanny_operations.ts";
 import { CONSOLE_TOPIC } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
@@ -45,8 +50,8 @@ export class Topics implements Extension {
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
     log_event: (m, { topic, msg }) => {
-      if (topic.includes(MEMORY_RESTART_TOPIC)) {
-        const ws = m.workers.get((msg as { worker?: Address } | null)?.worker as Address);
+      if (topic.includes(MEMORY_RESTART_TOPIC) && isRecord(msg) && isString(msg["worker"])) {
+        const ws = m.workers.get(msg["worker"] as Address);
         if (ws !== undefined) ws.hasExceededMemory = true;
       }
       this.logEvent(m, topic, msg);

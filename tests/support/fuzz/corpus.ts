@@ -394,6 +394,7 @@ function ownMessages(): unknown[] {
     [{ op: "task-retried", key: "inc-1" }, { op: "adjust-heartbeat-interval", interval: 5 }],
     { op: "restart", timeout: 0, wait_for_workers: false },
     { op: "outer_hosts" },
+    { op: "list_files", paths: ["no-such-file"], directory: "/", detail: "files", process: "p", workers: [] },
     { op: "register_nanny", address: "tcp://127.0.0.1:9", extra: {} },
     { op: "unregister", address: "tcp://127.0.0.1:9", ...stimulus },
     { status: "OK", data: { a: serializeValue(oddities()), b: compressed() } },

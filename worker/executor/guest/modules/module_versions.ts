@@ -7,7 +7,7 @@
  */
 
 import { createHash } from "node:crypto";
-import type { ResolveHookSync } from "node:module";
+import { isBuiltin, type ResolveHookSync } from "node:module";
 import { messageOf } from "../../../../internal/errors.ts";
 import { setImportHooks } from "../../../../internal/modules/import_hooks.ts";
 import { importModule } from "../../../../internal/modules/import_module.ts";
@@ -141,6 +141,9 @@ export function setHooks(): void {
     resolve: (name, context, next) => {
       stopDownloader(context.parentURL ?? "");
       const found = resolveVersion(name, context, next);
+      if (found.url.startsWith("node:") && !isBuiltin(found.url)) {
+        throw new TypeError(`No such built-in module: ${found.url}`); // with hooks, Deno makes an empty one
+      }
       trackImport(context.parentURL ?? "", found.url);
       return found;
     },
