@@ -102,16 +102,17 @@ export class TestProcess implements AsyncDisposable {
       ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
     }).spawn();
     this.pid = this.#child.pid;
-    this.#ended = this.#watch();
+    this.#ended = this.#watch(options.stdin === "piped");
   }
 
-  async #watch(): Promise<Deno.CommandStatus> {
+  async #watch(hasInput: boolean): Promise<Deno.CommandStatus> {
     const [status] = await Promise.all([
       this.#child.status,
       this.#stdout.collect(this.#child.stdout),
       this.#stderr.collect(this.#child.stderr),
     ]);
     this.#status = status;
+    if (hasInput) await this.closeInput().catch(() => {}); // the test may have closed it
     return status;
   }
 
