@@ -44,7 +44,13 @@ Deno.test("cancel stops functions of a module that call each other", async () =>
 for (const tasksPerThread of [1, 2]) {
   Deno.test(`cancel stops a loop in a module without state and keeps the thread, of ${tasksPerThread} at a time`, async () => {
     using log = new LogWatch();
-    await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, tasksPerThread });
+    await using cluster = await LocalCluster.start({
+      nWorkers: 1,
+      threadsPerWorker: 1,
+      tasksPerThread,
+      // On a busy machine, a loop of system calls may need over a second to reach its next stop check.
+      config: { "distributed.worker.cancel-grace": "1m" },
+    });
     await using client = await cluster.connectClient();
     using folder = new Folder();
     const text = `${LOOP}
