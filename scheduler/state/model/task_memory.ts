@@ -19,7 +19,7 @@ import { schedulerFull } from "../../../protocol/messages/types/scheduler_full.t
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "./client_state.ts";
 import type { SchedulerEvent } from "./effects.ts";
-import type { TaskGroup } from "./task_group.ts";
+import { TaskGroup } from "./task_group.ts";
 import type { MemoryAccount, TaskState } from "./task_state.ts";
 
 /** Part of the memory that other programs leave which one program may fill. */
@@ -33,6 +33,10 @@ const JOURNAL_BYTES = 500;
 const DEPENDENCY_BYTES = 250;
 /** Bytes of a task's error, with a stack of the usual length. */
 const FAILURE_BYTES = 2000;
+/** What a task keeps in place of an error that does not fit. */
+const ERROR_NOT_KEPT =
+  "The task failed, and the scheduler had too little memory to keep its error. See the worker's log, or " +
+  "submit less at a time";
 /** Bytes of a group's records and those of its function, without the function's body. */
 const GROUP_BYTES = 2800;
 
@@ -47,14 +51,19 @@ function buffersOf(ts: TaskState): readonly Uint8Array[] { // hot: per task
   return spec instanceof Pickled ? spec.frames : NO_BUFFERS;
 }
 
-/** What tasks share, and is counted once: a group with its function, or a buffer. */
-type Shared = TaskGroup | Uint8Array;
+/** What tasks share, and is counted once: a group, a function's body, or a buffer. */
+type Shared = TaskGroup | FunctionHash | Uint8Array;
+
+/** Whether the scheduler keeps an error that the task itself has raised. Its dependents share that. */
+function hasOwnError({ key, failure }: TaskState): boolean { // hot: per task
+  return failure?.culprit === key && failure.exception !== ERROR_NOT_KEPT;
+}
 
 /** The bytes of something shared. They count for the program of its first task. */
 interface SharedBytes {
   readonly account: MemoryAccount;
   readonly bytes: number;
-  /** Number of tasks that use it. */
+  /** Number of tasks that use it; for a function, of groups. */
   users: number;
 }
 
@@ -68,9 +77,9 @@ interface Host {
 
 /**
  * Decides about the new tasks of one message, in turn. Returns an empty string if there is room for `bytes`
- * more, and otherwise the reason for refusing them.
+ * more and for the function `hash`, and otherwise the reason for refusing them.
  */
-export type Admission = (bytes: number) => string;
+export type Admission = (bytes: number, hash?: FunctionHash) => string;
 
 /** The memory that tasks take in the scheduler, by program. */
 export class TaskMemory {
@@ -104,8 +113,12 @@ export class TaskMemory {
     const most = this.#mostFor(own);
     let taken = own;
     let refusal: string | undefined;
-    return (bytes) => {
+    let functions: Set<FunctionHash> | undefined;
+    return (bytes, hash) => {
+      const isNew = hash !== undefined && !functions?.has(hash) && !this.#shared.has(hash);
+      if (isNew) bytes += GROUP_BYTES + this.#bytesOf(hash);
       if (taken + bytes > most) return refusal ??= this.#refuse(cs, taken, bytes, most);
+      if (isNew) (functions ??= new Set()).add(hash);
       taken += bytes;
       return "";
     };
@@ -118,7 +131,9 @@ export class TaskMemory {
 
   #refuse(cs: ClientState, taken: number, bytes: number, most: number): string {
     const reason = schedulerFull(
-      `this program's tasks, with their dependencies and arguments, take ${bytesText(taken)}, and ` +
+      `this program's tasks, with their functions, dependencies and arguments, take ${
+        bytesText(taken)
+      }, and ` +
         `${bytesText(bytes)} more would exceed its share (${bytesText(Math.floor(most))}) of the ` +
         `${bytesText(this.#limit)} for all programs`,
     );
@@ -164,13 +179,16 @@ export class TaskMemory {
   #use(shared: Shared, account: MemoryAccount): void { // hot: per task
     const known = this.#shared.get(shared);
     if (known !== undefined) return void known.users++;
-    const bytes = shared instanceof Uint8Array ? shared.byteLength : this.#bytesOfGroup(shared);
+    const bytes = this.#bytesOf(shared);
     this.#shared.set(shared, { account, bytes, users: 1 });
     this.#charge(account, bytes);
+    if (shared instanceof TaskGroup && shared.function !== null) this.#use(shared.function, account);
   }
 
-  #bytesOfGroup({ function: hash }: TaskGroup): number {
-    return GROUP_BYTES + (hash === null ? 0 : this.#host.extensions.functionBody(hash)?.byteLength ?? 0);
+  #bytesOf(shared: Shared): number {
+    if (shared instanceof TaskGroup) return GROUP_BYTES;
+    return (typeof shared === "string" ? this.#host.extensions.functionBody(shared) : shared)?.byteLength ??
+      0;
   }
 
   /** Whether the program of a task has room for `bytes` more. */
@@ -178,12 +196,23 @@ export class TaskMemory {
     return account === null || account.bytes + bytes <= this.#mostFor(account.bytes);
   }
 
-  /** Counts a task again, because the scheduler now keeps its error or a copy of its result. */
+  /**
+   * Counts the error of a task that has just failed, or drops it if its program has no room. Report the error
+   * to the task's clients first.
+   */
+  keepError(ts: TaskState): void {
+    if (ts.failure !== null && hasOwnError(ts) && !this.hasRoom(ts, FAILURE_BYTES)) {
+      ts.failure = { ...ts.failure, exception: ERROR_NOT_KEPT, traceback: null };
+    }
+    this.recount(ts);
+  }
+
+  /** Counts a task again, because its error or the copy of its result has changed. */
   recount(ts: TaskState): void { // hot: per task
     let { argumentBytes } = ts;
     for (const buffer of buffersOf(ts)) argumentBytes -= buffer.byteLength;
     const dependencies = Math.max(ts.references.length, ts.dependencies.size);
-    const outcome = ts.failure !== null ? FAILURE_BYTES : ts.smallResult?.length ?? 0;
+    const outcome = hasOwnError(ts) ? FAILURE_BYTES : ts.smallResult?.length ?? 0;
     this.#setBytes(ts, this.estimate(ts.key, argumentBytes, dependencies) + outcome);
   }
 
@@ -200,6 +229,7 @@ export class TaskMemory {
     assert(known !== undefined, "A task's group or buffer was not counted");
     if (--known.users > 0) return;
     this.#shared.delete(shared);
+    if (shared instanceof TaskGroup && shared.function !== null) this.#release(shared.function);
     this.#charge(known.account, -known.bytes);
   }
 
@@ -222,6 +252,7 @@ export class TaskMemory {
     for (const ts of tasks) {
       sums.set(ts.account, (sums.get(ts.account) ?? 0) + ts.countedBytes);
       for (const one of [ts.group, ...buffersOf(ts)]) shared.add(one);
+      if (ts.group.function !== null) shared.add(ts.group.function);
     }
     for (const { account, bytes } of this.#shared.values()) {
       sums.set(account, (sums.get(account) ?? 0) + bytes);

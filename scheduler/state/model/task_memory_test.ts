@@ -1,10 +1,11 @@
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
 import type { TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { taskClientName } from "../../../protocol/messages/types/programs.ts";
 import { isSchedulerFull } from "../../../protocol/messages/types/scheduler_full.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/encode.ts";
+import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { SHIPPED_OPTIONS } from "../../../tests/support/scheduler_driver.ts";
 import { A, ALICE, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { pythonGraph, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
@@ -107,6 +108,34 @@ Deno.test("TaskMemory counts the copies of small results, and keeps none that do
     return [ts?.stateName, ts?.smallResult !== null];
   });
   assertEquals(copies, [["memory", true], ["memory", false]]);
+});
+
+Deno.test("TaskMemory admits a function with its first task, and counts it once", () => {
+  const s = new Fixture();
+  const submit = (name: string, bytes: number, ...prefixes: string[]) => {
+    const graph = updateGraph(prefixes.map((prefix) => [`${prefix}-${"0".repeat(32)}`, [], name]));
+    const functions = graph.functions.map(([hash]) => [hash, new Uint8Array(bytes)] as const);
+    return refused(s.client(ALICE, { ...graph, functions })).map((key) => key[0]);
+  };
+  assertEquals(submit("huge", 2000 * KB, "a", "b"), ["a", "b"]);
+  assertEquals(submit("g", 500 * KB, "c", "d"), []);
+  assertEquals(submit("g", 500 * KB, "e"), []);
+  assertEquals(submit("h", 500 * KB, "f"), ["f"]);
+  assertEquals(s.submit(BOB, [["g", 300 * KB]]), []);
+});
+
+Deno.test("TaskMemory reports errors that do not fit, but does not keep them at the cost of others", () => {
+  const s = new Fixture();
+  s.addWorker(A, 1000);
+  const all = keys(...names("bad", 600));
+  assertEquals(s.submit(ALICE, all.map((key) => [key, 0])), []);
+  for (const key of all) {
+    assertEquals(s.fail(key), [`${ALICE} task-erred ${key}`]);
+  }
+  assertEquals(s.submit(BOB, [["other", 100 * KB]]), []);
+  const errorOf = (key: string) => s.state.tasks.get(key as Key)?.failure?.exception;
+  assertInstanceOf(errorOf("bad-0"), Serialized);
+  assertMatch(String(errorOf("bad-599")), /too little memory to keep/);
 });
 
 Deno.test("TaskMemory admits a million tasks in a heap of 2 GiB", () => {

@@ -177,6 +177,7 @@ export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
     if (!isOut && !dts.needed && !isAboutToBeNeeded(dts)) m.recommendations.add(dts, State.RELEASED);
   }
   if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
+  m.taskMemory.keepError(ts);
 }
 
 function failureOfDependency(ts: TaskState): TaskFailure | null {
@@ -200,7 +201,6 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   ts.setState(State.ERRED);
   ts.isDeferred = false;
   m.failures.add(ts);
-  m.taskMemory.recount(ts);
   m.turns.ended(ts);
   for (const dts of ts.waiters.list) m.recommendations.add(dts, State.ERRED);
   for (const dts of ts.dependencies.list) {
@@ -209,6 +209,7 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   }
   ts.clearWaiters();
   if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
+  m.taskMemory.keepError(ts);
 }
 
 /** Releases a failed task, so that it can run again. Tasks that failed because of it follow. */
@@ -216,6 +217,7 @@ export function erredReleased(m: SchedulerMachine, ts: TaskState): void {
   assert(ts.failure !== null, "An erred task has no recorded failure");
   assert(ts.whoHas.size === 0, "An erred task has holders");
   ts.failure = null;
+  m.taskMemory.recount(ts);
   for (const dts of ts.dependents.list) {
     if (dts.state === State.ERRED) m.recommendations.add(dts, State.WAITING);
   }
