@@ -68,6 +68,8 @@ interface Imports {
   readonly required: readonly string[];
   /** Whether the file could be parsed. If not, the specifiers are guesses. */
   readonly areSure: boolean;
+  /** Whether it also loads modules by computed names, which depend on its folder. */
+  readonly hasComputed?: boolean;
 }
 
 /** The cached analysis of a file, which depends only on its bytes. */
@@ -201,11 +203,10 @@ function scan(url: string, bytes: Uint8Array): Scanned {
   const content = sha256(bytes);
   const known = scans.get(url);
   if (known?.content === content) return known;
-  const scanned = {
-    content,
-    seesLocation: LOCATION.test(stringFromUtf8(bytes)),
-    ...url.endsWith(".wasm") ? importsOfWasm(bytes) : importsOf(stringFromUtf8(bytes), url),
-  };
+  const text = stringFromUtf8(bytes);
+  const imports = url.endsWith(".wasm") ? importsOfWasm(bytes) : importsOf(text, url);
+  const seesLocation = LOCATION.test(text) || imports.hasComputed === true || !imports.areSure;
+  const scanned = { content, seesLocation, ...imports };
   if (scans.size >= FILES_MAX) scans.clear();
   scans.set(url, scanned);
   return scanned;
@@ -273,14 +274,16 @@ function importsOf(text: string, url: string): Imports {
     return { names, required: guessRequired(text), areSure: false };
   }
   const nodes = nodesIn(program);
+  const { sure, likely } = requiredIn(nodes);
+  let hasComputed = sure.some((node) => textOf(node) === undefined);
   for (const node of nodes) {
     const name = textOf(asNode(node["source"]));
     if (name !== undefined) names.add(name);
-    else if (node.type === "ImportExpression") warnOfComputed(url);
+    else hasComputed ||= node.type === "ImportExpression";
   }
-  const { sure, likely } = requiredIn(nodes);
-  if (sure.some((node) => textOf(node) === undefined)) warnOfComputed(url);
-  return { names, required: [...sure, ...likely].flatMap((node) => textOf(node) ?? []), areSure: true };
+  if (hasComputed) warnOfComputed(url);
+  const required = [...sure, ...likely].flatMap((node) => textOf(node) ?? []);
+  return { names, required, areSure: true, hasComputed };
 }
 
 /** Yields the local files that a CommonJS module requires. The specifiers may lack an extension. */

@@ -273,15 +273,16 @@ Deno.test("The option cache", async (t) => {
   };
 
   await test("hits in a copy of a project, unless its code can see where it is", async (f) => {
-    const [plain, located] = [
-      "export const isMain = import.meta.main;",
-      "export const here = import.meta.url;",
-    ];
+    const plain = "export const isMain = import.meta.main;";
     assertEquals([await isComputed(f, "a", plain), await isComputed(f, "b/c", plain)], ["ran,ran", ","]);
-    assertEquals([await isComputed(f, "a", located), await isComputed(f, "b/c", located)], [
-      "ran,ran",
-      "ran,ran",
-    ]);
+    const located = [
+      "export const here = import.meta.url;",
+      "export const load = (name: string) => import(`./rates/${name}.ts`);",
+    ];
+    for (const source of located) {
+      const runs = [await isComputed(f, "a", source), await isComputed(f, "b/c", source)];
+      assertEquals(runs, ["ran,ran", "ran,ran"], source);
+    }
   });
 
   await test("does not store what a task returns after it was told to stop", async (f) => {
