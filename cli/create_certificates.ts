@@ -103,12 +103,21 @@ export async function createCertificates(args: readonly string[]): Promise<undef
   const address = given === undefined ? undefined : valueFrom("address", given, schedulerAddress);
   checkPermissions(folder);
   if (wanted !== undefined) await createPair(folder, wanted, days, force);
-  else {await createAll(folder, {
-      name,
-      address,
-      days,
-      pairs: flags.on["shared"] === true ? SHARED : PER_ROLE,
-    }, force);}
+  else {
+    const pairs = flags.on["shared"] === true || await hasSharedPair(folder) ? SHARED : PER_ROLE;
+    await createAll(folder, { name, address, days, pairs }, force);
+  }
+}
+
+/** Whether the roles of an existing folder share one certificate. */
+async function hasSharedPair(folder: string): Promise<boolean> {
+  const config = await readText(folder, "scheduler.yaml") ?? "";
+  const pem = certificateIn(config, "scheduler");
+  if (pem !== undefined) {
+    return isNamed(readCertificate(path(folder)("scheduler.yaml"), pem), SHARED.scheduler);
+  }
+  const has = (pairs: Pairs) => exists(path(folder)(`${pairs.scheduler}.pem`));
+  return await has(SHARED) && !await has(PER_ROLE);
 }
 
 /** Creates or renews one certificate, with the folder's CA. */
@@ -214,14 +223,11 @@ function configOfRole(
   if (text === undefined) return undefined;
   const file = path(folder)(`${role}.yaml`);
   const wasShared = isNamed(readCertificate(file, certificateIn(earlier, role)), SHARED[role]);
-  if (wasShared === hasRules) {
-    if (withAddress(text, address) === fresh(!hasRules)) return fresh(hasRules);
+  if (!wasShared && !hasRules) {
+    if (withAddress(text, address) === fresh(true)) return fresh(false);
     throw new Error(
       `Cannot make certificates in "${folder}": "${file}" was edited, and its rules can't be kept when roles ` +
-        `${
-          wasShared ? "stop sharing a certificate. Add" : "begin to share a certificate. Leave out"
-        } --shared, or ` +
-        "choose another folder",
+        "begin to share a certificate. Leave out --shared, or choose another folder",
     );
   }
   // A worker's file may have a copy of the client's certificate, for its tasks.

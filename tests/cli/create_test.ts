@@ -453,11 +453,17 @@ Deno.test("security/create --force makes a new CA, and keeps the address, the na
   });
 });
 
-Deno.test("security/create --force gives rules to the unedited files of a folder that was --shared", async () => {
+Deno.test("security/create --force renews the one pair of a folder that was --shared", async () => {
   await inFolder(async (folder) => {
     await create(folder, folder, "--shared");
-    await made(folder, "worker", "--force");
-    assertNotEquals(setting(`${folder}/scheduler.yaml`, "authorization"), undefined);
+    const read = () => Deno.readTextFile(`${folder}/cluster.pem`);
+    for (const hasRoleFiles of [true, false]) {
+      const earlier = await read();
+      if (!hasRoleFiles) await Deno.remove(`${folder}/scheduler.yaml`);
+      await made(folder, "cluster", "--force");
+      assertNotEquals(await read(), earlier);
+      assertEquals(setting(`${folder}/worker.yaml`, "worker.cert"), await read());
+    }
   });
 });
 
