@@ -268,16 +268,29 @@ class Visitor {
   leaveSocket(): void {
     Deno.listen({ hostname: "127.0.0.1", port: 0 });
   }
+  async leaveDatabase(): Promise<void> {
+    new (await import("node:sqlite")).DatabaseSync(":memory:");
+  }
+  leaveFile(): void {
+    process.getBuiltinModule("fs").openSync(Deno.execPath(), "r");
+  }
+  leaveWorker(): void {
+    new Worker("data:text/javascript,", { type: "module" });
+  }
 }
 
-Deno.test("Client.actor reuses the threads of disposed actors, unless they left a timer or socket", async () => {
+Deno.test("Client.actor reuses the threads of disposed actors, unless they may have left something open", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
-  const visit = async (leave?: "leaveTimer" | "leaveSocket") => {
+  const visit = async (leave?: Exclude<keyof Visitor, "thread">) => {
     using actor = await cluster.client.actor(Visitor);
     if (leave !== undefined) await actor[leave]();
     return await actor.thread();
   };
-  const spoiled = [await visit("leaveTimer"), await visit("leaveSocket")];
+  const spoiled: string[] = [];
+  for (const leave of ["leaveTimer", "leaveSocket", "leaveDatabase", "leaveFile", "leaveWorker"] as const) {
+    spoiled.push(await visit(leave));
+  }
+  assertEquals(new Set(spoiled).size, spoiled.length);
   const seen = new Set<string>();
   for (let reuses = 0; reuses < 10;) { // on a busy machine, an empty thread may end before the next actor
     const thread = await visit();

@@ -31,6 +31,8 @@ import type { Slots } from "../channel/shared_task_status.ts";
 import { hideChecks, withoutChecks } from "./guards/cancellation_checks.ts";
 import { TaskActors } from "./actors/actor_handles.ts";
 import { TaskConnections } from "./proxied_connections.ts";
+import { watchUnlisted } from "./actors/thread_activity.ts";
+import { setHooks } from "./modules/module_versions.ts";
 import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
 import type { TaskSettings } from "../task_settings.ts";
 
@@ -102,6 +104,10 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   cleanStacksBy(cleanStack);
   cleanMessagesBy(withoutChecks);
   if (settings.loopChecks) hideChecks();
+  if (settings.keepsState) {
+    setHooks();
+    watchUnlisted();
+  }
   const builtins = new Builtins();
   const inputs = new SharedInputs(
     settings,

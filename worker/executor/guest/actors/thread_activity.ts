@@ -12,6 +12,31 @@ interface Internals {
   readonly core?: { resources?(): Readonly<Record<number, string>> };
 }
 
+/** Matches the modules whose open files, locks and threads Deno does not list, and native addons. */
+const UNLISTED = /^(?:node:)?(?:fs(?:\/promises)?|sqlite|worker_threads)$|\.node$/;
+
+let mayHaveUnlisted = false;
+
+/** Records that this thread loads a module, given by its URL or a built-in's name. */
+export function noteLoaded(module: string): void {
+  mayHaveUnlisted ||= UNLISTED.test(module);
+}
+
+/** Notices the ways to such resources that module hooks don't see. Call it before the first actor is made. */
+export function watchUnlisted(): void {
+  const getBuiltin = process.getBuiltinModule.bind(process);
+  process.getBuiltinModule = (name: string) => {
+    noteLoaded(name);
+    return getBuiltin(name);
+  };
+  globalThis.Worker = new Proxy(Worker, {
+    construct(target, args, newTarget): Worker {
+      mayHaveUnlisted = true;
+      return Reflect.construct(target, args, newTarget) as Worker;
+    },
+  });
+}
+
 /** Compares what is active in this thread with an earlier moment. */
 export class ThreadActivity {
   #noted: string | undefined;
@@ -21,9 +46,9 @@ export class ThreadActivity {
     this.#noted ??= activity();
   }
 
-  /** Whether the same things are active as were noted. False if Deno does not tell. */
+  /** Whether the same things are active as were noted. False if Deno can't tell. */
   isAsNoted(): boolean {
-    return this.#noted !== undefined && this.#noted === activity();
+    return !mayHaveUnlisted && this.#noted !== undefined && this.#noted === activity();
   }
 }
 
