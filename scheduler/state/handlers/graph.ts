@@ -102,7 +102,7 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
         if (ts.sequence < sequence) known.push(ts); // otherwise a duplicate within this message
         continue;
       }
-      const reason = refusal || admit(rowBytes(m, row), group.function);
+      const reason = refusal || admit(rowBytes(m, row), group.function, row[0]);
       if (reason === "") {
         factory ??= new TaskFactory(m, cs, message);
         created.push(factory.make(group, row, created.length));
@@ -148,7 +148,7 @@ function collectRows(
       const ts = m.tasks.get(row[0]);
       if (ts !== undefined) known.push(ts);
       else if (!byKey.has(row[0])) {
-        const made = new GraphRow(group, row, refusal || admit(rowBytes(m, row), group.function));
+        const made = new GraphRow(group, row, refusal || admit(rowBytes(m, row), group.function, row[0]));
         byKey.set(row[0], made);
         rows.push(made);
       }

@@ -14,6 +14,7 @@
 import { assert } from "../../../internal/assert.ts";
 import { bytesText } from "../../../internal/units.ts";
 import type { ClientId, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { nameBeforeToken } from "../../../protocol/messages/types/key_split.ts";
 import { NO_PROGRAM, type ProgramId, programOf } from "../../../protocol/messages/types/programs.ts";
 import { schedulerFull } from "../../../protocol/messages/types/scheduler_full.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
@@ -77,9 +78,10 @@ interface Host {
 
 /**
  * Decides about the new tasks of one message, in turn. Returns an empty string if there is room for `bytes`
- * more and for the function `hash`, and otherwise the reason for refusing them.
+ * more, and otherwise the reason for refusing them. A task with a function also needs room for that, and for
+ * the group that its key selects.
  */
-export type Admission = (bytes: number, hash?: FunctionHash) => string;
+export type Admission = (bytes: number, hash?: FunctionHash, key?: Key) => string;
 
 /** The memory that tasks take in the scheduler, by program. */
 export class TaskMemory {
@@ -113,12 +115,14 @@ export class TaskMemory {
     const most = this.#mostFor(own);
     let taken = own;
     let refusal: string | undefined;
-    let functions: Set<FunctionHash> | undefined;
-    return (bytes, hash) => {
-      const isNew = hash !== undefined && !functions?.has(hash) && !this.#shared.has(hash);
-      if (isNew) bytes += GROUP_BYTES + this.#bytesOf(hash);
+    const admitted = new Map<FunctionHash, Set<string | undefined>>(); // the names of each function's groups
+    return (bytes, hash, key = "" as Key) => {
+      const names = hash && admitted.get(hash);
+      const name = nameBeforeToken(key);
+      const isNewGroup = hash !== undefined && !names?.has(name);
+      if (isNewGroup) bytes += GROUP_BYTES + (names || this.#shared.has(hash) ? 0 : this.#bytesOf(hash));
       if (taken + bytes > most) return refusal ??= this.#refuse(cs, taken, bytes, most);
-      if (isNew) (functions ??= new Set()).add(hash);
+      if (isNewGroup) admitted.set(hash, (names ?? new Set<string | undefined>()).add(name));
       taken += bytes;
       return "";
     };
@@ -187,8 +191,8 @@ export class TaskMemory {
 
   #bytesOf(shared: Shared): number {
     if (shared instanceof TaskGroup) return GROUP_BYTES;
-    return (typeof shared === "string" ? this.#host.extensions.functionBody(shared) : shared)?.byteLength ??
-      0;
+    const bytes = typeof shared === "string" ? this.#host.extensions.functionBody(shared) : shared;
+    return bytes?.byteLength || 1; // an account ends when it has no bytes
   }
 
   /** Whether the program of a task has room for `bytes` more. */

@@ -121,7 +121,8 @@ Deno.test("TaskMemory admits a function with its first task, and counts it once"
   assertEquals(submit("g", 500 * KB, "c", "d"), []);
   assertEquals(submit("g", 500 * KB, "e"), []);
   assertEquals(submit("h", 500 * KB, "f"), ["f"]);
-  assertEquals(s.submit(BOB, [["g", 300 * KB]]), []);
+  assert(submit("small", 0, ...names("name", 1000)).length > 800);
+  assertEquals(s.submit(BOB, [["g", 100 * KB]]), []);
 });
 
 Deno.test("TaskMemory reports errors that do not fit, but does not keep them at the cost of others", () => {
