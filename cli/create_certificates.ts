@@ -104,20 +104,23 @@ export async function createCertificates(args: readonly string[]): Promise<undef
   checkPermissions(folder);
   if (wanted !== undefined) await createPair(folder, wanted, days, force);
   else {
-    const pairs = flags.on["shared"] === true || await hasSharedPair(folder) ? SHARED : PER_ROLE;
+    const pairs = flags.on["shared"] === true ? SHARED : await earlierPairs(folder);
     await createAll(folder, { name, address, days, pairs }, force);
   }
 }
 
-/** Whether the roles of an existing folder share one certificate. */
-async function hasSharedPair(folder: string): Promise<boolean> {
-  const config = await readText(folder, "scheduler.yaml") ?? "";
-  const pem = certificateIn(config, "scheduler");
-  if (pem !== undefined) {
-    return isNamed(readCertificate(path(folder)("scheduler.yaml"), pem), SHARED.scheduler);
+/** Returns the pair that each role of a folder has: the shared one, or by default its own. */
+async function earlierPairs(folder: string): Promise<Pairs> {
+  const pairs = { ...PER_ROLE };
+  const has = (name: string) => exists(path(folder)(`${name}.pem`));
+  for (const role of ROLES) {
+    const pem = certificateIn(await readText(folder, `${role}.yaml`) ?? "", role);
+    const isShared = pem === undefined
+      ? await has(SHARED[role]) && !await has(PER_ROLE[role])
+      : isNamed(readCertificate(path(folder)(`${role}.yaml`), pem), SHARED[role]);
+    if (isShared) pairs[role] = SHARED[role];
   }
-  const has = (pairs: Pairs) => exists(path(folder)(`${pairs.scheduler}.pem`));
-  return await has(SHARED) && !await has(PER_ROLE);
+  return pairs;
 }
 
 /** Creates or renews one certificate, with the folder's CA. */
@@ -214,7 +217,7 @@ function configOfRole(
   isMoved: boolean,
 ): string | undefined {
   // Rules can't distinguish roles that share a certificate.
-  const hasRules = pairs !== SHARED;
+  const hasRules = ROLES.every((one) => pairs[one] !== SHARED[one]);
   const fresh = (hasRules: boolean) =>
     roleConfigText({ role, address, credentials: credentials[role], hasRules });
   const earlier = texts.get(role);
@@ -223,7 +226,7 @@ function configOfRole(
   if (text === undefined) return undefined;
   const file = path(folder)(`${role}.yaml`);
   const wasShared = isNamed(readCertificate(file, certificateIn(earlier, role)), SHARED[role]);
-  if (!wasShared && !hasRules) {
+  if (!wasShared && pairs[role] === SHARED[role]) {
     if (withAddress(text, address) === fresh(true)) return fresh(false);
     throw new Error(
       `Cannot make certificates in "${folder}": "${file}" was edited, and its rules can't be kept when roles ` +

@@ -464,6 +464,12 @@ Deno.test("security/create --force renews the one pair of a folder that was --sh
       assertNotEquals(await read(), earlier);
       assertEquals(setting(`${folder}/worker.yaml`, "worker.cert"), await read());
     }
+    await made(folder, "worker", "--pair=worker", "--force");
+    await made(folder, "cluster", "--force");
+    assertEquals(
+      [setting(`${folder}/worker.yaml`, "worker.cert"), setting(`${folder}/client.yaml`, "client.cert")],
+      [await Deno.readTextFile(`${folder}/worker.pem`), await read()],
+    );
   });
 });
 
