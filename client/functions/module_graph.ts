@@ -68,7 +68,7 @@ interface Imports {
   readonly required: readonly string[];
   /** Whether the file could be parsed. If not, the specifiers are guesses. */
   readonly areSure: boolean;
-  /** Whether it also loads modules by computed names, which depend on its folder. */
+  /** Whether it may also load modules by computed names, which depend on its folder. */
   readonly hasComputed?: boolean;
 }
 
@@ -283,6 +283,7 @@ function importsOf(text: string, url: string): Imports {
   }
   if (hasComputed) warnOfComputed(url);
   const required = [...sure, ...likely].flatMap((node) => textOf(node) ?? []);
+  hasComputed ||= required.length < sure.length + likely.length;
   return { names, required, areSure: true, hasComputed };
 }
 

@@ -278,6 +278,7 @@ Deno.test("The option cache", async (t) => {
     const located = [
       "export const here = import.meta.url;",
       "export const load = (name: string) => import(`./rates/${name}.ts`);",
+      "export const load = (name: string) => __require(`./rates/${name}`);",
     ];
     for (const source of located) {
       const runs = [await isComputed(f, "a", source), await isComputed(f, "b/c", source)];
