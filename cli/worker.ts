@@ -103,8 +103,8 @@ export const WORKER_FLAGS: Flags = {
   "thread-heap": {
     type: "string",
     value: "BYTES",
-    help:
-      "JavaScript heap that each thread may use, without the contents of typed arrays, such as 4GiB [2GiB]",
+    help: "JavaScript heap that each thread may use, without the contents of typed arrays, such as 4GiB " +
+      "[2GiB, or with a nanny what --memory-limit allows]",
   },
   "local-directory": {
     type: "string",

@@ -13,6 +13,7 @@ import { serve } from "../comm/rpc/handlers.ts";
 import { Server } from "../comm/rpc/server.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
+import { defaultHeapLimit } from "../internal/memory/policy.ts";
 import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
 import type { Key } from "../protocol/messages/types/field_validators.ts";
 import { configOf } from "../runtime/config/load.ts";
@@ -24,7 +25,7 @@ import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 import type { DespiteRestarts } from "./actors/actor_routes.ts";
 import { TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
-import { chooseExecutor } from "./driver/executor_selection.ts";
+import { chooseExecutor, executorKindOf } from "./driver/executor_selection.ts";
 import { executorSettings, type WorkerOptions, workerSettings } from "./driver/options.ts";
 import { Transfers } from "./driver/outgoing_transfers.ts";
 import type { StartExecutor } from "./executor/executor.ts";
@@ -96,15 +97,17 @@ export async function startWorkerShell(
 
   const despiteRestarts: DespiteRestarts = (attempt, signal) =>
     self.shell?.despiteRestarts(attempt, signal) ?? attempt();
+  const killBytes = parts.nanny === undefined
+    ? Infinity
+    : (memory?.limit || Infinity) * settings.memory.terminate;
+  const threadsInProcess = executorKindOf(options, config) === "threads" ? nthreads : 1;
   const startThreads: StartExecutor = (given) =>
     startExecutor({
       address: contact,
       ...executorSettings(settings),
       localCluster: options.localCluster,
       memoryBytes: memory?.limit ?? 0,
-      killBytes: parts.nanny === undefined
-        ? Infinity
-        : (memory?.limit || Infinity) * settings.memory.terminate,
+      defaultThreadHeapBytes: defaultHeapLimit(killBytes, threadsInProcess),
       parking: memory?.parking,
       scheduler: comm.peerAddress,
       clientSettings: taskClientSettings(config),

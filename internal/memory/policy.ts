@@ -65,19 +65,25 @@ const STUCK_MARGIN = 0.05;
 const HARD_LIMIT = 2;
 
 /**
- * Memory of a worker's process besides the old generation of one thread's heap: its idle size, and the young
- * generation of that thread.
+ * Memory of a worker's process besides the old generation of its only thread: its idle size, and the young
+ * generation of that thread. With a full heap these take about 140 MiB; the rest is a margin.
  */
-const BESIDE_HEAP_BYTES = 170 * MIB;
+const BESIDE_HEAP_BYTES = 150 * MIB;
+/** Memory of each further thread while it is idle. */
+const IDLE_THREAD_BYTES = 23 * MIB;
+/** The default heap is not larger, because V8 takes longer to report that a larger one is out of memory. */
+const DEFAULT_HEAP_BYTES_MAX = 2048 * MIB;
 /** Fraction of a thread's share of the limit that a task may spend on decoding ahead. */
 const READ_AHEAD_SHARE = 1 / 16;
 
 /**
- * Returns the limit of a thread's heap in a process that is killed at `killBytes`: as much as one task could
- * ever keep there. V8 knows only this limit, and lets garbage fill much of it before it collects.
+ * Returns the default limit of a heap in a process with `threads` threads that is killed at `killBytes`: as
+ * much as one task can fill without getting it killed. V8 knows only this limit, and lets garbage fill much
+ * of it before it collects.
  */
-export function heapLimit(configured: number, killBytes: number): number {
-  return Math.min(configured, Math.max(killBytes - BESIDE_HEAP_BYTES, killBytes / 4));
+export function defaultHeapLimit(killBytes = Infinity, threads = 1): number {
+  const room = killBytes - BESIDE_HEAP_BYTES - (threads - 1) * IDLE_THREAD_BYTES;
+  return Math.min(Math.max(room, killBytes / 4), DEFAULT_HEAP_BYTES_MAX);
 }
 
 /** Returns how much a task in one of `threads` threads may decode at once, if it could do with less. */

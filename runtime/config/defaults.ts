@@ -63,7 +63,7 @@ export const DEFAULTS: ConfigSection = {
       executor: "threads", // not a Dask setting
       "task-permissions": null, // not a Dask setting
       "tasks-per-process": null, // not a Dask setting
-      "thread-heap": "2GiB", // not a Dask setting
+      "thread-heap": null, // not a Dask setting
       connections: { outgoing: 50, incoming: 10 },
       lifetime: { duration: null, stagger: "0 seconds", restart: false },
       "log-arguments": false, // not a Dask setting; Dask always logs task arguments

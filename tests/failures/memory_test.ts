@@ -34,6 +34,34 @@ for (const file of ["gzip", "row group"]) {
   );
 }
 
+/** Keeps `mib` MiB of arrays in the heap. */
+const keepArrays = (mib: number) => Array.from({ length: mib }, () => new Array(2 ** 17).fill(0.5)).length;
+
+Deno.test("A worker with a nanny takes threadHeap as it is, also above the default for its memory limit", async () => {
+  const security = await Security.temporary();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  const options = { nthreads: 1, memoryLimit: 500 * MIB, threadHeap: 1000 * MIB, security };
+  await using _nanny = await Nanny.start(scheduler.address, options);
+  await using client = await Client.connect(scheduler.address, { security });
+  const limit = client.submit(async () => (await import("node:v8")).getHeapStatistics().heap_size_limit);
+  assert(await limit.result() >= 1000 * MIB);
+});
+
+Deno.test("A task that fills its heap fails alone, also beside idle threads", async () => {
+  const security = await Security.temporary();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
+  await using _nanny = await Nanny.start(scheduler.address, {
+    nthreads: 4,
+    memoryLimit: 500 * MIB,
+    security,
+  });
+  await using client = await Client.connect(scheduler.address, { security });
+  const hog = client.submit(() => {
+    for (const kept = [];;) kept.push(new Array(124).fill(1));
+  });
+  assertEquals(codeOf(await hog.exception()), "THREAD_ENDED");
+});
+
 Deno.test("A worker with 500 MiB survives what a task allocates while it runs", async (t) => {
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
@@ -50,8 +78,8 @@ Deno.test("A worker with 500 MiB survives what a task allocates while it runs", 
     return ring.length / 1000;
   };
 
-  await t.step("a task can keep half of the limit in its heap", async () => {
-    assertEquals(await client.submit(churn, 250, 250).result(), 250);
+  await t.step("a task can keep 310 MiB in its heap", async () => {
+    assertEquals(await client.submit(keepArrays, 310).result(), 310);
   });
   await t.step("garbage of twice the limit is collected in time", async () => {
     assertEquals(await client.submit(churn, 100, 1000).result(), 100);

@@ -127,8 +127,8 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
   localCluster?: "threads" | "processes";
   /**
    * JavaScript heap limit of each task thread or process: bytes, or a string such as `"4GiB"`. A task that
-   * exceeds it fails. The contents of typed arrays do not count. With a nanny, the memory limit caps it.
-   * Default: `distributed.worker.thread-heap`, 2 GiB.
+   * exceeds it fails. The contents of typed arrays do not count. Default:
+   * `distributed.worker.thread-heap`, else 2 GiB, or with a nanny as much of that as the memory limit allows.
    */
   threadHeap?: number | string;
   /**
@@ -229,8 +229,8 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
 export interface WorkerSettings {
   /** Maximum number of concurrent outgoing transfers. */
   readonly transfersMax: number;
-  /** Bytes of JavaScript heap that each thread may use. */
-  readonly threadHeap: number;
+  /** Bytes of JavaScript heap that each thread may use; undefined if not configured. */
+  readonly threadHeap: number | undefined;
   /** Maximum number of concurrent async tasks per thread. */
   readonly tasksPerThread: number;
   /** Maximum number of actors that get a dedicated thread; undefined if not configured. */
@@ -336,8 +336,11 @@ export function executorSettings(settings: WorkerSettings): Partial<ExecutorOpti
   };
 }
 
-/** Returns the bytes of JavaScript heap that each thread may use. Throws {@linkcode ConfigError}. */
-export function threadHeapOf({ threadHeap }: Pick<WorkerOptions, "threadHeap">, config: Config): number {
+/** Returns the bytes of JavaScript heap per thread, if configured. Throws {@linkcode ConfigError}. */
+export function threadHeapOf(
+  { threadHeap }: Pick<WorkerOptions, "threadHeap">,
+  config: Config,
+): number | undefined {
   if (threadHeap !== undefined) return parseBytes(threadHeap);
-  return config.bytes(`${WORKER}.thread-heap`, HEAP_BYTES_MIN) ?? 2 * 2 ** 30;
+  return config.bytes(`${WORKER}.thread-heap`, HEAP_BYTES_MIN);
 }

@@ -15,7 +15,7 @@ Deno.test("workerSettings uses Dask's defaults, and the configuration", () => {
     hasProfile: true,
     bandwidth: 100e6,
     transfersMax: 10,
-    threadHeap: 2 * 2 ** 30,
+    threadHeap: undefined,
     blockedHandlers: [],
     limits: DEFAULT_LINK_LIMITS,
     memory: {

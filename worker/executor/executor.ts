@@ -318,9 +318,9 @@ export interface ExecutorOptions {
    */
   readonly isIrreplaceable?: boolean;
   /** Bytes of JavaScript heap that each task may use; typed arrays don't count. Default: 2 GiB. */
-  readonly heapBytes?: number;
-  /** Bytes at which the worker's process is killed, which also bounds the heaps in it. Default: never. */
-  readonly killBytes?: number;
+  readonly heapBytes?: number | undefined;
+  /** Replaces the default of `heapBytes` for threads, which share the memory of the worker's process. */
+  readonly defaultThreadHeapBytes?: number;
   /** Bytes of memory that each process that runs tasks may use; 0 for no limit. Default: 0. */
   readonly memoryBytes?: number;
   /** Where threads may park large results on their way to the worker. Default: nowhere. */

@@ -4,17 +4,12 @@
  * @module
  */
 
-import { heapLimit } from "../../internal/memory/policy.ts";
+import { defaultHeapLimit } from "../../internal/memory/policy.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import { messageMax } from "../../protocol/values/errors/size_limits.ts";
 import type { ExecutorOptions, Parking, Sampling } from "./executor.ts";
 
-/**
- * Default limit of a thread's JavaScript heap, in bytes. It is not higher, because V8 takes longer to report
- * that a larger heap is out of memory.
- */
-const HEAP_BYTES_DEFAULT = 2 * 2 ** 30;
 /** Default grace period: milliseconds that a task gets to stop by itself after a stop request. */
 const GRACE_MS_DEFAULT = 1000;
 
@@ -86,8 +81,8 @@ export function settingsOf(options: ExecutorOptions): TaskSettings {
 
 /** Returns the limit of a JavaScript heap in MiB, as V8 takes it. */
 export function heapMibOf(
-  { heapBytes = HEAP_BYTES_DEFAULT }: Pick<ExecutorOptions, "heapBytes">,
-  killBytes = Infinity,
+  { heapBytes }: Pick<ExecutorOptions, "heapBytes">,
+  defaultBytes = defaultHeapLimit(),
 ): number {
-  return Math.max(1, Math.round(heapLimit(heapBytes, killBytes) / 2 ** 20));
+  return Math.max(1, Math.round((heapBytes ?? defaultBytes) / 2 ** 20));
 }

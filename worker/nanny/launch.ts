@@ -9,7 +9,7 @@
 import type { Config } from "../../runtime/config/config.ts";
 import { relayedLine } from "../../runtime/config/logging.ts";
 import { needsPackageFiles, packageModule } from "../../internal/modules/package_files.ts";
-import { heapLimit } from "../../internal/memory/policy.ts";
+import { defaultHeapLimit } from "../../internal/memory/policy.ts";
 import { checkVariable } from "../../internal/environment_variables.ts";
 import { preloadsOf } from "../../runtime/plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../../runtime/processes/child.ts";
@@ -98,7 +98,8 @@ async function preparationOf(options: NannyOptions, config: Config): Promise<Pre
   } catch { // the worker reports that, unless it has a permission that this process lacks
   }
   const killBytes = (limit || Infinity) * supervisorOptions(options, config).terminate;
-  return { speaksTls, nthreads, threadHeap: heapLimit(threadHeapOf(options, config), killBytes) };
+  const threadHeap = threadHeapOf(options, config) ?? defaultHeapLimit(killBytes, nthreads);
+  return { speaksTls, nthreads, threadHeap };
 }
 
 /**

@@ -90,7 +90,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.#closeGraceMs = options.closeGraceMs ?? CLOSE_GRACE_MS_DEFAULT;
     this.#threadOptions = {
       entry: options.entry ?? ENTRY,
-      heapMib: heapMibOf(options, options.killBytes),
+      heapMib: heapMibOf(options, options.defaultThreadHeapBytes),
       settings: settingsOf(options),
       startProxy: options.startProxy,
       callActor: options.callActor,
@@ -486,7 +486,7 @@ function describeEnd(end: ThreadEnd, heapMib: number): string {
     // Deno reports a full heap and a failed allocation of a buffer in the same way.
     return `its thread ran out of memory: "distributed.worker.thread-heap" is ${heapMib} MiB. If the task ` +
       `filled that heap, keep fewer objects at a time (in a Bag: smaller partitions), or raise the limit with ` +
-      `--thread-heap, and with --memory-limit, which caps it. Deno also ends ` +
+      `--thread-heap, or with --memory-limit, which caps its default. Deno also ends ` +
       `the thread when a typed array or buffer could not be allocated: check the sizes that the task asks ` +
       `for, or use executor: "processes" (--executor processes), where the task gets a RangeError instead`;
   }
