@@ -6,7 +6,7 @@
 
 import type { AsyncBuffer } from "hyparquet";
 import { codeOf, messageOf } from "../../internal/errors.ts";
-import type { FileInfo, Storage } from "../../storage/storage.ts";
+import { concatenate, type FileInfo, type Storage } from "../../storage/storage.ts";
 import { BadFileError, quoted } from "./reader.ts";
 
 /** Ranges with at most this many bytes between them are fetched as one: a request costs more than these. */
@@ -45,6 +45,31 @@ export class FileBytes implements AsyncBuffer {
     } catch (error) {
       throw this.#readError = error;
     }
+  }
+
+  /**
+   * Returns `head` followed by a range, as bytes that the caller must not change. A large range is in memory
+   * only once.
+   *
+   * @param onProgress Called whenever some of it has arrived.
+   */
+  async append(head: Uint8Array, { start, end }: Range, onProgress?: () => void): Promise<Uint8Array> {
+    this.#check({ start, end });
+    const held = this.#held(start, end);
+    if (held !== undefined) return head.length === 0 ? held : concatenate([head, held]);
+    const bytes = new Uint8Array(head.length + end - start);
+    bytes.set(head);
+    let length = head.length;
+    try {
+      for await (const part of this.#storage.read(this.file, start, end)) {
+        bytes.set(part, length);
+        length += part.length;
+        onProgress?.();
+      }
+    } catch (error) {
+      throw this.#readError = error;
+    }
+    return bytes.subarray(0, length);
   }
 
   /** Fetches some ranges, and drops the blocks that it held for others. */

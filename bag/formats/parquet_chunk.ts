@@ -7,9 +7,12 @@
 import type { ColumnChunk, ColumnMetaData } from "hyparquet";
 import { taskMemory } from "../../internal/memory/task_memory.ts";
 import { bytesText } from "../../internal/units.ts";
-import { concatenate, displayUrl } from "../../storage/storage.ts";
+import { displayUrl } from "../../storage/storage.ts";
 import type { FileBytes, Range } from "./parquet_bytes.ts";
+import { isDivisible, LargePage } from "./parquet_large_page.ts";
 import {
+  decodingBytes,
+  decompressingBytes,
   type Page,
   type PageHeader,
   pageHeaderOf,
@@ -20,13 +23,21 @@ import {
 import { quoted } from "./reader.ts";
 import { IncompleteError } from "./thrift.ts";
 
+/** What the schema says about a leaf of a column. */
+export interface Leaf {
+  /** The number of lists that its values are in. */
+  readonly depth: number;
+  /** The definition level of a value that is not null. */
+  readonly definedLevel: number;
+  /** Bytes per value, if its type is `FIXED_LEN_BYTE_ARRAY`. */
+  readonly typeLength: number;
+}
+
 /** The values of one leaf of a column in one row group, and their range in the file. */
-export interface Chunk extends Range {
+export interface Chunk extends Range, Leaf {
   /** The name of the top-level column. */
   readonly column: string;
   readonly metadata: ColumnChunk & { readonly meta_data: ColumnMetaData };
-  /** The number of lists that its values are in. */
-  readonly depth: number;
   /** The number of rows of its group. */
   readonly rows: number;
 }
@@ -37,13 +48,21 @@ export type PagePlace = readonly [offset: number, first: number];
 /** Pages that make a valid chunk, in which some wanted rows have their values. */
 export interface Excerpt {
   readonly dictionary: Uint8Array | undefined;
+  /** The bytes of the data pages, in any number of pieces. */
   readonly pages: readonly Uint8Array[];
   /** The index in the row group at which to count the first row of `pages`. */
   readonly first: number;
+  /** Estimated peak memory for decoding them. */
+  readonly decodingBytes: number;
+  /** Throws an error that names the largest page, if the task has no room for `nbytes`. */
+  checkRoom(nbytes: number): void;
 }
 
-interface DataPage extends Page, PageRows {
+interface DataPage extends PageRows {
+  readonly header: PageHeader;
   readonly place: PagePlace;
+  /** Its header and its stored body, until rows are taken out of it. */
+  content: Uint8Array | LargePage;
 }
 
 /** One pass over a chunk. Rows are counted from the start of its group, and must be asked for in order. */
@@ -56,9 +75,10 @@ export class ChunkReader {
   #offset: number;
   #row = 0;
   #buffer: Uint8Array = new Uint8Array();
-  #dictionary: Uint8Array | undefined;
+  #dictionary: Page | undefined;
   /** In a chunk of lists, the first data page. */
-  #opening: DataPage | undefined;
+  #opening: (Page & PageRows) | undefined;
+  /** The pages that have been read, and in which later rows begin. */
   #held: DataPage[] = [];
 
   /**
@@ -75,41 +95,73 @@ export class ChunkReader {
 
   /** Returns the place of the page in which a row begins. */
   async placeOf(row: number): Promise<PagePlace> {
-    await this.#advance(row, row + 1);
-    return this.#held[0]?.place ?? [this.#offset, this.#row];
+    let place: PagePlace | undefined;
+    await this.#advance(row, row + 1, (page) => place ??= page.place);
+    return place ?? [this.#offset, this.#row];
   }
 
-  /** Returns the pages of the rows from `start` up to `end`. */
+  /** Returns the pages of the rows from `start` up to `end`. Of a large page, it has only these rows. */
   async excerpt(start: number, end: number): Promise<Excerpt> {
-    await this.#advance(start, end);
-    const pages = [...this.#held];
-    let first = pages[0]?.place[1] ?? start;
-    // A chunk can't begin within a row. After the opening page, those values only extend an unwanted row.
-    if (pages[0]?.beginsRow === false && this.#opening !== undefined && pages[0] !== this.#opening) {
-      pages.unshift(this.#opening);
-      first -= this.#opening.rows;
-    }
-    const dictionary = pages.some(({ header }) => header.usesDictionary) ? this.#dictionary : undefined;
-    return { dictionary, pages: pages.map(({ bytes }) => bytes), first };
+    const { rows, metadata: { meta_data } } = this.chunk;
+    const isLarge = (header: PageHeader) =>
+      end - start < rows && decodingBytes(header, meta_data) > taskMemory.readAheadBytes();
+    const pages: Uint8Array[] = [];
+    let largest: PageHeader | undefined;
+    let needed = 0;
+    const count = (header: PageHeader, nbytes = decodingBytes(header, meta_data)) => {
+      if (header.size >= (largest?.size ?? 0)) largest = header;
+      needed += nbytes;
+    };
+    const addWhole = ({ header, bytes }: Page) => void (count(header), pages.push(bytes));
+    let first: number | undefined;
+    let dictionary: Page | undefined;
+    await this.#advance(start, end, (page) => {
+      const { header, place: [, row] } = page;
+      if (header.usesDictionary) dictionary = this.#dictionary;
+      if (page.content instanceof Uint8Array && isLarge(header) && isDivisible(header)) {
+        this.#checkRoom(header, decompressingBytes(header, meta_data.codec));
+        page.content = new LargePage({ header, bytes: page.content }, this.chunk);
+      }
+      if (page.content instanceof LargePage) {
+        first ??= start;
+        const part = page.content.take(start - row, end - row);
+        if (part === undefined) return;
+        count(header, decodingBytes(part.header, { ...meta_data, codec: "UNCOMPRESSED" }));
+        return part.pieces.forEach((piece) => pages.push(piece));
+      }
+      // A chunk can't begin within a row. After the opening page, those values only extend an unwanted row.
+      const opening = this.#opening;
+      if (first === undefined && !page.beginsRow && opening !== undefined && opening.header !== header) {
+        if (opening.header.usesDictionary) dictionary = this.#dictionary;
+        addWhole(opening);
+        first = row - opening.rows;
+      }
+      first ??= row;
+      addWhole({ header, bytes: page.content });
+    });
+    if (dictionary !== undefined) count(dictionary.header);
+    return {
+      dictionary: dictionary?.bytes,
+      pages,
+      first: first ?? start,
+      decodingBytes: needed,
+      checkRoom: (nbytes) => largest && this.#checkRoom(largest, nbytes),
+    };
   }
 
-  async #advance(start: number, end: number): Promise<void> {
-    const { depth, rows, metadata: { meta_data: { codec } } } = this.chunk;
+  /** Passes each page of some rows to `use`, and lets go of it before the next one is fetched. */
+  async #advance(start: number, end: number, use: (page: DataPage) => void): Promise<void> {
+    const { depth, rows } = this.chunk;
     const isWhole = end - start === rows; // then no page is left out, and counting would only take time
-    const isWanted = ({ place: [, first], rows }: DataPage) => isWhole || first + rows > start;
-    this.#held = this.#held.filter(isWanted);
+    const offer = (page: DataPage) => {
+      const after = page.place[1] + page.rows;
+      if (isWhole || after > start) use(page);
+      if (after > end) this.#held.push(page);
+    };
+    this.#held.splice(0).forEach(offer);
     // A list may go on in the next page, so its row is complete only when another one has begun.
     while (this.#offset < this.chunk.end - 1 && this.#row < (depth === 0 ? end : end + 1)) {
-      const place = [this.#offset, this.#row] as const;
-      const page = await this.#nextPage();
-      if (page.header.isDictionary) this.#dictionary = page.bytes;
-      else {
-        const counted = isWhole && depth > 0 ? { rows: 0, beginsRow: true } : rowsOf(page, codec, depth);
-        const data = { ...page, ...counted, place };
-        this.#row += data.rows;
-        if (depth > 0 && data.rows > 0) this.#opening ??= data;
-        if (isWanted(data)) this.#held.push(data);
-      }
+      await this.#passPage(isWhole, offer);
       if (this.#resume === undefined || (depth > 0 && this.#opening === undefined)) continue;
       if (this.#resume[0] > this.#offset) {
         this.#buffer = this.#buffer.subarray(this.#resume[0] - this.#offset);
@@ -119,22 +171,41 @@ export class ChunkReader {
     }
   }
 
+  async #passPage(isWhole: boolean, offer: (page: DataPage) => void): Promise<void> {
+    const { depth, metadata: { meta_data: { codec } } } = this.chunk;
+    const place = [this.#offset, this.#row] as const;
+    const page = await this.#nextPage();
+    const { header, bytes } = page;
+    if (header.isDictionary) return void (this.#dictionary = page);
+    if (depth > 0) this.#checkRoom(header, decompressingBytes(header, codec));
+    const counted = isWhole && depth > 0 ? { rows: 0, beginsRow: true } : rowsOf(page, codec, depth);
+    this.#row += counted.rows;
+    if (depth > 0 && counted.rows > 0) this.#opening ??= { ...page, ...counted };
+    offer({ header, content: bytes, ...counted, place });
+  }
+
   async #nextPage(): Promise<Page> {
     const header = await this.#nextHeader();
-    taskMemory.check(
-      header.storedSize + header.size,
-      () =>
-        `a page of the column ${quoted(this.chunk.column)} in a row group of ` +
-        `${displayUrl(this.#file.file.url)} has ${bytesText(header.size)} (leave it out with the option ` +
-        "columns, or write the file with smaller row groups)",
-    );
     const length = header.length + header.storedSize;
-    if (!await this.#fetch(length)) throw new Error("a page is incomplete");
+    this.#checkRoom(header, length);
+    // The pages of other columns arrive at the same time, and take some of that room.
+    if (!await this.#fetch(length, () => this.#checkRoom(header, 0))) throw new Error("a page is incomplete");
     const page = { header, bytes: this.#buffer.subarray(0, length) };
-    this.#buffer = this.#buffer.subarray(length);
+    // A view of the rest would keep a large page.
+    this.#buffer = length > this.#readAhead ? this.#buffer.slice(length) : this.#buffer.subarray(length);
     this.#offset += length;
     verifyPage(page);
     return page;
+  }
+
+  #checkRoom({ size, values }: PageHeader, nbytes: number): void {
+    taskMemory.check(
+      nbytes,
+      () =>
+        `a page of the column ${quoted(this.chunk.column)} in a row group of ` +
+        `${displayUrl(this.#file.file.url)} has ${bytesText(size)} in ${values} values (leave it out with ` +
+        "the option columns, or write the file with smaller row groups)",
+    );
   }
 
   async #nextHeader(): Promise<PageHeader> {
@@ -149,12 +220,12 @@ export class ChunkReader {
   }
 
   /** Makes the buffer at least `length` bytes long. Returns false if the chunk has fewer left. */
-  async #fetch(length: number): Promise<boolean> {
+  async #fetch(length: number, onProgress?: () => void): Promise<boolean> {
     if (this.#buffer.length >= length) return true;
     if (this.#offset + length > this.chunk.end) return false;
     const end = Math.min(this.chunk.end, this.#offset + length + this.#readAhead);
-    const more = await this.#file.view(this.#offset + this.#buffer.length, end);
-    this.#buffer = this.#buffer.length === 0 ? more : concatenate([this.#buffer, more]);
+    const start = this.#offset + this.#buffer.length;
+    this.#buffer = await this.#file.append(this.#buffer, { start, end }, onProgress);
     return true;
   }
 }

@@ -6,6 +6,7 @@
  */
 
 import { type FileMetaData, parquetScan, type SchemaElement, type SchemaTree } from "hyparquet";
+import { sum } from "../../internal/sum.ts";
 import { concatenate } from "../../storage/storage.ts";
 import type { Chunk, Excerpt } from "./parquet_chunk.ts";
 import { compressors } from "./parquet_pages.ts";
@@ -22,6 +23,9 @@ export async function decodeColumn(
   rowStart: number,
   rowEnd: number,
 ): Promise<ArrayLike<unknown>> {
+  // All leaves are decoded together, so the error names the one that needs the most.
+  const [largest] = leaves.toSorted((a, b) => b.decodingBytes - a.decodingBytes);
+  largest?.checkRoom(sum(leaves, ({ decodingBytes }) => decodingBytes));
   const parts: Uint8Array[] = [];
   let size = 0;
   const add = (bytes: Uint8Array) => void (size += bytes.length, parts.push(bytes));

@@ -16,17 +16,16 @@ import { sum } from "../../internal/sum.ts";
 import type { FileInfo, Storage } from "../../storage/storage.ts";
 import { mapConcurrently } from "./concurrency.ts";
 import { FileBytes } from "./parquet_bytes.ts";
-import { type Chunk, ChunkReader, type PagePlace } from "./parquet_chunk.ts";
+import { type Chunk, ChunkReader, type Leaf, type PagePlace } from "./parquet_chunk.ts";
 import type { Field } from "./parquet_columns.ts";
 import { decodeColumn } from "./parquet_decode.ts";
 import { type FooterPart, locateGroups, readFooterPart } from "./parquet_footer.ts";
+import { VALUE_BYTES, VIEW_BYTES } from "./parquet_pages.ts";
 import { type Stored, takeSchema } from "./parquet_schema.ts";
 import { BadFileError } from "./reader.ts";
 
 /** Small row groups are fetched together, while they lie within this many bytes. */
 const WINDOW_BYTES = 8 * 1024 * 1024;
-/** About how many bytes a value takes in a row, besides those that the file has for it. */
-const VALUE_BYTES = 16;
 /** The smallest request for the pages of a chunk, in bytes. */
 const REQUEST_BYTES_MIN = 16 * 1024;
 
@@ -119,7 +118,7 @@ export class ParquetFile {
           Math.min(range.end - group.first, group.rows),
         ];
         const readers = this.#readersOf(group, isSmall(group), from > 0 ? range.resume : undefined);
-        const step = stepFor(group, to - from, budget);
+        const step = stepFor({ ...group, size: peakSize(group) }, to - from, budget);
         for (let start = from; start < to; start += step) {
           const end = Math.min(start + step, to);
           const data = await this.#decode(readers, columns, start, end);
@@ -163,11 +162,9 @@ export class ParquetFile {
         const [column, ...path] = meta_data?.path_in_schema ?? [];
         if (meta_data === undefined || column === undefined || !wanted.has(column)) return [];
         const start = Number(meta_data.dictionary_page_offset || meta_data.data_page_offset);
-        const [end, depth] = [
-          start + Number(meta_data.total_compressed_size),
-          depthOf(this.#node(column), path),
-        ];
-        return { column, start, end, depth, rows, metadata: { ...metadata, meta_data } };
+        const end = start + Number(meta_data.total_compressed_size);
+        const leaf = leafOf(this.#node(column), path);
+        return { column, start, end, ...leaf, rows, metadata: { ...metadata, meta_data } };
       });
       yield { first, rows, chunks, size: decodedSize(group, (column) => wanted.has(column)) };
     }
@@ -214,16 +211,31 @@ export function decodedSize({ columns }: RowGroup, isWanted: (column: string) =>
   );
 }
 
+/** Estimates the memory for decoding a group. Columns are decoded in turn, so only one has views. */
+function peakSize({ size, chunks }: Group): number {
+  const views = chunks.reduce(
+    (most, { metadata: { meta_data: { type, num_values } } }) =>
+      type.endsWith("BYTE_ARRAY") ? Math.max(most, Number(num_values)) : most,
+    0,
+  );
+  return size + views * VIEW_BYTES;
+}
+
 /** Returns the length of equal runs, of about `size` bytes at most, that `count` rows of a group make. */
 function stepFor(group: Group, count: number, size: number): number {
   return Math.ceil(count / (Math.ceil(group.size * count / group.rows / size) || 1));
 }
 
-/** Returns the number of lists on a path from a node to a leaf. */
-function depthOf(node: SchemaTree | undefined, [name, ...rest]: readonly string[]): number {
-  if (node === undefined) return 0;
-  const child = node.children.find(({ element }) => element.name === name);
-  return Number(node.element.repetition_type === "REPEATED") + depthOf(child, rest);
+/** Describes the leaf at the end of a path from a node. */
+function leafOf(node: SchemaTree | undefined, [name, ...rest]: readonly string[]): Leaf {
+  if (node === undefined) return { depth: 0, definedLevel: 0, typeLength: 0 };
+  const { repetition_type: repetition, type_length } = node.element;
+  const below = leafOf(node.children.find(({ element }) => element.name === name), rest);
+  return {
+    depth: below.depth + Number(repetition === "REPEATED"),
+    definedLevel: below.definedLevel + Number(repetition !== "REQUIRED"),
+    typeLength: below.typeLength || (type_length ?? 0),
+  };
 }
 
 /** Divides row groups into the runs that are fetched together. */

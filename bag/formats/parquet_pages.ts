@@ -5,15 +5,16 @@
  */
 
 import { brotliDecompressSync, crc32, gunzipSync, zstdDecompressSync } from "node:zlib";
-import { type CompressionCodec, type Compressors, snappyUncompress } from "hyparquet";
+import { type ColumnMetaData, type CompressionCodec, type Compressors, snappyUncompress } from "hyparquet";
 import { lz4DecompressInto } from "../../protocol/framing/lz4.ts";
+import { RunReader } from "./parquet_runs.ts";
 import { ThriftReader } from "./thrift.ts";
 
 /** Results are copied, because hyparquet would pass slices of a `Buffer` on as values. */
 export const compressors: Compressors = {
-  GZIP: (input) => new Uint8Array(gunzipSync(input)),
-  BROTLI: (input) => new Uint8Array(brotliDecompressSync(input)),
-  ZSTD: (input) => new Uint8Array(zstdDecompressSync(input)),
+  GZIP: (input, size) => new Uint8Array(gunzipSync(input, inOnePiece(size))),
+  BROTLI: (input, size) => new Uint8Array(brotliDecompressSync(input, inOnePiece(size))),
+  ZSTD: (input, size) => new Uint8Array(zstdDecompressSync(input, inOnePiece(size))),
   LZ4_RAW: (input, size) => lz4Block(input, new Uint8Array(size)),
   // Writers disagree about this codec: Hadoop frames its blocks, and fastparquet does not.
   LZ4: (input, size) => hadoopLz4(input, size) ?? lz4Block(input, new Uint8Array(size)),
@@ -35,6 +36,8 @@ export interface PageHeader {
   readonly crc: number | undefined;
   readonly isDictionary: boolean;
   readonly usesDictionary: boolean;
+  /** The encoding of the values of a data page. */
+  readonly encoding: number | undefined;
   /** Number of values, including nulls. */
   readonly values: number;
   /** Number of rows. Only pages of version 2 state it. */
@@ -47,8 +50,13 @@ export interface PageRows {
   readonly beginsRow: boolean;
 }
 
-/** `PLAIN_DICTIONARY` and `RLE_DICTIONARY`. */
-const DICTIONARY_ENCODINGS: readonly unknown[] = [2, 8];
+/** Some values of `Encoding` in parquet.thrift. */
+export const Encoding = { plain: 0, oldDictionary: 2, runs: 3, dictionary: 8 } as const;
+
+/** About how many bytes a value takes in a row, besides those that the file has for it. */
+export const VALUE_BYTES = 16;
+/** About how many more bytes a text or binary value takes while it is decoded, as a view of its page. */
+export const VIEW_BYTES = 112;
 
 /**
  * Reads the page header at the start of `bytes`.
@@ -59,15 +67,21 @@ export function pageHeaderOf(bytes: Uint8Array): PageHeader {
   const reader = new ThriftReader(bytes);
   const { 2: size, 3: storedSize, 4: crc, 5: first, 7: dictionary, 8: second } = reader.struct();
   if (typeof storedSize !== "number" || storedSize < 0) throw new Error("a page has no size");
-  const [v1, v2] = [first, second] as (Readonly<Record<number, number | undefined>> | undefined)[];
+  const [v1, v2, entries] = [
+    first,
+    second,
+    dictionary,
+  ] as (Readonly<Record<number, number | undefined>> | undefined)[];
+  const encoding = v1?.[2] ?? v2?.[4];
   return {
     length: reader.offset,
     storedSize,
     size: Number(size),
     crc: crc as number | undefined,
     isDictionary: dictionary !== undefined,
-    usesDictionary: DICTIONARY_ENCODINGS.includes(v1?.[2] ?? v2?.[4]),
-    values: (v1 ?? v2)?.[1] ?? 0,
+    usesDictionary: encoding === Encoding.dictionary || encoding === Encoding.oldDictionary,
+    encoding,
+    values: (v1 ?? v2 ?? entries)?.[1] ?? 0,
     rows: v2?.[3],
   };
 }
@@ -91,27 +105,27 @@ export function rowsOf({ header, bytes }: Page, codec: CompressionCodec, depth: 
   if (depth === 0) return { rows: header.values, beginsRow: true };
   if (header.rows !== undefined) return { rows: header.rows, beginsRow: true };
   const body = decompressed(bytes.subarray(header.length), header.size, codec);
-  // The levels follow their length, as runs of one value or of packed bits (`Encodings.md`, "RLE").
-  const [reader, width] = [new ThriftReader(body, 4), 32 - Math.clz32(depth)];
-  const bitAt = (bit: number) => (body[reader.offset + (bit >> 3)] ?? 0) >> (bit & 7) & 1;
-  let [rows, beginsRow] = [0, false];
-  for (let seen = 0; seen < header.values;) {
-    const head = reader.varint();
-    const [isPacked, length] = [head % 2 === 1, Math.floor(head / 2)];
-    const count = Math.min(isPacked ? 8 * length : length, header.values - seen);
-    for (let i = 0; i < (isPacked ? count : Math.min(count, 1)); i++) {
-      let level = 0;
-      for (let bit = 0; bit < width; bit++) level |= bitAt(i * width + bit);
-      if (level === 0) rows += isPacked ? 1 : count;
-      if (seen + i === 0) beginsRow = level === 0;
-    }
-    seen += count;
-    reader.offset += isPacked ? length * width : Math.ceil(width / 8);
-  }
+  const levels = RunReader.ofLevels(body, depth);
+  const beginsRow = header.values > 0 && levels.peek() === 0;
+  let rows = 0;
+  for (let i = 0; i < header.values; i++) if (levels.next() === 0) rows++;
   return { rows, beginsRow };
 }
 
-function decompressed(input: Uint8Array, size: number, codec: CompressionCodec): Uint8Array {
+/** Returns the peak memory for decompressing a page. All codecs but Snappy make a copy. */
+export function decompressingBytes({ size }: PageHeader, codec: CompressionCodec): number {
+  return codec === "UNCOMPRESSED" ? 0 : codec === "SNAPPY" ? size : 2 * size;
+}
+
+/** Estimates the peak memory for decoding a whole page, which is copied twice on its way to hyparquet. */
+export function decodingBytes(header: PageHeader, { codec, type }: ColumnMetaData): number {
+  const hasViews = type.endsWith("BYTE_ARRAY") && !header.usesDictionary;
+  const values = header.values * (VALUE_BYTES + (hasViews ? VIEW_BYTES : 0)) + header.size;
+  return 2 * header.storedSize + decompressingBytes(header, codec) + values;
+}
+
+/** Returns the body of a page, which has `size` bytes. */
+export function decompressed(input: Uint8Array, size: number, codec: CompressionCodec): Uint8Array {
   if (codec === "UNCOMPRESSED") return input;
   if (codec === "SNAPPY") {
     const output = new Uint8Array(size);
@@ -121,6 +135,11 @@ function decompressed(input: Uint8Array, size: number, codec: CompressionCodec):
   const decompress = compressors[codec];
   if (decompress === undefined) throw new Error(`unsupported compression codec: ${codec}`);
   return decompress(input, size);
+}
+
+/** Returns the options with which zlib needn't join pieces of its output, which would be another copy. */
+function inOnePiece(size: number): { chunkSize: number } {
+  return { chunkSize: size + 64 };
 }
 
 function lz4Block(input: Uint8Array, output: Uint8Array): Uint8Array {

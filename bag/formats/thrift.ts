@@ -95,11 +95,28 @@ export function structListHeader(length: number): number[] {
 
 /** Returns Parquet's `OffsetIndex` with one `PageLocation`. */
 export function offsetIndexOf(offset: number, size: number, firstRow: number): Uint8Array {
-  const next = (type: number, value: number) => [0x10 | type, ...varint(2 * value)];
   const location = [...next(Type.i64, offset), ...next(Type.i32, size), ...next(Type.i64, firstRow), 0];
   return Uint8Array.from([0x10 | Type.list, ...structListHeader(1), ...location, 0]);
 }
 
-function varint(value: number): number[] {
+/**
+ * Returns Parquet's `PageHeader` for a data page of version 2 with `size` bytes. It is marked as
+ * uncompressed, so it is valid in a chunk with any codec.
+ *
+ * @param fields The integers of `DataPageHeaderV2`, in order.
+ */
+export function dataPageHeaderOf(size: number, fields: readonly number[]): Uint8Array {
+  const integers = (values: readonly number[]) => values.flatMap((value) => next(Type.i32, value));
+  const [kind, details] = [3, [...integers(fields), 0x10 | Type.false, 0]];
+  return Uint8Array.from([...integers([kind, size, size]), 0x50 | Type.struct, ...details, 0]);
+}
+
+/** Encodes an integer as the field after the previous one. */
+function next(type: number, value: number): number[] {
+  return [0x10 | type, ...varint(2 * value)];
+}
+
+/** Encodes an unsigned integer. */
+export function varint(value: number): number[] {
   return value < 128 ? [value] : [value % 128 | 128, ...varint(Math.floor(value / 128))];
 }

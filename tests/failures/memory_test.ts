@@ -2,9 +2,11 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, Nanny, Scheduler, Security } from "../../mod.ts";
-import { from } from "../../bag.ts";
+import { from, readParquet } from "../../bag.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { seedOf } from "../../internal/random.ts";
+import { Folder } from "../support/files.ts";
+import { writeTextPage } from "../support/large_page.ts";
 import { BAG_SWEEP, nameOf, runBagCase, runCase, SWEEP } from "../support/memory_sweep.ts";
 
 const MIB = 2 ** 20;
@@ -60,6 +62,24 @@ Deno.test("A task that fills its heap fails alone, also beside idle threads", as
     for (const kept = [];;) kept.push(new Array(124).fill(1));
   });
   assertEquals(codeOf(await hog.exception()), "THREAD_ENDED");
+});
+
+Deno.test("A worker with 500 MiB reads a large Parquet page, and refuses one that can't fit", async () => {
+  using folder = new Folder();
+  const security = await Security.temporary();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
+  await using _nanny = await Nanny.start(scheduler.address, {
+    nthreads: 1,
+    memoryLimit: 500 * MIB,
+    security,
+  });
+  await using client = await Client.connect(scheduler.address, { security });
+  const count = (encoding: "PLAIN" | "DELTA_LENGTH_BYTE_ARRAY", rows: number) =>
+    readParquet(client, writeTextPage(folder, encoding, rows)).filter(({ text }) => text !== "").count();
+  assertEquals(await count("PLAIN", 2e6), 2e6);
+  const error = await assertRejects(() => count("DELTA_LENGTH_BYTE_ARRAY", 2e6));
+  assertEquals(codeOf(error), "INPUTS_TOO_LARGE", messageOf(error));
+  assertMatch(messageOf(error), /a page of the column "text" .*smaller row groups/);
 });
 
 Deno.test("A worker with 500 MiB survives what a task allocates while it runs", async (t) => {
