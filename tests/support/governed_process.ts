@@ -7,6 +7,22 @@
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { Ledger } from "../../internal/memory/ledger.ts";
 import { type GovernedWorker, MemoryGovernor } from "../../worker/memory/governor.ts";
+import type { MemorySettings } from "../../worker/memory/worker_memory.ts";
+
+/** The settings of a worker with a limit of 1 MB. */
+export const MEMORY_SETTINGS: MemorySettings = {
+  limit: 1e6,
+  directory: undefined,
+  temporaryDirectory: undefined,
+  target: 0.5,
+  spill: 0.7,
+  transfer: 0.1,
+  pause: 0.8,
+  terminate: 0.95,
+  maxSpill: Infinity,
+  spillCompression: null,
+  intervalMs: 100,
+};
 
 /** A process in virtual time. Its collections finish at once. */
 export class FakeProcess {

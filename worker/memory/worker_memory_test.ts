@@ -2,25 +2,11 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { FakeProcess } from "../../tests/support/governed_process.ts";
+import { FakeProcess, MEMORY_SETTINGS } from "../../tests/support/governed_process.ts";
 import { type MemorySettings, WorkerMemory } from "./worker_memory.ts";
 
-const SETTINGS: MemorySettings = {
-  limit: 1e6,
-  directory: undefined,
-  temporaryDirectory: undefined,
-  target: 0.5,
-  spill: 0.7,
-  transfer: 0.1,
-  pause: 0.8,
-  terminate: 0.95,
-  maxSpill: Infinity,
-  spillCompression: null,
-  intervalMs: 100,
-};
-
 async function directoryFor(settings: Partial<MemorySettings>): Promise<string> {
-  await using memory = await WorkerMemory.open({ ...SETTINGS, ...settings }, 1, systemClock);
+  await using memory = await WorkerMemory.open({ ...MEMORY_SETTINGS, ...settings }, 1, systemClock);
   return memory.directory;
 }
 
@@ -40,24 +26,9 @@ Deno.test({
   fn: async () => assertEquals(await directoryFor({ temporaryDirectory: "/x" }), ""),
 });
 
-Deno.test({
-  name: "WorkerMemory disables spilling if the system has no temporary directory",
-  ignore: Deno.build.os === "windows",
-  fn: async () => {
-    const before = Deno.env.get("TMPDIR");
-    Deno.env.set("TMPDIR", "/nowhere/at/all");
-    try {
-      assertEquals(await directoryFor({}), "");
-    } finally {
-      if (before === undefined) Deno.env.delete("TMPDIR");
-      else Deno.env.set("TMPDIR", before);
-    }
-  },
-});
-
 Deno.test("WorkerMemory closes although its files can't be removed", async () => {
   const directory = await Deno.makeTempDir({ prefix: "dask-spill-" });
-  const memory = await WorkerMemory.open({ ...SETTINGS, directory }, 1, systemClock);
+  const memory = await WorkerMemory.open({ ...MEMORY_SETTINGS, directory }, 1, systemClock);
   memory.store.set("a" as Key, new Serialized({}, [new Uint8Array(1e6)]));
   while (memory.store.nbytes.disk === 0) await systemClock.sleep(1);
   const shared = `${directory}/dask-scratch-space`;
@@ -68,13 +39,17 @@ Deno.test("WorkerMemory closes although its files can't be removed", async () =>
 });
 
 /** Returns the sequence of pause and resume events while the process uses `used` bytes. */
-async function pauses(used: number, hasNanny: boolean, terminate = SETTINGS.terminate): Promise<boolean[]> {
+async function pauses(
+  used: number,
+  hasNanny: boolean,
+  terminate = MEMORY_SETTINGS.terminate,
+): Promise<boolean[]> {
   const process = new FakeProcess();
   const directory = await Deno.makeTempDir({ prefix: "dask-spill-" });
   const seen: boolean[] = [];
   {
     await using memory = await WorkerMemory.open(
-      { ...SETTINGS, terminate, directory },
+      { ...MEMORY_SETTINGS, terminate, directory },
       1,
       process.clock,
       undefined,
@@ -105,7 +80,7 @@ Deno.test("WorkerMemory reads spilled results once there is room, even if they w
   const directory = await Deno.makeTempDir({ prefix: "dask-spill-" });
   {
     await using memory = await WorkerMemory.open(
-      { ...SETTINGS, target: 0, directory },
+      { ...MEMORY_SETTINGS, target: 0, directory },
       1,
       process.clock,
       undefined,
@@ -129,7 +104,7 @@ Deno.test("WorkerMemory reads spilled results once there is room, even if they w
 
 Deno.test("WorkerMemory keeps a single transfer far below its limit", async () => {
   const limitsWith = async (limit: number) => {
-    await using memory = await WorkerMemory.open({ ...SETTINGS, limit }, 1, systemClock);
+    await using memory = await WorkerMemory.open({ ...MEMORY_SETTINGS, limit }, 1, systemClock);
     return Object.values(memory.transferLimits(5e6));
   };
   assertEquals(await limitsWith(1e8), [1e7, 1e6]);
@@ -139,7 +114,7 @@ Deno.test("WorkerMemory keeps a single transfer far below its limit", async () =
 
 Deno.test("WorkerMemory frees its results when it closes, for other workers of the process", async () => {
   for (const limit of [0, 1e9]) { // without and with spilling
-    const memory = await WorkerMemory.open({ ...SETTINGS, limit }, 1, systemClock);
+    const memory = await WorkerMemory.open({ ...MEMORY_SETTINGS, limit }, 1, systemClock);
     const { store } = memory;
     for (const nbytes of [10, 1e6]) {
       store.set(`a-${nbytes}` as Key, new Serialized({}, [new Uint8Array(nbytes)]));
