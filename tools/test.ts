@@ -190,7 +190,7 @@ Suites that run one at a time, with options of their own (deno task test NAME [O
 ${listNames(PROGRAM_SUITES)}
 
 Options:
-  --folders LIST  Run only the tests in these folders, such as comm,tests/tls
+  --folders LIST  Run only the tests in these folders or files, such as comm,tests/tls
   --slowest N     List the N test modules that took longest`;
 
 /** Runs one step, and prints its result and duration. */
@@ -223,7 +223,7 @@ async function main(args: readonly string[]): Promise<number> {
   }
   const { text, positional } = toolFlags(args, {
     slowest: { type: "string", value: "N", help: "List the N test modules that took longest" },
-    folders: { type: "string", value: "LIST", help: "Run only the tests in these folders" },
+    folders: { type: "string", value: "LIST", help: "Run only the tests in these folders or files" },
   }, true);
   const slowest = wholeNumber("slowest", text["slowest"] ?? "0", 0, 10_000);
   const unknown = positional.find((name) => !Object.hasOwn({ ...CHECKS, ...MODULE_SUITES }, name));

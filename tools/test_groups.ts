@@ -42,6 +42,7 @@ export function groupsOf(modules: readonly string[]): string[][] {
 
 /**
  * Returns the test modules among the paths `files`; with `folders`, only those in or below these folders.
+ * A test module's own path selects it too.
  *
  * @throws {Error} If one of the folders has no test, as after a folder was renamed.
  */
@@ -49,7 +50,7 @@ export function testModules(files: readonly string[], folders?: readonly string[
   const modules = files.filter((path) => path.endsWith("_test.ts"));
   if (folders === undefined) return modules;
   const chosen = folders.flatMap((folder) => {
-    const inside = modules.filter((path) => path.startsWith(folder.replace(/\/?$/, "/")));
+    const inside = modules.filter((path) => `${path}/`.startsWith(folder.replace(/\/?$/, "/")));
     if (inside.length === 0) {
       throw new Error(`"${folder}" has no tests. Name folders from the checkout's root`);
     }

@@ -28,5 +28,6 @@ Deno.test("testModules chooses the tests below given folders, and refuses a fold
   ];
   assertEquals(testModules(files).length, 3);
   assertEquals(testModules(files, ["comm", "comm/limits/"]), ["comm/a_test.ts", "comm/limits/b_test.ts"]);
+  assertEquals(testModules(files, ["comm/a_test.ts"]), ["comm/a_test.ts"]);
   assertThrows(() => testModules(files, ["comm", "docs"]), Error, '"docs" has no tests');
 });
