@@ -11,7 +11,7 @@ import { pythonProgram, startDaskWorker } from "../support/python.ts";
 
 const SCRIPT = fileURLToPath(new URL("full_scheduler.py", import.meta.url));
 
-Deno.test("Python's client is told the cure if a graph does not fit in the scheduler, and can go on", async () => {
+Deno.test("Python's client gets an error with advice if a graph does not fit in the scheduler, and can go on", async () => {
   const flags = ["--host", "127.0.0.1", "--port", "0", "--protocol", "tcp"];
   await using scheduler = startRole("scheduler.ts", flags, ["--v8-flags=--max-old-space-size=64"]);
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(\S+)/);

@@ -132,8 +132,8 @@ export class Semaphores implements Extension {
       if (this.#cancelled.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);
       if (most === undefined) this.#keepForPython(m, semaphore);
-      // As in Dask, a semaphore keeps its first lease timeout. A client that expects a longer one is told, so
-      // that it renews often enough.
+      // As in Dask, a semaphore keeps its first lease timeout. If the client expects a longer one, the reply
+      // carries the actual timeout, so that the client renews often enough.
       const kept = semaphore.leaseSeconds ?? Infinity;
       const grant = most !== undefined && kept < (termOf(seconds) ?? Infinity) ? kept : true;
       // If the lease already exists, this request is a repeat, and gets the same lease.

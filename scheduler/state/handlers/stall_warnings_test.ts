@@ -79,7 +79,7 @@ Deno.test("A client is warned if workers keep retiring while they run its task",
   assertMatch(seen[1] ?? "", /^.*task "long" has to start again and again, as .* --lifetime.*$/);
 });
 
-Deno.test("A client is told the limit if workers keep being killed for memory while they run its task", () => {
+Deno.test("A client gets a warning with the limit if workers keep being killed for memory while they run its task", () => {
   const fixture = new SchedulerFixture();
   const worker = (i: number) => `tls://10.0.0.9:${i}` as Address;
   fixture.addWorker(worker(0));
