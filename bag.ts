@@ -38,14 +38,14 @@ export type {
   WriteOptions,
   WriteParquetOptions,
   WriteTextOptions,
-} from "./bag/formats/format.ts";
+} from "./bag/formats/common/format.ts";
 export type {
   ParquetColumns,
   ParquetRow,
   ParquetType,
   ParquetValue,
   ParquetValues,
-} from "./bag/formats/parquet_columns.ts";
+} from "./bag/formats/common/parquet_columns.ts";
 export type { JobOptions, SkippedRows } from "./bag/job.ts";
 export type { Written } from "./bag/output.ts";
 export {

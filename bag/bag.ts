@@ -11,7 +11,12 @@ import { wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { FUNCTION, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
 import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
-import type { Sink, WriteCsvOptions, WriteParquetOptions, WriteTextOptions } from "./formats/format.ts";
+import type {
+  Sink,
+  WriteCsvOptions,
+  WriteParquetOptions,
+  WriteTextOptions,
+} from "./formats/common/format.ts";
 import { sinkOf } from "./formats/options.ts";
 import { Job, JOB_OPTIONS, type JobOptions } from "./job.ts";
 import { writeOutput, type Written } from "./output.ts";

@@ -14,7 +14,7 @@ import { DistributedError } from "../internal/errors.ts";
 import type { Validators } from "../internal/options/options.ts";
 import { FUNCTION, SIGNAL } from "../internal/options/validators.ts";
 import { getLogger } from "../runtime/config/logging.ts";
-import type { Source } from "./formats/format.ts";
+import type { Source } from "./formats/common/format.ts";
 import { SharedStorage } from "./shared_storage.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { Output, Pack, Planned, Skipped } from "./tasks/pass.ts";

@@ -16,7 +16,7 @@ import { withSignal } from "../client/submit/task_options.ts";
 import { sessionOf, type Submitter, withoutOptions } from "../client/submitter.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { schemeOf } from "../storage/storage.ts";
-import type { Sink, Source } from "./formats/format.ts";
+import type { Sink, Source } from "./formats/common/format.ts";
 
 /** Paths of a job, and the workers that have agreed on them. */
 interface Checked {

@@ -18,9 +18,9 @@ import type {
   ReadTextOptions,
   RowOf,
   Source,
-} from "./formats/format.ts";
+} from "./formats/common/format.ts";
 import { sourceOf } from "./formats/options.ts";
-import type { ParquetColumns, ParquetRow } from "./formats/parquet_columns.ts";
+import type { ParquetColumns, ParquetRow } from "./formats/common/parquet_columns.ts";
 import { runsOf, stageOf } from "./stages.ts";
 import { chunksOfRows, pieceOf } from "./tasks/pieces.ts";
 

@@ -11,8 +11,8 @@
  */
 
 import { choiceFrom, UsageError, wholeNumber } from "../cli/flags.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { printLine } from "../tools/run.ts";
+import { toolFlags } from "../tools/common/flags.ts";
+import { printLine } from "../tools/common/run.ts";
 import { makeCertificates } from "./clusters.ts";
 import { machine, today } from "./report.ts";
 import { copyRevision, prepare, type Revision } from "./revisions.ts";

@@ -11,9 +11,9 @@ import { wholeNumber } from "../cli/flags.ts";
 import { setLogLevel } from "../runtime/config/logging.ts";
 import { Scheduler } from "../mod.ts";
 import { TestBrowser } from "../tests/support/browser.ts";
-import { findChromium } from "../tools/chromium.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { printLine } from "../tools/run.ts";
+import { findChromium } from "../tools/setup/chromium.ts";
+import { toolFlags } from "../tools/common/flags.ts";
+import { printLine } from "../tools/common/run.ts";
 import { quantile } from "./report.ts";
 
 /** Number of page loads over which the median is taken. */

@@ -11,9 +11,9 @@
 
 import { builtIn } from "../runtime/config/defaults.ts";
 import { TestProcess } from "../tests/support/processes.ts";
-import { pythonWithDask } from "../tools/interop.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { printLine } from "../tools/run.ts";
+import { pythonWithDask } from "../tools/suites/interop.ts";
+import { toolFlags } from "../tools/common/flags.ts";
+import { printLine } from "../tools/common/run.ts";
 import {
   type Certificates,
   filesOf,

@@ -16,7 +16,7 @@ import type { Client } from "../mod.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";
 import { ProcessCluster } from "../tests/support/clusters/process_cluster.ts";
 import { runToEnd } from "../tests/support/processes.ts";
-import { toolFlags } from "../tools/flags.ts";
+import { toolFlags } from "../tools/common/flags.ts";
 import type { Attacked } from "./attackers.ts";
 import { measureMessageAttacks } from "./message_attacks.ts";
 import { machine, quantile, today } from "./report.ts";

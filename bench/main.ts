@@ -5,8 +5,8 @@
  * @module
  */
 
-import { printLine } from "../tools/run.ts";
-import { dispatch, program, runSubcommand, USAGE_ERROR } from "../tools/subcommands.ts";
+import { printLine } from "../tools/common/run.ts";
+import { dispatch, program, runSubcommand, USAGE_ERROR } from "../tools/common/subcommands.ts";
 
 /** The benchmarks, by name. */
 export const BENCHMARKS = {

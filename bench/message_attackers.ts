@@ -12,9 +12,9 @@ import { encodeMessage } from "../protocol/framing/message.ts";
 import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import { loadTlsContext, type TlsContext } from "../security/live/tls_context.ts";
 import { flat } from "../tests/support/fuzz/corpus.ts";
-import { PYTHON_HANDSHAKE, RawPeer } from "../tests/support/links.ts";
+import { PYTHON_HANDSHAKE, RawPeer } from "../tests/support/network/links.ts";
 import type { RawMessage } from "../protocol/messages/types/field_validators.ts";
-import { fromTagged, loadVectors } from "../tests/support/vectors.ts";
+import { fromTagged, loadVectors } from "../tests/support/protocol/vectors.ts";
 
 /** What to attack, and how. */
 export interface MessageAttack {

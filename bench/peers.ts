@@ -12,12 +12,12 @@
 
 import { dirname } from "node:path";
 import { wholeNumber } from "../cli/flags.ts";
-import { freePort } from "../tests/support/free_port.ts";
+import { freePort } from "../tests/support/network/free_port.ts";
 import { TestProcess } from "../tests/support/processes.ts";
-import { installPackage } from "../tools/debian.ts";
-import { cacheFolder, pythonWithDask } from "../tools/interop.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { printLine, run } from "../tools/run.ts";
+import { installPackage } from "../tools/setup/debian.ts";
+import { cacheFolder, pythonWithDask } from "../tools/suites/interop.ts";
+import { toolFlags } from "../tools/common/flags.ts";
+import { printLine, run } from "../tools/common/run.ts";
 import { type ClusterOptions, makeCertificates, startCluster } from "./clusters.ts";
 import { describeEnvironment, PAGE, quantile, replaceSection } from "./report.ts";
 

@@ -8,8 +8,8 @@
  */
 
 import { TestProcess } from "../tests/support/processes.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { printLine } from "../tools/run.ts";
+import { toolFlags } from "../tools/common/flags.ts";
+import { printLine } from "../tools/common/run.ts";
 import { makeCertificates, startCluster } from "./clusters.ts";
 import { Inspector } from "./inspector.ts";
 import { quantile } from "./report.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { wrapped } from "../tools/wrap_text.ts";
+import { wrapped } from "../tools/common/wrap_text.ts";
 import type { Kind, Protocol } from "./clusters.ts";
 
 /** Sizes of the workloads. */

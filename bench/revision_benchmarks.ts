@@ -5,7 +5,7 @@
  * @module
  */
 
-import { run } from "../tools/run.ts";
+import { run } from "../tools/common/run.ts";
 import type { Certificates, Protocol } from "./clusters.ts";
 import { runBenchmarks } from "./micro.ts";
 import { quantile, type Sizes } from "./report.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Ran, run } from "../tools/run.ts";
+import { type Ran, run } from "../tools/common/run.ts";
 
 /**
  * The benchmark programs that are copied into each revision, so that both run the same code. They use only

@@ -28,8 +28,8 @@ import { schedulerSettings } from "../scheduler/driver/options.ts";
 import { standardState } from "../scheduler/driver/create_state_machine.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WorkerMessages } from "../scheduler/state/model/stimulus.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { printLine } from "../tools/run.ts";
+import { toolFlags } from "../tools/common/flags.ts";
+import { printLine } from "../tools/common/run.ts";
 
 const CLIENT = "client" as ClientId;
 /**

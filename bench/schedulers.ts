@@ -8,9 +8,9 @@
  */
 
 import { wholeNumber } from "../cli/flags.ts";
-import { pythonWithDask } from "../tools/interop.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { printLine } from "../tools/run.ts";
+import { pythonWithDask } from "../tools/suites/interop.ts";
+import { toolFlags } from "../tools/common/flags.ts";
+import { printLine } from "../tools/common/run.ts";
 import {
   type Certificates,
   filesOf,

@@ -7,7 +7,7 @@
 
 import { Client } from "../mod.ts";
 import { startRole, type TestProcess } from "../tests/support/processes.ts";
-import { SimulatedWorkers } from "../tests/support/simulated_workers.ts";
+import { SimulatedWorkers } from "../tests/support/peers/simulated_workers.ts";
 import { type Certificates, type Protocol, securityOf, tlsFlags } from "./clusters.ts";
 
 /** A running cluster, which is stopped on disposal. */

@@ -11,8 +11,8 @@ import { wholeNumber } from "../cli/flags.ts";
 import type { Client, Future } from "../mod.ts";
 import { ProcessCluster, startWorkerProcess } from "../tests/support/clusters/process_cluster.ts";
 import { startRole } from "../tests/support/processes.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { printLine } from "../tools/run.ts";
+import { toolFlags } from "../tools/common/flags.ts";
+import { printLine } from "../tools/common/run.ts";
 import { machine, quantile, today } from "./report.ts";
 
 /** Interval in milliseconds at which the CPU time is sampled. */

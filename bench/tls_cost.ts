@@ -8,8 +8,8 @@
  */
 
 import { wholeNumber } from "../cli/flags.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { printLine } from "../tools/run.ts";
+import { toolFlags } from "../tools/common/flags.ts";
+import { printLine } from "../tools/common/run.ts";
 import { makeCertificates, type Protocol } from "./clusters.ts";
 import { machine, quantile, today } from "./report.ts";
 import { WorkloadRunner } from "./workload_runner.ts";

@@ -1,7 +1,7 @@
 /** Every flag that Dask's command lines have, as recorded from them, is known here by its name. */
 
 import { assert, assertMatch, assertThrows } from "@std/assert";
-import { loadVectors } from "../tests/support/vectors.ts";
+import { loadVectors } from "../tests/support/protocol/vectors.ts";
 import { type Flags, parseFlags, UsageError } from "./flags.ts";
 import { SCHEDULER_FLAGS } from "./scheduler.ts";
 import { WORKER_FLAGS } from "./worker.ts";

@@ -16,7 +16,7 @@ import { orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { BOOLEAN } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
-import { findTaskServices, type TaskServices } from "../internal/task_client_interface.ts";
+import { findTaskServices, type TaskServices } from "../runtime/task_client_interface.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { taskClientName } from "../protocol/messages/types/programs.ts";

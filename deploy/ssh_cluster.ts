@@ -13,7 +13,7 @@ import type { LogLevel } from "../runtime/config/logging.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { listOf, RECORD, text, type Validator } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
-import { needsPackageFiles, PACKAGE } from "../internal/modules/package_files.ts";
+import { needsPackageFiles, PACKAGE } from "../runtime/modules/package_files.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import { Security } from "../security/security.ts";

@@ -4,7 +4,7 @@ import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/
 import { AddressError, DistributedError, SSHCluster } from "../mod.ts";
 import { pollUntil } from "../tests/support/poll.ts";
 import { isAlive, programCommand, runToEnd, TestProcess, untilEnded } from "../tests/support/processes.ts";
-import { SSHD, SshServer } from "../tests/support/ssh_server.ts";
+import { SSHD, SshServer } from "../tests/support/servers/ssh_server.ts";
 
 const MOD = new URL("../mod.ts", import.meta.url).href;
 const HOSTS = ["127.0.0.1", "127.0.0.1", "127.0.0.1"];

@@ -6,7 +6,7 @@
  */
 
 import { availableParallelism } from "node:os";
-import { needsPackageFiles, PACKAGE } from "../internal/modules/package_files.ts";
+import { needsPackageFiles, PACKAGE } from "../runtime/modules/package_files.ts";
 import { Security } from "../security/security.ts";
 import { ClusterRoles } from "./cluster_lifecycle.ts";
 import { npmDeno } from "./npm_deno.ts";

@@ -9,9 +9,9 @@ import { stripVTControlCharacters } from "node:util";
 import { orAborted } from "../internal/async/deadline.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { runtime } from "../internal/js_runtime_compat.ts";
-import { packageModule } from "../internal/modules/package_files.ts";
+import { packageModule } from "../runtime/modules/package_files.ts";
 import { Child, type ChildOptions, passOn } from "../runtime/processes/child.ts";
-import type {} from "./remote_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
+import type {} from "./remote_entry.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import { type RemoteAnswer, remoteTask, type RemoteTaskOptions } from "./remote_messages.ts";
 import type { ClusterRole } from "./spec.ts";
 import { checkMayRun } from "./ssh.ts";

@@ -11,8 +11,8 @@
  */
 
 import { StopPoint, type StopPoints } from "./messages/types/cancellation_points.ts";
-import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../internal/syntax/ast_helpers.ts";
-import { resolveModuleVariables } from "../internal/syntax/free_variables.ts";
+import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../analysis/functions/ast_helpers.ts";
+import { resolveModuleVariables } from "../analysis/functions/free_variables.ts";
 
 const LOOPS: ReadonlySet<string> = new Set([
   "DoWhileStatement",

@@ -7,7 +7,7 @@ import {
   loadVectors,
   PythonOnly,
   type Vector,
-} from "../tests/support/vectors.ts";
+} from "../tests/support/protocol/vectors.ts";
 import { compressionSetting, decompress, maybeCompress } from "./framing/compression.ts";
 import { encodeFrames, FrameReader } from "./framing/frames.ts";
 import { decodeMessage, encodeMessage, MsgpackError } from "./framing/message.ts";

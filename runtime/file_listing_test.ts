@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Folder } from "../tests/support/files.ts";
+import { Folder } from "../tests/support/files/files.ts";
 import { listFiles } from "./file_listing.ts";
 
 Deno.test("listFiles tells nothing of a path outside one of the limits", async () => {

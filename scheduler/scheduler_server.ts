@@ -29,7 +29,7 @@ import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import type { LinkFacts, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { withoutFrames } from "../internal/v8/stack_filter.ts";
+import { withoutFrames } from "../runtime/modules/stack_filter.ts";
 import type { PluginScheduler } from "../runtime/plugins/plugins.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { encodeError } from "../protocol/values/errors/remote_error.ts";

@@ -3,7 +3,7 @@ import { withConfigured } from "../comm/core/options_from_config.ts";
 import { Config, type ConfigLayer } from "../runtime/config/config.ts";
 import { ConfigError } from "../runtime/config/errors.ts";
 import { loadConfig } from "../runtime/config/load.ts";
-import { loadVectors, type Vector } from "../tests/support/vectors.ts";
+import { loadVectors, type Vector } from "../tests/support/protocol/vectors.ts";
 import { SecurityError } from "./material/errors.ts";
 import { asksForTls, requiresEncryption, Security } from "./security.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
-import { Folder } from "../tests/support/files.ts";
+import { Folder } from "../tests/support/files/files.ts";
 import { findFiles } from "./glob.ts";
 import { Storage } from "./storage.ts";
 

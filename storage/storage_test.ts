@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { gzipSync } from "node:zlib";
-import { Folder, readRows } from "../tests/support/files.ts";
+import { Folder, readRows } from "../tests/support/files/files.ts";
 import { findFiles } from "./glob.ts";
 import { FileChangedError, type FileInfo, Storage, StorageError } from "./storage.ts";
 

@@ -11,7 +11,7 @@ import { closeAfterTask, STOPPED } from "../client/worker_client.ts";
 import { taskClientConfig, type TaskClientSettings } from "../runtime/config/task_client_settings.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Random } from "../internal/random.ts";
-import { findTaskServices, registerTaskServices } from "../internal/task_client_interface.ts";
+import { findTaskServices, registerTaskServices } from "../runtime/task_client_interface.ts";
 import type { CachedTaskInfo, SkipRule } from "../protocol/messages/types/cached_tasks.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";

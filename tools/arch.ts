@@ -9,8 +9,8 @@
  * @module
  */
 
-import { findings, misdescribed, type Rules, type SourceFile, wideText } from "./arch_rules.ts";
-import { printLine } from "./run.ts";
+import { findings, misdescribed, type Rules, type SourceFile, wideText } from "./suites/arch_rules.ts";
+import { printLine } from "./common/run.ts";
 
 const root = new URL("../", import.meta.url);
 
@@ -18,7 +18,7 @@ const root = new URL("../", import.meta.url);
  * Each list is a layer plus all layers below it. Sub-folders that are not listed may import each other, as
  * long as they form no cycle.
  */
-const internal = ["internal", "internal/order", "internal/syntax"];
+const internal = ["runtime/machine", "analysis", "internal"];
 const protocol = ["protocol", ...internal];
 const runtime = ["storage", "runtime", ...protocol];
 const security = ["security", ...runtime];
@@ -36,8 +36,8 @@ const rules: Rules = {
     { folder: "cli", imports: deploy },
     { folder: "testing", imports: deploy },
     { folder: "bag", imports: ["bag/tasks", "bag/formats", ...client] },
-    { folder: "bag/tasks", imports: ["bag/formats", "storage", "worker/executor", ...protocol] },
-    { folder: "bag/formats", imports: ["storage", ...protocol] },
+    { folder: "bag/tasks", imports: ["bag/formats", "worker/executor", ...runtime] },
+    { folder: "bag/formats", imports: runtime },
     { folder: "deploy", imports: client },
     { folder: "client", imports: ["client/state", "launcher", ...comm] },
     { folder: "client/state", imports: protocol, pure: true },
@@ -55,14 +55,14 @@ const rules: Rules = {
     { folder: "storage", imports: internal },
     { folder: "runtime", imports: ["storage", ...protocol] },
     { folder: "protocol", imports: internal, pure: true },
-    { folder: "internal/order", imports: ["internal"], pure: true },
-    { folder: "internal/syntax", imports: [], pure: true },
+    { folder: "runtime/machine", imports: ["internal"], pure: true },
+    { folder: "analysis", imports: ["internal"], pure: true },
     { folder: "internal", imports: [] },
   ],
   pureFiles: [
     "internal/assert.ts",
     "internal/collections/heap.ts",
-    "internal/memory/policy.ts",
+    "runtime/memory/policy.ts",
     "internal/units.ts",
   ],
   needDeno: [

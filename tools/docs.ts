@@ -4,16 +4,16 @@
  * @module
  */
 
-import { dispatch, program } from "./subcommands.ts";
+import { dispatch, program } from "./common/subcommands.ts";
 
 /** The generators of documentation, by name. */
 export const GENERATORS = {
   metrics: program(
-    "tools/metrics.ts",
+    "tools/docs/metrics.ts",
     "docs/metrics.md: Dask's Prometheus metrics and their equivalents here",
   ),
-  parity: program("tools/parity.ts", "docs/parity.md: Dask's public names and their equivalents here"),
-  pictures: program("tools/pictures.ts", "The screenshots in docs/monitoring.md"),
+  parity: program("tools/docs/parity.ts", "docs/parity.md: Dask's public names and their equivalents here"),
+  pictures: program("tools/docs/pictures.ts", "The screenshots in docs/monitoring.md"),
 } as const;
 
 if (import.meta.main) {

@@ -17,11 +17,11 @@ import { basename, dirname } from "node:path/posix";
 import uplotLicense from "uplot/license" with { type: "text" };
 import uplotScript from "uplot/script" with { type: "text" };
 import uplotStyle from "uplot/style" with { type: "text" };
-import { checkoutFiles, root } from "./package.ts";
-import { printLine } from "./run.ts";
+import { checkoutFiles, root } from "./common/package.ts";
+import { printLine } from "./common/run.ts";
 
 const GENERATED = "embedded.generated.ts";
-const DASHBOARD = "comm/http/dashboard";
+const DASHBOARD = "scheduler/http/page";
 /** Top-level folders that are not published. Their Python files are run from the checkout. */
 const UNPUBLISHED = /^(?:bench|docs|examples|tests|tools|vendor)\/|\/testdata\//;
 

@@ -13,8 +13,8 @@ import { runToEnd } from "../tests/support/processes.ts";
 import { coverageOf, describeCoverage } from "../tests/support/fuzz/coverage.ts";
 import { describeReport, FuzzFinding, type FuzzReport, pastFraming } from "../tests/support/fuzz/fuzz.ts";
 import { describeLive, fuzzLive, type LiveReport } from "../tests/support/fuzz/live.ts";
-import { toolFlags } from "./flags.ts";
-import { printLine } from "./run.ts";
+import { toolFlags } from "./common/flags.ts";
+import { printLine } from "./common/run.ts";
 
 const { text, on } = toolFlags(Deno.args, {
   seed: { type: "string", value: "N", help: "Random seed [1]" },

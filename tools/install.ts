@@ -6,8 +6,8 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { toolFlags } from "./flags.ts";
-import { root } from "./package.ts";
+import { toolFlags } from "./common/flags.ts";
+import { root } from "./common/package.ts";
 
 const { text: { name = "dask" } } = toolFlags(Deno.args, {
   name: { type: "string", value: "NAME", help: "Name of the command [dask]" },

@@ -11,9 +11,9 @@
 import { wholeNumber } from "../cli/flags.ts";
 import { runCampaign } from "./mutate/campaign.ts";
 import { score, survivors, table } from "./mutate/report.ts";
-import { root } from "./package.ts";
-import { toolFlags } from "./flags.ts";
-import { printLine } from "./run.ts";
+import { root } from "./common/package.ts";
+import { toolFlags } from "./common/flags.ts";
+import { printLine } from "./common/run.ts";
 
 /** The folders that are mutated by default: state machines, and code that parses input from peers. */
 const FOLDERS = ["protocol", "security/x509", "scheduler/state", "worker/state", "client/state"];

@@ -5,7 +5,7 @@
  */
 
 import { replay, ReplayError } from "./replay/replay.ts";
-import { printLine } from "./run.ts";
+import { printLine } from "./common/run.ts";
 
 /** Yields the lines of a file. */
 async function* linesOf(path: string): AsyncIterableIterator<string> {

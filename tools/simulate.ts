@@ -4,12 +4,18 @@
  * @module
  */
 
-import { dispatch, program, runSubcommand } from "./subcommands.ts";
+import { dispatch, program, runSubcommand } from "./common/subcommands.ts";
 
 /** The kinds of simulation, by name. */
 export const SIMULATIONS = {
-  clusters: program("tools/simulate_clusters.ts", "Whole clusters in virtual time, with injected faults"),
-  programs: program("tools/simulate_programs.ts", "Random client programs that cancel, release and resubmit"),
+  clusters: program(
+    "tools/faults/simulate_clusters.ts",
+    "Whole clusters in virtual time, with injected faults",
+  ),
+  programs: program(
+    "tools/faults/simulate_programs.ts",
+    "Random client programs that cancel, release and resubmit",
+  ),
 } as const;
 
 if (import.meta.main) {

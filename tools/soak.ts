@@ -4,11 +4,11 @@
  * @module
  */
 
-import { dispatch, program, runSubcommand } from "./subcommands.ts";
+import { dispatch, program, runSubcommand } from "./common/subcommands.ts";
 
 const SOAKS = {
-  workers: program("tools/soak_workers.ts", "Kills, stops and disconnects workers for minutes"),
-  scheduler: program("tools/soak_scheduler.ts", "Kills and restarts a scheduler that has a journal"),
+  workers: program("tools/faults/soak_workers.ts", "Kills, stops and disconnects workers for minutes"),
+  scheduler: program("tools/faults/soak_scheduler.ts", "Kills and restarts a scheduler that has a journal"),
 } as const;
 
 Deno.exitCode = await dispatch({

@@ -8,15 +8,23 @@
 import { delimiter, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../cli/flags.ts";
-import { MANUAL_PAGES } from "./manual_pages.ts";
-import { checkoutFiles, publishedFiles, readManifest, root } from "./package.ts";
-import { toolFlags } from "./flags.ts";
-import { printLine, run, TIME_LIMIT } from "./run.ts";
-import { checkPublish } from "./publish.ts";
-import { listNames, runSubcommand, USAGE_ERROR } from "./subcommands.ts";
-import { closingLine, type Counts, denoCounts, type ModuleTime, moduleTimes, none, sum } from "./summary.ts";
-import { groupsOf, testModules } from "./test_groups.ts";
-import { MODULE_SUITES, PROGRAM_SUITES, suiteOf } from "./test_suites.ts";
+import { MANUAL_PAGES } from "./docs/manual_pages.ts";
+import { checkoutFiles, publishedFiles, readManifest, root } from "./common/package.ts";
+import { toolFlags } from "./common/flags.ts";
+import { printLine, run, TIME_LIMIT } from "./common/run.ts";
+import { checkPublish } from "./release/publish.ts";
+import { listNames, runSubcommand, USAGE_ERROR } from "./common/subcommands.ts";
+import {
+  closingLine,
+  type Counts,
+  denoCounts,
+  type ModuleTime,
+  moduleTimes,
+  none,
+  sum,
+} from "./common/summary.ts";
+import { groupsOf, testModules } from "./suites/test_groups.ts";
+import { MODULE_SUITES, PROGRAM_SUITES, suiteOf } from "./suites/test_suites.ts";
 
 /** A named part of a run, which returns its counts. */
 type Step = readonly [name: string, run: () => Promise<Counts>];
@@ -148,7 +156,7 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
 }
 
 function dashboardTypes(): Promise<Counts> {
-  const folder = "comm/http/dashboard";
+  const folder = "scheduler/http/page";
   return deno("check", "--no-lock", "--config", `${folder}/browser.json`, `${folder}/page.js`);
 }
 

@@ -29,7 +29,7 @@ import { toInline } from "../protocol/values/payload_kinds.ts";
 import { payloadForPython } from "../protocol/values/python_payloads.ts";
 import { DONT_REPLY, type Handlers, ReadAhead } from "../comm/rpc/handlers.ts";
 import type { Diagnostics } from "./monitoring/diagnostics.ts";
-import { TRANSFER_SHARE } from "../internal/memory/policy.ts";
+import { TRANSFER_SHARE } from "../runtime/memory/policy.ts";
 import type { Held, Store } from "./memory/store.ts";
 import { daskRequests, type DaskWorker } from "./python/dask_requests.ts";
 import { LARGE_BYTES, Transfers } from "./driver/outgoing_transfers.ts";

@@ -12,7 +12,7 @@ import type { Comm } from "../comm/core/comm.ts";
 import { connect } from "../comm/core/connect.ts";
 import { type ServedWorker, workerOperations } from "./operations.ts";
 import { Transfers } from "./driver/outgoing_transfers.ts";
-import { LaterStore } from "../tests/support/later_store.ts";
+import { LaterStore } from "../tests/support/worker/later_store.ts";
 import { ManualClock } from "../tests/support/manual_clock.ts";
 import { MemoryStore } from "./memory/memory_store.ts";
 import type { Store } from "./memory/store.ts";

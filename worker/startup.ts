@@ -13,7 +13,7 @@ import { serve } from "../comm/rpc/handlers.ts";
 import { Server } from "../comm/rpc/server.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
-import { defaultHeapLimit } from "../internal/memory/policy.ts";
+import { defaultHeapLimit } from "../runtime/memory/policy.ts";
 import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
 import type { Key } from "../protocol/messages/types/field_validators.ts";
 import { configOf } from "../runtime/config/load.ts";

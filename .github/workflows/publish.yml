@@ -27,4 +27,4 @@ jobs:
       - run: deno task test
       - run: deno task test integration
       - run: deno task test seeds
-      - run: deno run -A tools/publish.ts --publish
+      - run: deno run -A tools/release/publish.ts --publish

@@ -1,8 +1,8 @@
 /** The dialects of CSV: each is read exactly, or refused with the option that reads it. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { Folder, readRows, readSplits } from "../../tests/support/files.ts";
-import type { ReadCsvOptions } from "./format.ts";
+import { Folder, readRows, readSplits } from "../../tests/support/files/files.ts";
+import type { ReadCsvOptions } from "./common/format.ts";
 
 const AB = [{ a: "1", b: "2" }];
 const NUMBERS = { columns: { b: "number" } } as const;

@@ -5,7 +5,7 @@ import { Buffer } from "node:buffer";
 import { fileURLToPath } from "node:url";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { parquetWriteBuffer } from "hyparquet-writer";
-import { cutSplits, Folder, readRows, rowsOfSplits } from "../../tests/support/files.ts";
+import { cutSplits, Folder, readRows, rowsOfSplits } from "../../tests/support/files/files.ts";
 import { sourceOf } from "./options.ts";
 import { planSplits, readSplit } from "./read.ts";
 

@@ -5,11 +5,11 @@
  */
 
 import type { FileInfo } from "../../storage/storage.ts";
-import { BadValue, nameSearch } from "./columns.ts";
-import { converterOf } from "./csv_values.ts";
-import type { ColumnType, ColumnValues, Source } from "./format.ts";
-import { BadFileError, type FileColumn, quoted } from "./reader.ts";
-import { BadRowError, typeName } from "./writer.ts";
+import { BadValue, nameSearch } from "./common/columns.ts";
+import { converterOf } from "./csv/csv_values.ts";
+import type { ColumnType, ColumnValues, Source } from "./common/format.ts";
+import { BadFileError, type FileColumn, quoted } from "./common/reader.ts";
+import { BadRowError, typeName } from "./common/writer.ts";
 
 /** Matches the name of such a folder. */
 export const HIVE_FOLDER = /^([^=]+)=([^=]*)$/;

@@ -6,11 +6,11 @@
 
 import { messageOf } from "../../internal/errors.ts";
 import { concatenate, type FileInfo, type Storage } from "../../storage/storage.ts";
-import { contentOf } from "./content_cursors.ts";
-import type { Split } from "./format.ts";
-import { parseJson } from "./json.ts";
-import { BadFileError, type Reader } from "./reader.ts";
-import { blocksOf, refuseWebPage, sampleText, type TextLayout } from "./text_file.ts";
+import { contentOf } from "./common/content_cursors.ts";
+import type { Split } from "./common/format.ts";
+import { parseJson } from "./common/json.ts";
+import { BadFileError, type Reader } from "./common/reader.ts";
+import { blocksOf, refuseWebPage, sampleText, type TextLayout } from "./common/text_file.ts";
 
 const MAX_FILE_BYTES = 128 * 1024 * 1024;
 /** Bytes per run, unless an element is longer. */

@@ -6,11 +6,11 @@
 
 import { messageOf } from "../../internal/errors.ts";
 import { displayUrl, type Storage } from "../../storage/storage.ts";
-import type { SkippedRow, Split } from "./format.ts";
-import { parseJson } from "./json.ts";
-import { BadFileError, type Cut, type PlanRequest, type Reader } from "./reader.ts";
-import { blocksOf, refuseWebPage, type Sample, sampleText, type TextLayout } from "./text_file.ts";
-import { type BoundaryFinder, cutText, invalidText, TextSplit } from "./text_split.ts";
+import type { SkippedRow, Split } from "./common/format.ts";
+import { parseJson } from "./common/json.ts";
+import { BadFileError, type Cut, type PlanRequest, type Reader } from "./common/reader.ts";
+import { blocksOf, refuseWebPage, type Sample, sampleText, type TextLayout } from "./common/text_file.ts";
+import { type BoundaryFinder, cutText, invalidText, TextSplit } from "./common/text_split.ts";
 
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
 

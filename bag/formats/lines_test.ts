@@ -3,10 +3,10 @@ import fc from "fast-check";
 import { Buffer } from "node:buffer";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { FileChangedError } from "../../storage/storage.ts";
-import { Folder, readRows, readSplits } from "../../tests/support/files.ts";
+import { Folder, readRows, readSplits } from "../../tests/support/files/files.ts";
 import { sourceOf } from "./options.ts";
 import { planSplits, readSplit } from "./read.ts";
-import { BadFileError } from "./reader.ts";
+import { BadFileError } from "./common/reader.ts";
 
 Deno.test("readText gives each line once, for any block size", async () => {
   using folder = new Folder();

@@ -6,8 +6,8 @@
  */
 
 import type { FileInfo, Storage } from "../../storage/storage.ts";
-import type { ColumnValues } from "./format.ts";
-import { BadFileError } from "./reader.ts";
+import type { ColumnValues } from "./common/format.ts";
+import { BadFileError } from "./common/reader.ts";
 
 /** The name of a folder's manifest. That of a single file is `.NAME` followed by this. */
 export const MANIFEST = ".dask-manifest";

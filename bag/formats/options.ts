@@ -21,8 +21,8 @@ import {
 } from "../../internal/options/validators.ts";
 import type { S3Options } from "../../storage/backend.ts";
 import { absoluteUrl, schemeOf } from "../../storage/storage.ts";
-import type { Sink, SinkOptions, Source, SourceOptions } from "./format.ts";
-import { PARQUET_COLUMNS } from "./parquet_columns.ts";
+import type { Sink, SinkOptions, Source, SourceOptions } from "./common/format.ts";
+import { PARQUET_COLUMNS } from "./common/parquet_columns.ts";
 
 const TYPE = oneOf(
   ...["string", "number", "bigint", "boolean", "date"].flatMap((type) => [type, `${type}?`]),

@@ -11,8 +11,8 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { displayUrl, joinUrl, realUrl, schemeOf, Storage } from "../../storage/storage.ts";
-import { mapConcurrently } from "./concurrency.ts";
-import type { Destination, Sink } from "./format.ts";
+import { mapConcurrently } from "./common/concurrency.ts";
+import type { Destination, Sink } from "./common/format.ts";
 import { HIVE_FOLDER } from "./hive.ts";
 import {
   MANIFEST,

@@ -6,10 +6,10 @@
 
 import { NoRangesError } from "../../storage/backend.ts";
 import { displayUrl, type FileInfo, Storage } from "../../storage/storage.ts";
-import { mapConcurrently } from "./concurrency.ts";
-import type { SkippedRow, Source, Split } from "./format.ts";
+import { mapConcurrently } from "./common/concurrency.ts";
+import type { SkippedRow, Source, Split } from "./common/format.ts";
 import { folderColumnsOf, folderValues } from "./hive.ts";
-import { BadFileError, quoted, type Reader } from "./reader.ts";
+import { BadFileError, quoted, type Reader } from "./common/reader.ts";
 import { type SourceFile, sourceFiles } from "./source_files.ts";
 
 const MIB = 1024 * 1024;
@@ -24,8 +24,8 @@ const READERS: Record<Source["format"], () => Promise<Reader>> = {
   text: async () => (await import("./lines.ts")).textReader,
   ndjson: async () => (await import("./lines.ts")).ndjsonReader,
   json: async () => (await import("./json_reader.ts")).jsonReader,
-  csv: async () => (await import("./csv_reader.ts")).csvReader,
-  parquet: async () => (await import("./parquet_reader.ts")).parquetReader,
+  csv: async () => (await import("./csv/csv_reader.ts")).csvReader,
+  parquet: async () => (await import("./parquet/parquet_reader.ts")).parquetReader,
 };
 
 /**

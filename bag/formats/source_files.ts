@@ -17,8 +17,8 @@ import {
   type Storage,
   StorageError,
 } from "../../storage/storage.ts";
-import { mapConcurrently } from "./concurrency.ts";
-import type { Source } from "./format.ts";
+import { mapConcurrently } from "./common/concurrency.ts";
+import type { Source } from "./common/format.ts";
 import { HIVE_FOLDER, type HiveFile, textsIn } from "./hive.ts";
 import { MANIFEST, type Manifest, manifestOfFile, readManifest, splitUrl } from "./manifest.ts";
 

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { needsEscape } from "./formulas.ts";
-import { BadRowError, type Batches, type Encoding, Table, toJson, typeName } from "./writer.ts";
+import { needsEscape } from "./common/formulas.ts";
+import { BadRowError, type Batches, type Encoding, Table, toJson, typeName } from "./common/writer.ts";
 
 const UTF8 = new TextEncoder();
 /** Includes all usual delimiters, because a spreadsheet may split at another one than the file's. */

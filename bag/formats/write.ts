@@ -7,18 +7,18 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { displayUrl, joinUrl, Storage } from "../../storage/storage.ts";
-import { compress } from "./compression.ts";
-import type { Columns, ColumnValues, Destination, Part, PartFile, Sink } from "./format.ts";
+import { compress } from "./common/compression.ts";
+import type { Columns, ColumnValues, Destination, Part, PartFile, Sink } from "./common/format.ts";
 import { folderOf } from "./hive.ts";
-import { declaredFields } from "./parquet_columns.ts";
-import type { InferredColumns } from "./parquet_parts.ts";
-import { asObject, BadRowError, type Batches, type Encoder, type Encoding, sizeOf } from "./writer.ts";
+import { declaredFields } from "./common/parquet_columns.ts";
+import type { InferredColumns } from "./common/parquet_parts.ts";
+import { asObject, BadRowError, type Batches, type Encoder, type Encoding, sizeOf } from "./common/writer.ts";
 
 const ENCODERS: Record<Sink["format"], () => Promise<Encoder>> = {
   text: async () => (await import("./text_writers.ts")).encodeText,
   ndjson: async () => (await import("./text_writers.ts")).encodeNdjson,
   csv: async () => (await import("./text_writers.ts")).encodeCsv,
-  parquet: async () => (await import("./parquet_writer.ts")).encodeParquet,
+  parquet: async () => (await import("./parquet/parquet_writer.ts")).encodeParquet,
 };
 const SUFFIXES = { gzip: ".gz", zstd: ".zst" };
 /**
@@ -76,7 +76,7 @@ export async function retypeFile(
   path: string,
   columns: InferredColumns,
 ): Promise<void> {
-  const { withColumns } = await import("./parquet_rewrite.ts");
+  const { withColumns } = await import("./parquet/parquet_rewrite.ts");
   const [storage, url] = [new Storage(destination.sink.options), stagedUrl(destination, path)];
   const file = await storage.stat(url);
   if (file === undefined) throw lostPart(url);
@@ -180,7 +180,7 @@ async function* byFolder(
   let groups = new Map<string, object[]>();
   let [held, bytes] = [0, 0];
   const listed: readonly string[] = Array.isArray(columns) ? columns : Object.keys(columns ?? {});
-  const { encoderOf } = format === "parquet" ? await import("./parquet_encoders.ts") : {};
+  const { encoderOf } = format === "parquet" ? await import("./parquet/parquet_encoders.ts") : {};
   const checks = new Map(
     encoderOf && declaredFields(columns ?? {}).map(({ name, type }) => [name, encoderOf(name, type)]),
   );

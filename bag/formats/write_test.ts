@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { Folder, readRows, readSplits, writeRows } from "../../tests/support/files.ts";
-import { BadFileError } from "./reader.ts";
+import { Folder, readRows, readSplits, writeRows } from "../../tests/support/files/files.ts";
+import { BadFileError } from "./common/reader.ts";
 
 const columns = { s: "string?", n: "number?", i: "bigint?", b: "boolean?", d: "date?" } as const;
 const ROWS = [

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Destination } from "../formats/format.ts";
+import type { Destination } from "../formats/common/format.ts";
 
 /** A function of the user. */
 export type UserFunction = (...args: unknown[]) => unknown;

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { taskMemory } from "../../internal/memory/task_memory.ts";
+import { taskMemory } from "../../runtime/memory/task_memory.ts";
 import { bytesText } from "../../internal/units.ts";
 import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";

@@ -6,7 +6,7 @@
  */
 
 import { Storage } from "../../storage/storage.ts";
-import type { Destination, Part } from "../formats/format.ts";
+import type { Destination, Part } from "../formats/common/format.ts";
 import { splitUrl } from "../formats/manifest.ts";
 import { lostPart, stagedUrl, writeSingleFile } from "../formats/write.ts";
 import type { Batches } from "./pass.ts";

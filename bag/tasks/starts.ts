@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Split } from "../formats/format.ts";
+import type { Split } from "../formats/common/format.ts";
 import { checkTotal } from "./aggregates.ts";
 import { KeyIndex } from "./keys.ts";
 import { checkNeutral } from "./neutrality.ts";

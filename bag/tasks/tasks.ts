@@ -8,9 +8,9 @@
 
 import { createHash } from "node:crypto";
 import { displayUrl } from "../../storage/backend.ts";
-import type { Destination, Part, Sink, SkippedRow, Source, Split } from "../formats/format.ts";
+import type { Destination, Part, Sink, SkippedRow, Source, Split } from "../formats/common/format.ts";
 import type { Outcome } from "../formats/output_folder.ts";
-import type { InferredColumns } from "../formats/parquet_parts.ts";
+import type { InferredColumns } from "../formats/common/parquet_parts.ts";
 import { mergeAggregates } from "./aggregates.ts";
 import { checked, endRows } from "./ends.ts";
 import type { Aggregate, Hidden, Output, Pack, Pass, PassInput, Piece, Planned } from "./pass.ts";

@@ -11,8 +11,8 @@ import { assertEquals } from "@std/assert";
 import { type Bag, readNdjson } from "../../bag.ts";
 import { parseBytes } from "../../internal/units.ts";
 import { Client, closure, type ProgressReport } from "../../mod.ts";
-import { toolFlags } from "../../tools/flags.ts";
-import { printLine } from "../../tools/run.ts";
+import { toolFlags } from "../../tools/common/flags.ts";
+import { printLine } from "../../tools/common/run.ts";
 import { makeCertificates, securityOf, startCluster } from "../clusters.ts";
 import { LINE_BYTES, type Sale, saleOf, writeSales } from "./data.ts";
 

@@ -9,9 +9,9 @@
  */
 
 import { choiceFrom, UsageError, wholeNumber } from "../../cli/flags.ts";
-import { pythonWithDask } from "../../tools/interop.ts";
-import { toolFlags } from "../../tools/flags.ts";
-import { printLine } from "../../tools/run.ts";
+import { pythonWithDask } from "../../tools/suites/interop.ts";
+import { toolFlags } from "../../tools/common/flags.ts";
+import { printLine } from "../../tools/common/run.ts";
 import { makeCertificates, type Protocol } from "../clusters.ts";
 import { GraphComparison, graphsTable, type Timing } from "./comparison.ts";
 import { workloads } from "./graph.ts";

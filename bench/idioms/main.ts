@@ -8,9 +8,9 @@
  */
 
 import { wholeNumber } from "../../cli/flags.ts";
-import { toolFlags } from "../../tools/flags.ts";
-import { pythonWithDask } from "../../tools/interop.ts";
-import { printLine } from "../../tools/run.ts";
+import { toolFlags } from "../../tools/common/flags.ts";
+import { pythonWithDask } from "../../tools/suites/interop.ts";
+import { printLine } from "../../tools/common/run.ts";
 import { type Cluster, makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
 

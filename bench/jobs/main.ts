@@ -13,10 +13,10 @@ import { createHash } from "node:crypto";
 import { wholeNumber } from "../../cli/flags.ts";
 import type { Point } from "../../examples/sweep/option.ts";
 import { runToEnd } from "../../tests/support/processes.ts";
-import { toolFlags } from "../../tools/flags.ts";
-import { cacheFolder } from "../../tools/interop.ts";
-import { root } from "../../tools/package.ts";
-import { printLine } from "../../tools/run.ts";
+import { toolFlags } from "../../tools/common/flags.ts";
+import { cacheFolder } from "../../tools/suites/interop.ts";
+import { root } from "../../tools/common/package.ts";
+import { printLine } from "../../tools/common/run.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
 
 const NODE_PACKAGES = ["node@24.24.0", "piscina@5.4.0"];

@@ -9,8 +9,8 @@
 
 import { join } from "node:path";
 import { wholeNumber } from "../../cli/flags.ts";
-import { toolFlags } from "../../tools/flags.ts";
-import { printLine } from "../../tools/run.ts";
+import { toolFlags } from "../../tools/common/flags.ts";
+import { printLine } from "../../tools/common/run.ts";
 import { makeCertificates } from "../clusters.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
 import { overheadTable } from "./overhead.ts";

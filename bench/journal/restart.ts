@@ -6,7 +6,7 @@
 
 import { join } from "node:path";
 import { Client, type Future } from "../../mod.ts";
-import { printLine } from "../../tools/run.ts";
+import { printLine } from "../../tools/common/run.ts";
 import { type Certificates, securityOf, startCluster } from "../clusters.ts";
 
 /** Milliseconds that a task takes. So nearly all tasks are still pending when the scheduler is killed. */

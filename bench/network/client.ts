@@ -6,7 +6,7 @@
  */
 
 import { asCompleted } from "../../mod.ts";
-import { printLine } from "../../tools/run.ts";
+import { printLine } from "../../tools/common/run.ts";
 import { connectByArguments } from "../connect.ts";
 
 const seconds: Record<string, number> = {};

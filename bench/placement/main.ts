@@ -11,8 +11,8 @@
  */
 
 import { wholeNumber } from "../../cli/flags.ts";
-import { toolFlags } from "../../tools/flags.ts";
-import { printLine, run } from "../../tools/run.ts";
+import { toolFlags } from "../../tools/common/flags.ts";
+import { printLine, run } from "../../tools/common/run.ts";
 import { copyRevision, succeeded } from "../revisions.ts";
 import { measure, type Outcome } from "./job.ts";
 import { SCENARIOS } from "./scenarios.ts";

@@ -6,10 +6,10 @@
  * @module
  */
 
-import { writesOf } from "../../internal/syntax/assignment_targets.ts";
-import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
-import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
-import { parseFunction } from "../../internal/syntax/parse_function.ts";
+import { writesOf } from "../../analysis/functions/assignment_targets.ts";
+import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
+import { parseFunction } from "../../analysis/functions/parse_function.ts";
 import { THREAD_GLOBALS } from "./executor_global_names.ts";
 import { refuse } from "./function_refusals.ts";
 

@@ -6,20 +6,20 @@
  */
 
 import { isModuleNamespaceObject } from "node:util/types";
-import { PACKAGE } from "../../internal/modules/package_files.ts";
-import { isRange, packageName } from "../../internal/modules/package_versions.ts";
-import { nodesIn, nodesOf } from "../../internal/syntax/ast_helpers.ts";
+import { PACKAGE } from "../../runtime/modules/package_files.ts";
+import { isRange, packageName } from "../../runtime/modules/package_versions.ts";
+import { nodesIn, nodesOf } from "../../analysis/functions/ast_helpers.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
-import { isOwnEntry } from "./call_sites.ts";
+import { isOwnEntry } from "./program/call_sites.ts";
 import { referenceTo } from "./exported_functions.ts";
 import { refuse } from "./function_refusals.ts";
 import { graphOfImport, type ModuleBody, moduleBody } from "./module_body.ts";
-import { isVariable, type Outline, outlineOf, type Place, type Variable } from "./module_outline.ts";
-import { findConfiguration } from "./package_configuration.ts";
-import { adviceFor } from "./package_versions.ts";
-import { programFiles } from "./program_files.ts";
-import { type ExternalPlace, externalPlaceOf, inside, makerOf, placeAt } from "./variable_uses.ts";
+import { isVariable, type Outline, outlineOf, type Place, type Variable } from "./program/module_outline.ts";
+import { findConfiguration } from "./program/package_configuration.ts";
+import { adviceFor } from "./modules/package_versions.ts";
+import { programFiles } from "./program/program_files.ts";
+import { type ExternalPlace, externalPlaceOf, inside, makerOf, placeAt } from "./program/variable_uses.ts";
 
 /** An outer variable of a function. */
 export interface OuterName {

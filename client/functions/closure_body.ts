@@ -17,7 +17,7 @@ import { encodeClone } from "../../protocol/values/clone/encode.ts";
 import type { Link, Rejection } from "../../protocol/values/clone/format.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
-import { shareSite } from "./call_sites.ts";
+import { shareSite } from "./program/call_sites.ts";
 import { importOfVariable } from "./captured_imports.ts";
 import { importedUsesOf } from "./exported_functions.ts";
 import { Capture, type Plan, planOfValue } from "./function_plans.ts";

@@ -5,10 +5,10 @@
  * @module
  */
 
-import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
-import { isOwnEntry, occurrencesOf } from "./call_sites.ts";
+import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import { isOwnEntry, occurrencesOf } from "./program/call_sites.ts";
 import { graphOfImport } from "./module_body.ts";
-import { resolveInProgram } from "./program_imports.ts";
+import { resolveInProgram } from "./modules/program_imports.ts";
 
 /** A bare specifier or a package in a function's source: the offsets of its literal, and its value. */
 export type BareImport = readonly [start: number, end: number, name: string];

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { asNode, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { asNode, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
 
 /** The name of esbuild's helper. */
 export const NAME_KEEPER = "__name";

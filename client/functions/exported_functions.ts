@@ -13,20 +13,20 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { tryResolveHere } from "../../internal/modules/import_module.ts";
-import { readText } from "../../internal/modules/local_files.ts";
-import { compiledModule, isTypeScript } from "../../internal/modules/source_maps.ts";
-import { asNode, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
-import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
-import { callingFiles, occurrencesOf } from "./call_sites.ts";
+import { tryResolveHere } from "../../runtime/modules/import_module.ts";
+import { readText } from "../../runtime/modules/local_files.ts";
+import { compiledModule, isTypeScript } from "../../runtime/modules/source_maps.ts";
+import { asNode, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
+import { callingFiles, occurrencesOf } from "./program/call_sites.ts";
 import { noteErrorClass } from "./known_bodies.ts";
 import { graphOfImport, type ModuleBody, moduleBody } from "./module_body.ts";
-import { isCode, isVariable, outlineOf, type Variable } from "./module_outline.ts";
-import { accessesBy, findUnseenState, isReassigned, type UnseenState } from "./module_state.ts";
-import { programFile, programFiles } from "./program_files.ts";
-import { resolveInProgram } from "./program_imports.ts";
+import { isCode, isVariable, outlineOf, type Variable } from "./program/module_outline.ts";
+import { accessesBy, findUnseenState, isReassigned, type UnseenState } from "./program/module_state.ts";
+import { programFile, programFiles } from "./program/program_files.ts";
+import { resolveInProgram } from "./modules/program_imports.ts";
 import { replImports } from "./repl_imports.ts";
-import type { Use } from "./variable_uses.ts";
+import type { Use } from "./program/variable_uses.ts";
 
 /** The result of {@linkcode findExport}. */
 export interface ExportSearch {

@@ -8,18 +8,18 @@
  * @module
  */
 
-import { declaredStatics } from "../../internal/syntax/function_properties.ts";
-import { parseFunction } from "../../internal/syntax/parse_function.ts";
+import { declaredStatics } from "../../analysis/functions/function_properties.ts";
+import { parseFunction } from "../../analysis/functions/parse_function.ts";
 import { scopesNeed } from "../../internal/v8/function_scopes.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
 import { bodyHash } from "./body_hash.ts";
-import type { Later } from "./call_sites.ts";
+import type { Later } from "./program/call_sites.ts";
 import { THREAD_GLOBALS } from "./executor_global_names.ts";
 import { type ExportSearch, findExport } from "./exported_functions.ts";
 import { FunctionSourceError, refuse } from "./function_refusals.ts";
 import { bodies, type Closure, closures, refusals } from "./known_bodies.ts";
-import type { UnseenState } from "./module_state.ts";
+import type { UnseenState } from "./program/module_state.ts";
 import { type Origins, type OuterVariables, outerVariablesOf, valuesOf } from "./outer_variables.ts";
 import { withLinesToWrite } from "./refusal_advice.ts";
 import {

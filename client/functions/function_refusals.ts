@@ -6,7 +6,7 @@
 
 import { DISTRIBUTED } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { currentCall } from "./call_sites.ts";
+import { currentCall } from "./program/call_sites.ts";
 import { noteOnMinified } from "./injected_identifiers.ts";
 
 /** A position in a function's source. */

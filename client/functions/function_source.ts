@@ -7,7 +7,7 @@
 
 import { taskClasses } from "../../protocol/values/clone/value_types.ts";
 import { withFields } from "./body_hash.ts";
-import { type Later, shareSite } from "./call_sites.ts";
+import { type Later, shareSite } from "./program/call_sites.ts";
 import { closureBody } from "./closure_body.ts";
 import { Capture, knownBody, planOfTask, planOfValue } from "./function_plans.ts";
 import { FunctionSourceError } from "./function_refusals.ts";

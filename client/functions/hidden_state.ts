@@ -4,8 +4,8 @@
  * @module
  */
 
-import { asNode, keyOf, nodesIn, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
-import { parseFunction } from "../../internal/syntax/parse_function.ts";
+import { asNode, keyOf, nodesIn, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import { parseFunction } from "../../analysis/functions/parse_function.ts";
 import { type AnyFunction, isClass, textOf } from "./source_body.ts";
 
 /** The helpers that TypeScript, Babel, SWC and esbuild compile `#private` fields to. */

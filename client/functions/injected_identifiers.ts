@@ -5,9 +5,9 @@
  * @module
  */
 
-import { IS_BUNDLED } from "../../internal/modules/package_files.ts";
-import type { NameUse } from "../../internal/syntax/free_variables.ts";
-import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
+import { IS_BUNDLED } from "../../runtime/modules/package_files.ts";
+import type { NameUse } from "../../analysis/functions/free_variables.ts";
+import { asNode, childrenOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
 
 /**

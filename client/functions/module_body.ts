@@ -8,7 +8,7 @@ import { shortName } from "../../internal/short_names.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { bodyHash } from "./body_hash.ts";
-import { type ModuleGraph, readModuleGraph } from "./module_graph.ts";
+import { type ModuleGraph, readModuleGraph } from "./modules/module_graph.ts";
 
 /** A serialized export, with the name that prefixes its tasks' keys. */
 export type ModuleBody = FunctionBody & { readonly name: string };

@@ -5,12 +5,12 @@
  */
 
 import { isModuleNamespaceObject } from "node:util/types";
-import { isChangeOf } from "../../internal/syntax/outer_uses.ts";
+import { isChangeOf } from "../../analysis/functions/outer_uses.ts";
 import { readScopes, type Scope, scopesNeed } from "../../internal/v8/function_scopes.ts";
 import { originOf } from "./captured_imports.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
 import { placeIn, refusal, refuse, refuseFree, shown } from "./function_refusals.ts";
-import type { Variable } from "./module_outline.ts";
+import type { Variable } from "./program/module_outline.ts";
 import { findShadowed, isInProgram } from "./shadowed_names.ts";
 import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
 

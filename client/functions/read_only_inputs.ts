@@ -7,7 +7,7 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";
 import { withFields } from "./body_hash.ts";
-import { shareSite } from "./call_sites.ts";
+import { shareSite } from "./program/call_sites.ts";
 import { type NamedFunctionBody, ownBody } from "./function_source.ts";
 import { closures, registerBody } from "./known_bodies.ts";
 

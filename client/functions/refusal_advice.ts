@@ -9,11 +9,11 @@
 import { parse } from "acorn";
 import { posix } from "node:path";
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
-import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
-import { callingFile, type Occurrence, occurrencesOf } from "./call_sites.ts";
+import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
+import { callingFile, type Occurrence, occurrencesOf } from "./program/call_sites.ts";
 import { freeNamesOf, FunctionSourceError, LINE_SHOWN } from "./function_refusals.ts";
-import { localTexts } from "./module_graph.ts";
+import { localTexts } from "./modules/module_graph.ts";
 
 /** The function that an error is about. */
 export interface RefusedFunction {

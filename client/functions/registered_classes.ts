@@ -12,7 +12,7 @@ import { Buffer } from "node:buffer";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { FUNCTION, text } from "../../internal/options/validators.ts";
-import { findTaskServices } from "../../internal/task_client_interface.ts";
+import { findTaskServices } from "../../runtime/task_client_interface.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import {
   addClass,
@@ -20,7 +20,7 @@ import {
   classWithPrototype,
   type Codec,
 } from "../../protocol/values/clone/value_types.ts";
-import { callingFiles } from "./call_sites.ts";
+import { callingFiles } from "./program/call_sites.ts";
 import { registeredBodies } from "./closure_body.ts";
 import { noteHome } from "./exported_functions.ts";
 import { FunctionSourceError } from "./function_refusals.ts";

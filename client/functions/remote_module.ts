@@ -9,11 +9,11 @@ import { BOOLEAN } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { refuse } from "./function_refusals.ts";
 import { moduleBody } from "./module_body.ts";
-import { adviceFor, exactPackage } from "./package_versions.ts";
+import { adviceFor, exactPackage } from "./modules/package_versions.ts";
 import { registerBody } from "./known_bodies.ts";
-import { type ModuleGraph, readModuleGraph } from "./module_graph.ts";
-import { findUnseenState } from "./module_state.ts";
-import { forgetIfChanged } from "./program_files.ts";
+import { type ModuleGraph, readModuleGraph } from "./modules/module_graph.ts";
+import { findUnseenState } from "./program/module_state.ts";
+import { forgetIfChanged } from "./program/program_files.ts";
 
 /** Schemes that a worker can import from. */
 const SCHEMES: ReadonlySet<string> = new Set(["file:", "https:", "http:", "npm:", "jsr:", "node:", "data:"]);

@@ -5,7 +5,7 @@
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { setImportHooks } from "../../internal/modules/import_hooks.ts";
+import { setImportHooks } from "../../runtime/modules/import_hooks.ts";
 
 /** The specifiers that were imported at the prompt after this package. Empty in any other program. */
 export const replImports: Set<string> = new Set();

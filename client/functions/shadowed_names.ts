@@ -6,11 +6,11 @@
  */
 
 import process from "node:process";
-import type { SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
-import { globalsUsedIn, type NameUse } from "../../internal/syntax/free_variables.ts";
+import type { SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import { globalsUsedIn, type NameUse } from "../../analysis/functions/free_variables.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
-import { outlineOf } from "./module_outline.ts";
-import { type ProgramFile, programFiles } from "./program_files.ts";
+import { outlineOf } from "./program/module_outline.ts";
+import { type ProgramFile, programFiles } from "./program/program_files.ts";
 import { type AnyFunction, textOf } from "./source_body.ts";
 
 /**

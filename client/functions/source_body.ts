@@ -4,15 +4,15 @@
  * @module
  */
 
-import { programUrl } from "../../internal/modules/local_files.ts";
+import { programUrl } from "../../runtime/modules/local_files.ts";
 import { shortName } from "../../internal/short_names.ts";
-import { parseFunction } from "../../internal/syntax/parse_function.ts";
-import { findStaticProperties, type PropertyTest } from "../../internal/syntax/function_properties.ts";
+import { parseFunction } from "../../analysis/functions/parse_function.ts";
+import { findStaticProperties, type PropertyTest } from "../../analysis/functions/function_properties.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { bareClass } from "./bare_class.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
-import { callingFile, type Later, rememberSite } from "./call_sites.ts";
+import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { refuse } from "./function_refusals.ts";
 import { type SourceFacts, standaloneSource, type Surroundings } from "./standalone_source.ts";

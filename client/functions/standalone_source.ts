@@ -5,14 +5,14 @@
  * @module
  */
 
-import { findOuterAssignment, findSelfAssignment } from "../../internal/syntax/assignment_targets.ts";
-import type { SyntaxNode } from "../../internal/syntax/ast_helpers.ts";
-import { findDependencies, type NameUse } from "../../internal/syntax/free_variables.ts";
-import { findOwnProperties, type PropertyTest } from "../../internal/syntax/function_properties.ts";
-import { findOuterUses, type OuterUses } from "../../internal/syntax/outer_uses.ts";
-import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
-import { findSharing } from "../../internal/syntax/sharing_allow_list.ts";
-import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
+import { findOuterAssignment, findSelfAssignment } from "../../analysis/functions/assignment_targets.ts";
+import type { SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import { findDependencies, type NameUse } from "../../analysis/functions/free_variables.ts";
+import { findOwnProperties, type PropertyTest } from "../../analysis/functions/function_properties.ts";
+import { findOuterUses, type OuterUses } from "../../analysis/functions/outer_uses.ts";
+import { type ParsedFunction, parseFunction } from "../../analysis/functions/parse_function.ts";
+import { findSharing } from "../../analysis/functions/sharing_allow_list.ts";
+import { findStrictDifference } from "../../analysis/functions/strict_mode.ts";
 import type { StopPoints } from "../../protocol/messages/types/cancellation_points.ts";
 import type { Sharing } from "../../protocol/messages/types/input_access_mode.ts";
 import { findStopPoints } from "../../protocol/find_stop_points.ts";

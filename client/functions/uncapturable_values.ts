@@ -11,9 +11,9 @@ import { inspect } from "node:util";
 import { isProxy } from "node:util/types";
 import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import type { Rejection } from "../../protocol/values/clone/format.ts";
-import { parseFunction } from "../../internal/syntax/parse_function.ts";
-import { nodesIn } from "../../internal/syntax/ast_helpers.ts";
-import { outerNamesOf } from "../../internal/syntax/free_variables.ts";
+import { parseFunction } from "../../analysis/functions/parse_function.ts";
+import { nodesIn } from "../../analysis/functions/ast_helpers.ts";
+import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
 import { type AnyFunction, textOf } from "./source_body.ts";
 
 const KEY_MARK = "PRIVATE KEY-----";

@@ -8,7 +8,7 @@ import { wrongArgument } from "../../internal/errors.ts";
 import { checkArgument } from "../../internal/options/options.ts";
 import { FUNCTION } from "../../internal/options/validators.ts";
 import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/values/errors/error_builder.ts";
-import { withSourceLines } from "../functions/call_sites.ts";
+import { withSourceLines } from "../functions/program/call_sites.ts";
 import { sentErrorClasses } from "../functions/known_bodies.ts";
 
 export type { ErrorClass };

@@ -7,7 +7,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { mayLoadPackage } from "../../internal/modules/package_files.ts";
+import { mayLoadPackage } from "../../runtime/modules/package_files.ts";
 import { pipeContents } from "../../internal/user_files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";

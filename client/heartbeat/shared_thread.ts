@@ -4,7 +4,7 @@
  * @module
  */
 
-import { packageModule } from "../../internal/modules/package_files.ts";
+import { packageModule } from "../../runtime/modules/package_files.ts";
 import { runtime, type Thread } from "../../internal/js_runtime_compat.ts";
 import type { HeartbeatCommand, HeartbeatFailure, HeartbeatSettings } from "./thread.ts";
 

@@ -5,7 +5,7 @@ import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import type { Security } from "../../security/security.ts";
-import { served } from "../../tests/support/served.ts";
+import { served } from "../../tests/support/network/served.ts";
 import { HeartbeatThread } from "./shared_thread.ts";
 
 Deno.test("HeartbeatThread serves all clients with one thread, also after one has failed or left", async () => {

@@ -7,7 +7,7 @@
 import { inParts } from "../../comm/rpc/split_requests.ts";
 import { StringSet } from "../../internal/collections/string_map.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import { findTaskServices } from "../../internal/task_client_interface.ts";
+import { findTaskServices } from "../../runtime/task_client_interface.ts";
 import type { UnfinishedTasks } from "../../protocol/messages/requests/closing.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

@@ -5,9 +5,9 @@ import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { Latency } from "../../comm/rpc/latency.ts";
 import { Server, type ServerOptions } from "../../comm/rpc/server.ts";
-import { SCHEMES, sidesOf } from "../../tests/support/links.ts";
+import { SCHEMES, sidesOf } from "../../tests/support/network/links.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
-import { served } from "../../tests/support/served.ts";
+import { served } from "../../tests/support/network/served.ts";
 import { clientPool } from "./multiplexed_connection_pool.ts";
 
 const BURST = 100;

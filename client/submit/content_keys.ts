@@ -10,7 +10,7 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { isRange } from "../../internal/modules/package_versions.ts";
+import { isRange } from "../../runtime/modules/package_versions.ts";
 import { isRecord, type Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";

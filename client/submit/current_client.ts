@@ -6,7 +6,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { DistributedError } from "../../internal/errors.ts";
-import { findTaskServices } from "../../internal/task_client_interface.ts";
+import { findTaskServices } from "../../runtime/task_client_interface.ts";
 
 /** The part of a client that `Delayed.compute` uses. */
 export interface CurrentClient {

@@ -18,7 +18,7 @@ import { type CachedTask, cachedTask } from "../cache/cached_tasks.ts";
 import { contentKeyOf, pureNotStated, warnNotCached } from "./content_keys.ts";
 import { absoluteFolder } from "../cache/location.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
-import type { Later } from "../functions/call_sites.ts";
+import type { Later } from "../functions/program/call_sites.ts";
 import { argumentsFor, functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";

@@ -20,7 +20,7 @@ import {
   type RequestedPermissions,
   wideningOf,
 } from "../../protocol/messages/types/sandbox.ts";
-import { findTaskServices } from "../../internal/task_client_interface.ts";
+import { findTaskServices } from "../../runtime/task_client_interface.ts";
 import { CACHE_FOLDER } from "../cache/location.ts";
 import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy } from "./retry_policy.ts";
 import { SPAN, type TaskSpan } from "./span.ts";

@@ -8,7 +8,7 @@
  */
 
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair } from "../../tests/support/links.ts";
+import { LinkPair } from "../../tests/support/network/links.ts";
 import type { Comm } from "./comm.ts";
 import { BatchedSend } from "../rpc/batched.ts";
 import { CommClosed } from "./errors.ts";

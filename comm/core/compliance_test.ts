@@ -2,7 +2,7 @@ import { assert, assertEquals, assertInstanceOf, assertRejects, assertStrictEqua
 import { Config } from "../../runtime/config/config.ts";
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair, type SCHEMES } from "../../tests/support/links.ts";
+import { LinkPair, type SCHEMES } from "../../tests/support/network/links.ts";
 import type { Comm } from "./comm.ts";
 import { connect } from "./connect.ts";
 import { CommClosed } from "./errors.ts";

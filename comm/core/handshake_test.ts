@@ -4,7 +4,7 @@ import { MINOR_RELEASE, VERSION } from "../../internal/versions.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair } from "../../tests/support/links.ts";
+import { LinkPair } from "../../tests/support/network/links.ts";
 import type { HandshakeInfo } from "./comm.ts";
 import {
   HandshakeError,

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { LinkPair } from "../../tests/support/links.ts";
+import { LinkPair } from "../../tests/support/network/links.ts";
 
 /** Upper bound on the bytes sent before the message, such as the handshake. */
 const FIRST_BYTES = 1000;

@@ -1,8 +1,8 @@
 /** Tests the memory cost of peers that announce huge messages. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { RawPeer } from "../../tests/support/links.ts";
-import { watched } from "../../tests/support/watched_listener.ts";
+import { RawPeer } from "../../tests/support/network/links.ts";
+import { watched } from "../../tests/support/network/watched_listener.ts";
 import { CommClosed } from "./errors.ts";
 
 Deno.test("a hostile message drops only its sender's connection", async () => {

@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import type { Grant } from "../../protocol/messages/types/access_grant.ts";
 import { MessageTooLarge, UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair } from "../../tests/support/links.ts";
+import { LinkPair } from "../../tests/support/network/links.ts";
 import { DEFAULT_LINK_LIMITS } from "./limits/limits.ts";
 import { messageLimitsFor, parseMessageLimits } from "./message_limits.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { withAddresses, withInterfaces } from "../../tests/support/interfaces.ts";
+import { withAddresses, withInterfaces } from "../../tests/support/network/interfaces.ts";
 import { contactHost } from "./network_interfaces.ts";
 
 Deno.test("contactHost takes a link-local address of IPv4 only if the machine has no other", () => {

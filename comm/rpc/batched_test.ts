@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { LinkPair } from "../../tests/support/links.ts";
+import { LinkPair } from "../../tests/support/network/links.ts";
 import { Backlogs } from "./fairness/send_queue_limits.ts";
 import { BatchedSend } from "./batched.ts";
 import type { Comm } from "../core/comm.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Comm } from "../core/comm.ts";
-import { LinkPair } from "../../tests/support/links.ts";
+import { LinkPair } from "../../tests/support/network/links.ts";
 import { handleStream } from "./handle_stream.ts";
 
 /** One end writes a lot, while the other sends a last message and closes. */

@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
 import { connect } from "../core/connect.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
-import { RawPeer } from "../../tests/support/links.ts";
+import { RawPeer } from "../../tests/support/network/links.ts";
 import { pollUntil } from "../../tests/support/poll.ts";
-import { served } from "../../tests/support/served.ts";
+import { served } from "../../tests/support/network/served.ts";
 import { call } from "./send_recv.ts";
 import { Server } from "./server.ts";
 

@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
-import { served } from "../../tests/support/served.ts";
+import { served } from "../../tests/support/network/served.ts";
 import type { Address, RawMessage } from "../../protocol/messages/types/field_validators.ts";
-import { SCHEMES, sidesOf } from "../../tests/support/links.ts";
+import { SCHEMES, sidesOf } from "../../tests/support/network/links.ts";
 import type { Comm } from "../core/comm.ts";
 import { CommClosed, CommTimeoutError } from "../core/errors.ts";
 import { systemPlatform } from "../core/injected_dependencies.ts";

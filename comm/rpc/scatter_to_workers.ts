@@ -7,7 +7,7 @@
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import { SIGNIFICANT_BYTES } from "../../internal/memory/policy.ts";
+import { SIGNIFICANT_BYTES } from "../../runtime/memory/policy.ts";
 import { sum } from "../../internal/sum.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair, RawPeer } from "../../tests/support/links.ts";
+import { LinkPair, RawPeer } from "../../tests/support/network/links.ts";
 import { BatchedSend } from "./batched.ts";
 import type { Comm } from "../core/comm.ts";
 import { connect } from "../core/connect.ts";
@@ -13,7 +13,7 @@ import { ADMINISTER, untyped } from "../../protocol/messages/types/operation_tab
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
-import { served as made } from "../../tests/support/served.ts";
+import { served as made } from "../../tests/support/network/served.ts";
 import { DONT_REPLY } from "./handlers.ts";
 import { Server, type ServerOptions } from "./server.ts";
 import { handleStream, type StreamEnd } from "./handle_stream.ts";

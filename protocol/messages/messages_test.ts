@@ -22,7 +22,7 @@ import {
   SIZE,
   STATUS,
   TEXT,
-} from "../../tests/support/fields.ts";
+} from "../../tests/support/protocol/fields.ts";
 import { type CLIENT_STREAM, parseClientStreamMessage } from "./streams/client_to_scheduler.ts";
 import { type CLIENT_REPORTS, parseClientReport } from "./streams/scheduler_to_client.ts";
 import { checkNumber, MessageError, type RawMessage } from "./types/field_validators.ts";

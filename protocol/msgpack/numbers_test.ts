@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { printedWithNatives } from "../../tests/support/natives.ts";
+import { printedWithNatives } from "../../tests/support/protocol/natives.ts";
 import { decodeMsgpack, encodeMsgpack, MsgpackError } from "./msgpack.ts";
 
 Deno.test("decodeMsgpack reads every kind of number exactly, at each end of a list of numbers", () => {

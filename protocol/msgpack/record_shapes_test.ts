@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { printedWithNatives } from "../../tests/support/natives.ts";
+import { printedWithNatives } from "../../tests/support/protocol/natives.ts";
 import { encodeMsgpack } from "./msgpack.ts";
 import { decodeMsgpack } from "./decode.ts";
 import { MsgpackError } from "./error.ts";

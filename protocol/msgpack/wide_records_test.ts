@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { printedWithNatives } from "../../tests/support/natives.ts";
+import { printedWithNatives } from "../../tests/support/protocol/natives.ts";
 import { SHAPE_CREDITS, SHAPES_MAX, WideRecords } from "./wide_records.ts";
 
 function row(prefix: string): Record<string, unknown> {

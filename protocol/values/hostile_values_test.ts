@@ -1,7 +1,7 @@
 /** Decoding untrusted values and errors takes time and memory proportional to their size in bytes. */
 
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { cloneBody, rootArray, slot } from "../../tests/support/clone_body.ts";
+import { cloneBody, rootArray, slot } from "../../tests/support/protocol/clone_body.ts";
 import { heapBytes } from "../../tests/support/heap.ts";
 import { flat } from "../../tests/support/fuzz/corpus.ts";
 import { encodeFrames, FrameReader } from "../framing/frames.ts";

@@ -3,7 +3,7 @@ import { portRange } from "../../cli/worker.ts";
 import { UsageError } from "../../cli/flags.ts";
 import { heartbeatInterval } from "../../scheduler/state/handlers/worker_membership.ts";
 import { parseMemoryLimit } from "../../worker/memory/memory_limit.ts";
-import { loadVectors, type Vector } from "../../tests/support/vectors.ts";
+import { loadVectors, type Vector } from "../../tests/support/protocol/vectors.ts";
 import { Config } from "./config.ts";
 import { ConfigError } from "./errors.ts";
 

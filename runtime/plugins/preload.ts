@@ -12,7 +12,7 @@ import { ConfigError } from "../config/errors.ts";
 import type { Logger } from "../config/logging.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
-import { importModule } from "../../internal/modules/import_module.ts";
+import { importModule } from "../modules/import_module.ts";
 import { listOf, text, type Validator } from "../../internal/options/validators.ts";
 import { pluginContext } from "./background_errors.ts";
 import type { AnyPlugin } from "./plugin_set.ts";

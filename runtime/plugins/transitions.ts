@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { StoryEntry } from "../../internal/machine/story.ts";
+import type { StoryEntry } from "../machine/story.ts";
 
 /** A state machine that reports task transitions. */
 export interface TransitionSource {

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { Folder } from "../../tests/support/files.ts";
+import { Folder } from "../../tests/support/files/files.ts";
 import { runToEnd, TestProcess } from "../../tests/support/processes.ts";
 import { Child, type ChildOptions, type OutputLine } from "./child.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { moduleUrl } from "../../internal/modules/import_module.ts";
+import { moduleUrl } from "../modules/import_module.ts";
 
 /**
  * `POLL_MS` is the time between checks of the parent. `GRACE_MS` is the time that the main thread then gets

@@ -10,7 +10,7 @@
 import { assert } from "../../internal/assert.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import type { StoryEntry } from "../../internal/machine/story.ts";
+import type { StoryEntry } from "../../runtime/machine/story.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { GraphSpans } from "./tracing_spans.ts";

@@ -7,7 +7,7 @@ import type { TopicEvent } from "../../protocol/messages/requests/coordination.t
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 import { startCluster } from "../../tests/support/clusters/cluster.ts";
-import { fromTagged, loadVectors } from "../../tests/support/vectors.ts";
+import { fromTagged, loadVectors } from "../../tests/support/protocol/vectors.ts";
 
 /** The `feed` request as Dask's tools send it. */
 function feed(tool: string): RawMessage {

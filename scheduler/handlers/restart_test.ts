@@ -3,7 +3,7 @@ import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
-import { A, B, SchedulerFixture } from "../../tests/support/scheduler_fixture.ts";
+import { A, B, SchedulerFixture } from "../../tests/support/scheduler/scheduler_fixture.ts";
 import type { WorkersWanted } from "../driver/driver.ts";
 import { restart, type RestartHost, restartWorkers } from "./restart.ts";
 import type { SchedulerStimulus } from "../state/model/stimulus.ts";

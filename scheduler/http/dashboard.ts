@@ -6,7 +6,7 @@
  */
 
 import { recentLines } from "../../runtime/config/logging.ts";
-import { PAGE_FILES, type PageFile } from "../../comm/http/dashboard/file_names.ts";
+import { PAGE_FILES, type PageFile } from "./page/file_names.ts";
 import { eventStream } from "../../comm/http/event_stream.ts";
 import { healthRoutes } from "../../comm/http/services.ts";
 import { json, type Route, type Routes } from "../../comm/http/listener.ts";
@@ -132,7 +132,7 @@ function file(name: PageFile): Route {
   return {
     access: "observe",
     answer: async () => {
-      const { pageFile } = await import("../../comm/http/dashboard/files.ts");
+      const { pageFile } = await import("./page/files.ts");
       return pageFile(name);
     },
   };

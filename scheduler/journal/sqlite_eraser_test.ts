@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
 import { Random } from "../../internal/random.ts";
-import { Folder } from "../../tests/support/files.ts";
+import { Folder } from "../../tests/support/files/files.ts";
 import { JournalDatabase } from "./sqlite_database.ts";
 import type { RowChange } from "./store.ts";
 

@@ -11,7 +11,7 @@ import {
   needsPackageFiles,
   PACKAGE,
   packageModule,
-} from "../../internal/modules/package_files.ts";
+} from "../../runtime/modules/package_files.ts";
 import { journalForbidden, journalUnusable } from "./errors.ts";
 import { type JournalContents, readDatabase } from "./sqlite_database.ts";
 import { claimFile, findFile } from "./sqlite_files.ts";

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { PickledGraph } from "../../protocol/messages/types/python_graph.ts";
-import { ExtensionFixture } from "../../tests/support/extension_fixture.ts";
+import { ExtensionFixture } from "../../tests/support/scheduler/extension_fixture.ts";
 import { withOtherReaders } from "./other_readers.ts";
 
 const worker = (i: number) => `tls://10.0.1.1:${i}` as Address;

@@ -1,6 +1,6 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
-import { loadVectors } from "../../tests/support/vectors.ts";
+import { loadVectors } from "../../tests/support/protocol/vectors.ts";
 import { mismatchedVersions, tooOld } from "./versions.ts";
 
 const withVersion = (distributed: string | null): Versions => ({ host: {}, packages: { distributed } });

@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { StoryEntry } from "../../internal/machine/story.ts";
+import type { StoryEntry } from "../../runtime/machine/story.ts";
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Versions } from "../../protocol/messages/types/cluster_info.ts";

@@ -8,9 +8,9 @@ import {
   SimulatedCluster,
   type SimulatedWorker,
   updateGraph,
-} from "../../tests/support/scheduler_simulation.ts";
+} from "../../tests/support/scheduler/scheduler_simulation.ts";
 import { testProperty } from "../../tests/support/properties.ts";
-import { SchedulerDriver } from "../../tests/support/scheduler_driver.ts";
+import { SchedulerDriver } from "../../tests/support/scheduler/scheduler_driver.ts";
 
 /** A task that a babbling worker makes up. */
 const EMPTY_TASK = {

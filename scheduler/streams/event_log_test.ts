@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { FIRE_AND_FORGET } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
-import { withAddresses } from "../../tests/support/interfaces.ts";
+import { withAddresses } from "../../tests/support/network/interfaces.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { announceAddress, logEvent } from "./event_log.ts";
 

@@ -6,7 +6,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import { call } from "../../comm/rpc/send_recv.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { LivenessMonitor, WatchedConnection } from "../../comm/rpc/liveness.ts";
-import { LinkPair } from "../../tests/support/links.ts";
+import { LinkPair } from "../../tests/support/network/links.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { PeerLiveness } from "./peer_liveness.ts";
 import { type ClientPeer, Peers, type WorkerPeer } from "../driver/peer_registry.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { HangingFile } from "../../tests/support/hanging_file.ts";
+import { HangingFile } from "../../tests/support/files/hanging_file.ts";
 import { captureLog, LogWatch } from "../../tests/support/logs.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { loadTlsContext } from "./tls_context.ts";

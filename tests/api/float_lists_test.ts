@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { printedWithNatives } from "../support/natives.ts";
+import { printedWithNatives } from "../support/protocol/natives.ts";
 
 Deno.test("A list of floats keeps its compact form in V8 when it is sent as an argument", async () => {
   const program = `

@@ -14,7 +14,7 @@ import {
   type WaitOptions,
   Worker,
 } from "../../mod.ts";
-import { freePort } from "../support/free_port.ts";
+import { freePort } from "../support/network/free_port.ts";
 
 const PLAIN = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
 

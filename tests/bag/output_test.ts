@@ -8,7 +8,7 @@ import { beginOutput, commitOutput } from "../../bag/formats/output_folder.ts";
 import { writePart } from "../../bag/formats/write.ts";
 import type { Client } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { Folder, readRows } from "../support/files.ts";
+import { Folder, readRows } from "../support/files/files.ts";
 import { LogWatch } from "../support/logs.ts";
 
 const filesIn = (path: string) => (readdirSync(path, { recursive: true }) as string[]).sort();

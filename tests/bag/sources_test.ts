@@ -4,7 +4,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { gzipSync } from "node:zlib";
 import { type Bag, readCsv, readNdjson, readText } from "../../bag.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { Folder, readRows, writeRows } from "../support/files.ts";
+import { Folder, readRows, writeRows } from "../support/files/files.ts";
 
 Deno.test("Folders such as year=2024 give columns, and includePath the file", async () => {
   using folder = new Folder();

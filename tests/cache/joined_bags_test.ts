@@ -3,7 +3,7 @@
 import { assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { type Bag, from } from "../../bag.ts";
 import { Client, LocalCluster, type Submitter } from "../../mod.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 
 const random = (submitter: Submitter) => from(submitter, [1]).map(() => Math.random());
 const one = () => 1;

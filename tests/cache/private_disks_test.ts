@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { from } from "../../bag.ts";
 import { Client, type Delayed, delayed, Scheduler } from "../../mod.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 
 const WORKER = new URL("../../worker.ts", import.meta.url).href;

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { Scheduler, Worker } from "../../mod.ts";
 import { CacheFolder } from "../../runtime/cache/cache_folder.ts";
 import { runToEnd, type StartOptions, TestProcess } from "../support/processes.ts";
-import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/s3_server.ts";
+import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/servers/s3_server.ts";
 
 const pathOf = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 

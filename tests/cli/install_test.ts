@@ -4,7 +4,7 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Client } from "../../mod.ts";
-import { root } from "../../tools/package.ts";
+import { root } from "../../tools/common/package.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 
 Deno.test("The installed command runs a cluster from another folder", async () => {

@@ -6,7 +6,7 @@ import { Client, Scheduler, Security } from "../../mod.ts";
 import { decodeRows } from "../../scheduler/journal/rows.ts";
 import { openJournalFile, readJournalFile } from "../../scheduler/journal/sqlite_store.ts";
 import { StoredFacts } from "../../scheduler/state/model/journal_facts.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 import { GOLDEN_FOLDER, goldenName } from "../support/journal/golden_values.ts";
 import { runToEnd } from "../support/processes.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { publishedFiles, readManifest } from "../../tools/package.ts";
+import { publishedFiles, readManifest } from "../../tools/common/package.ts";
 import { runToEnd } from "../support/processes.ts";
 
 const ROOT = new URL("../../", import.meta.url).href;

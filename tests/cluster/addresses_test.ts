@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import { Scheduler, Security, Worker } from "../../mod.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
 import type { TestProcess } from "../support/processes.ts";
-import { SplitNetwork } from "../support/split_network.ts";
+import { SplitNetwork } from "../support/network/split_network.ts";
 
 const probe = await SplitNetwork.make();
 await probe?.[Symbol.asyncDispose]();

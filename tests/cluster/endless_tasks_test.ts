@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { statusText } from "../../cli/status.ts";
 import { type Client, Config, type Future } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { EndlessTasks, spins, waits } from "../support/endless_tasks.ts";
+import { EndlessTasks, spins, waits } from "../support/worker/endless_tasks.ts";
 import { LogWatch } from "../support/logs.ts";
 
 // Tasks that never end: nothing that was given to their thread or their worker waits behind them.

@@ -13,9 +13,9 @@ const EXPORTED: Readonly<Record<string, unknown>> = { ...api, ...security, ...te
 /** Classes that no call of a program throws, as `file` or `file class`, by the reason. */
 const INSIDE: Readonly<Record<string, readonly string[]>> = {
   "is caught, and at most the cause of an exported one": [
-    "bag/formats/compression.ts DecompressionError",
-    "bag/formats/thrift.ts IncompleteError",
-    "bag/formats/writer.ts BadRowError",
+    "bag/formats/common/compression.ts DecompressionError",
+    "bag/formats/parquet/thrift.ts IncompleteError",
+    "bag/formats/common/writer.ts BadRowError",
     "client/session/reconnect.ts Unanswered",
     "comm/core/handshake.ts HandshakeError",
     "comm/core/handshake.ts SpeaksTlsError",
@@ -34,7 +34,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
   ],
   "becomes an exit code or a status of HTTP": ["cli/flags.ts UsageError", "comm/http/http1.ts BadRequest"],
   "is sent, and arrives as a TaskError or an RpcError": [
-    "bag/formats/reader.ts BadFileError",
+    "bag/formats/common/reader.ts BadFileError",
     "runtime/plugins/plugin_set.ts RemovedEarly",
     "scheduler/state/model/errors.ts",
     "scheduler/state/model/extension_requests.ts RequestError",
@@ -47,7 +47,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
   ],
   "tells of a bug in this package": [
     "internal/assert.ts AssertionError",
-    "internal/machine/story.ts InvalidTransition",
+    "runtime/machine/story.ts InvalidTransition",
     "testing/world/simulation_loop.ts SimulationFailure",
   ],
 };

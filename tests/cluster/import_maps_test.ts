@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { dirname } from "node:path";
-import { readModuleGraph } from "../../client/functions/module_graph.ts";
+import { readModuleGraph } from "../../client/functions/modules/module_graph.ts";
 import { Scheduler, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
 

@@ -6,7 +6,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { Scheduler, Worker } from "../../mod.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 
 const MOD = import.meta.resolve("../../mod.ts");

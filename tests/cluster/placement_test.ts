@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { FalseWorker } from "../support/false_worker.ts";
+import { FalseWorker } from "../support/peers/false_worker.ts";
 
 Deno.test("A paused worker gets no new tasks, and tasks restricted to it wait until it resumes", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { type Client, delayed, LocalCluster, type Submitter, workerClient } from "../../mod.ts";
-import { waitForFile } from "../support/executor_harness.ts";
+import { waitForFile } from "../support/worker/executor_harness.ts";
 import { untilEnded } from "../support/processes.ts";
 
 Deno.test("LocalCluster runs tasks in processes, and cancelling a task frees its core", async () => {

@@ -5,7 +5,7 @@
 import { assertEquals, assertMatch, assertNotEquals, assertNotMatch } from "@std/assert";
 import { version } from "acorn";
 import { pathToFileURL } from "node:url";
-import { resolveInProgram } from "../../client/functions/program_imports.ts";
+import { resolveInProgram } from "../../client/functions/modules/program_imports.ts";
 import { Scheduler, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
 

@@ -13,10 +13,10 @@ import {
 } from "../../mod.ts";
 import { startCluster, type TestCluster } from "../support/clusters/cluster.ts";
 import { JournaledCluster } from "../support/clusters/journaled_cluster.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 import { pollUntil } from "../support/poll.ts";
-import { mock, realm, seen, UNTOUCHED } from "../support/program_state.ts";
-import { SilentProxy } from "../support/silent_proxy.ts";
+import { mock, realm, seen, UNTOUCHED } from "../support/worker/program_state.ts";
+import { SilentProxy } from "../support/network/silent_proxy.ts";
 
 async function oneThread(options: WorkerOptions): Promise<TestCluster> {
   const cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });

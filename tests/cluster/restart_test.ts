@@ -7,10 +7,10 @@ import { CancelledError, Client, Scheduler, SchedulerClosed, Security } from "..
 import { call } from "../../comm/rpc/send_recv.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
-import { EndlessTasks, spins } from "../support/endless_tasks.ts";
-import { FalseWorker } from "../support/false_worker.ts";
-import { METRICS } from "../support/scheduler_fixture.ts";
-import { linkTo } from "../support/scripted_peer.ts";
+import { EndlessTasks, spins } from "../support/worker/endless_tasks.ts";
+import { FalseWorker } from "../support/peers/false_worker.ts";
+import { METRICS } from "../support/scheduler/scheduler_fixture.ts";
+import { linkTo } from "../support/peers/scripted_peer.ts";
 
 Deno.test("Client.restart cancels the tasks of all clients, including endless ones, and restarts the workers", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });

@@ -4,7 +4,7 @@ import { assertEquals, assertMatch, assertNotEquals, assertRejects, assertString
 import { ConfigError, LocalCluster, TaskPermissionError, workerClient } from "../../mod.ts";
 import { PERMISSION_NAMES } from "../../protocol/messages/types/permissions.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 import { startRole } from "../support/processes.ts";
 
 const ONE_PROCESS = { nWorkers: 1, threadsPerWorker: 1, executor: "processes", processes: false } as const;

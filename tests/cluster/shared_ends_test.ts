@@ -18,8 +18,8 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { EndlessTasks } from "../support/endless_tasks.ts";
-import { waitForFile } from "../support/executor_harness.ts";
+import { EndlessTasks } from "../support/worker/endless_tasks.ts";
+import { waitForFile } from "../support/worker/executor_harness.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCluster } from "../../testing.ts";
 

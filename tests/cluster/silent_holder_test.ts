@@ -4,10 +4,10 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { Client, Config, Scheduler, Worker } from "../../mod.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { serializeValue } from "../../protocol/values/serialize.ts";
-import { FalseWorker } from "../support/false_worker.ts";
+import { FalseWorker } from "../support/peers/false_worker.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { taskFinished } from "../support/scheduler_simulation.ts";
+import { taskFinished } from "../support/scheduler/scheduler_simulation.ts";
 
 const config = new Config().with({
   "distributed.comm.timeouts.tcp": "3s",

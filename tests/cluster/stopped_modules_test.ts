@@ -4,8 +4,8 @@ import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "
 import { pathToFileURL } from "node:url";
 import { LocalCluster, remoteModule, TaskError } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { waitForFile } from "../support/executor_harness.ts";
-import { Folder } from "../support/files.ts";
+import { waitForFile } from "../support/worker/executor_harness.ts";
+import { Folder } from "../support/files/files.ts";
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";
 

@@ -2,7 +2,7 @@
 import { assertEquals, assertInstanceOf, assertMatch, assertThrows } from "@std/assert";
 import { Config, currentTask, remoteModule, TaskError, TaskTimeoutError } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { EndlessTasks, loops } from "../support/endless_tasks.ts";
+import { EndlessTasks, loops } from "../support/worker/endless_tasks.ts";
 import { LogWatch } from "../support/logs.ts";
 
 const PATIENCE = { timeout: "60s" };

@@ -2,8 +2,8 @@
 
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { Client, Config, type Future, Scheduler, type Security, TaskError, Worker } from "../../mod.ts";
-import { freePort } from "../support/free_port.ts";
-import { Gate } from "../support/gate.ts";
+import { freePort } from "../support/network/free_port.ts";
+import { Gate } from "../support/network/gate.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
 

@@ -6,11 +6,11 @@ import { rm } from "node:fs/promises";
 import { from, readCsv, readJson, readNdjson, readParquet, readText } from "../../bag.ts";
 import { Client } from "../../mod.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
-import { type Image, runHelmChart, runOperator } from "../support/dask_launchers.ts";
+import { type Image, runHelmChart, runOperator } from "../support/python/dask_launchers.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 import { checkoutPackages, startRegistry } from "../support/registry/registry.ts";
-import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/s3_server.ts";
-import { readManifest } from "../../tools/package.ts";
+import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/servers/s3_server.ts";
+import { readManifest } from "../../tools/common/package.ts";
 
 const folder = new URL("../../docs/deploy/", import.meta.url);
 const read = (path: string) => Deno.readTextFile(new URL(path, folder));

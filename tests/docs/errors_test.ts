@@ -3,8 +3,8 @@
 import { assertEquals } from "@std/assert";
 import * as main from "../../mod.ts";
 import * as testing from "../../testing.ts";
-import { readPage } from "../../tools/manual_pages.ts";
-import { publishedFiles, readManifest, root } from "../../tools/package.ts";
+import { readPage } from "../../tools/docs/manual_pages.ts";
+import { publishedFiles, readManifest, root } from "../../tools/common/package.ts";
 
 /** The ways in which the source gives an error its code. */
 const CODE =

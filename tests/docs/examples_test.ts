@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { blocksOf, checkOutput } from "../support/docs/markdown.ts";
 import { type Ran, runExamples } from "../support/docs/run_examples.ts";
 import { runToEnd } from "../support/processes.ts";
-import { readManifest, root } from "../../tools/package.ts";
+import { readManifest, root } from "../../tools/common/package.ts";
 
 /** The parts of `deno doc --json` that are read. */
 interface Documentation {

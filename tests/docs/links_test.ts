@@ -2,8 +2,8 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { posix } from "node:path";
-import { ALL_PAGES } from "../../tools/manual_pages.ts";
-import { checkoutFiles, root } from "../../tools/package.ts";
+import { ALL_PAGES } from "../../tools/docs/manual_pages.ts";
+import { checkoutFiles, root } from "../../tools/common/package.ts";
 
 const paths = (await checkoutFiles()).filter((path) => !path.startsWith("vendor/"));
 const read = (path: string) => Deno.readTextFileSync(new URL(path, root));

@@ -1,7 +1,7 @@
 /** Every example of the manual runs, and prints what its page says. */
 
 import { assertEquals, assertThrows } from "@std/assert";
-import { MANUAL_PAGES, readPage } from "../../tools/manual_pages.ts";
+import { MANUAL_PAGES, readPage } from "../../tools/docs/manual_pages.ts";
 import { ExampleCluster, stepsOf } from "../support/docs/manual.ts";
 import { blocksOf, checkLines, checkOutput, isSelfContained, needsPython } from "../support/docs/markdown.ts";
 import { runExamples } from "../support/docs/run_examples.ts";

@@ -6,7 +6,7 @@ import { get } from "node:https";
 import { fileURLToPath } from "node:url";
 import { Client, Scheduler, Security, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
-import { MANUAL_PAGES, readPage } from "../../tools/manual_pages.ts";
+import { MANUAL_PAGES, readPage } from "../../tools/docs/manual_pages.ts";
 
 const folder = new URL("../../docs/deploy/monitoring/", import.meta.url);
 const read = (name: string) => Deno.readTextFile(new URL(name, folder));

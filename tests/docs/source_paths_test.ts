@@ -2,7 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { existsSync } from "node:fs";
-import { root } from "../../tools/package.ts";
+import { root } from "../../tools/common/package.ts";
 
 for (const page of ["CONTRIBUTING.md", "docs/architecture.md", "docs/design.md", "docs/wire.md"]) {
   Deno.test(`${page} names only files and folders that exist`, async () => {

@@ -3,8 +3,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { Certificates, startWorkerProcess } from "../support/clusters/process_cluster.ts";
 import { startRole } from "../support/processes.ts";
-import { SilentProxy } from "../support/silent_proxy.ts";
-import { SplitNetwork } from "../support/split_network.ts";
+import { SilentProxy } from "../support/network/silent_proxy.ts";
+import { SplitNetwork } from "../support/network/split_network.ts";
 
 const TIMEOUT = "3s";
 /** Logged when a client can be missed though its program may be busy. */

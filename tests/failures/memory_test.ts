@@ -1,13 +1,13 @@
-/** Workers stay within their memory limit. `tests/support/memory_sweep.ts` has the whole sweep. */
+/** Workers stay within their memory limit. `tests/support/worker/memory_sweep.ts` has the whole sweep. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, Nanny, Scheduler, Security } from "../../mod.ts";
 import { from, readParquet } from "../../bag.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { seedOf } from "../../internal/random.ts";
-import { Folder } from "../support/files.ts";
-import { writeTextPage } from "../support/large_page.ts";
-import { BAG_SWEEP, nameOf, runBagCase, runCase, SWEEP } from "../support/memory_sweep.ts";
+import { Folder } from "../support/files/files.ts";
+import { writeTextPage } from "../support/files/large_page.ts";
+import { BAG_SWEEP, nameOf, runBagCase, runCase, SWEEP } from "../support/worker/memory_sweep.ts";
 
 const MIB = 2 ** 20;
 /** Selects the sample. `MEMORY_SEED=N` selects another one. */

@@ -18,7 +18,7 @@ import {
 import { call } from "../../comm/rpc/send_recv.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { SilentProxy } from "../support/silent_proxy.ts";
+import { SilentProxy } from "../support/network/silent_proxy.ts";
 
 interface Cluster extends AsyncDisposable {
   readonly scheduler: Scheduler;

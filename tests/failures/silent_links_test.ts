@@ -3,7 +3,7 @@
 import { assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { Client, Config, DistributedError, Scheduler, SchedulerClosed, Security, Worker } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
-import { SilentProxy } from "../support/silent_proxy.ts";
+import { SilentProxy } from "../support/network/silent_proxy.ts";
 
 /** Short, so that the tests are; long enough for a machine on which nobody gets a core at once. */
 const config = new Config().with({

@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client, Scheduler, Worker } from "../../mod.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
 import { rolePermissions, startRole, TestProcess } from "../support/processes.ts";
-import { SilentProxy } from "../support/silent_proxy.ts";
+import { SilentProxy } from "../support/network/silent_proxy.ts";
 
 const MB = 1e6;
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
-import { served } from "../support/served.ts";
+import { served } from "../support/network/served.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import type { Security } from "../../mod.ts";

@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Scheduler, Security } from "../../mod.ts";
-import { freePort } from "../support/free_port.ts";
+import { freePort } from "../support/network/free_port.ts";
 import { runToEnd } from "../support/processes.ts";
 
 const TOKEN = "0123456789abcdef-0123";

@@ -3,7 +3,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { Client } from "../../mod.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
-import { OtlpReceiver, type ReceivedSpan } from "../support/otlp.ts";
+import { OtlpReceiver, type ReceivedSpan } from "../support/servers/otlp.ts";
 import { programCommand, startRole, TestProcess } from "../support/processes.ts";
 
 /** A scheduler and a worker that export to `otlp`. Returns the scheduler's address. */

@@ -3,7 +3,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, Scheduler, Security, SecurityError, Worker } from "../../mod.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
-import { freePort } from "../support/free_port.ts";
+import { freePort } from "../support/network/free_port.ts";
 import { RuledPki } from "../support/pki/rules.ts";
 import { runToEnd } from "../support/processes.ts";
 

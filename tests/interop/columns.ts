@@ -10,7 +10,7 @@ import { encodeMsgpack, encodePlain } from "../../protocol/msgpack/msgpack.ts";
 import { payloadForPython } from "../../protocol/values/python_payloads.ts";
 import { serializeValue } from "../../protocol/values/serialize.ts";
 import { runToEnd } from "../support/processes.ts";
-import { pythonProgram } from "../support/python.ts";
+import { pythonProgram } from "../support/python/python.ts";
 
 const SEED = 20270103;
 

@@ -12,7 +12,7 @@ import { loadConfig } from "../../runtime/config/load.ts";
 import type { ConfigValue } from "../../runtime/config/python_literal.ts";
 import { type ConfigSection, leaves } from "../../runtime/config/settings_tree.ts";
 import { runToEnd } from "../support/processes.ts";
-import { pythonProgram } from "../support/python.ts";
+import { pythonProgram } from "../support/python/python.ts";
 
 /** Settings of ours that Dask has not. */
 const OURS = [

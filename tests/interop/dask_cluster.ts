@@ -36,7 +36,12 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";
-import { CertificateFolder, pythonProgram, startDaskScheduler, startDaskWorker } from "../support/python.ts";
+import {
+  CertificateFolder,
+  pythonProgram,
+  startDaskScheduler,
+  startDaskWorker,
+} from "../support/python/python.ts";
 import { keepsLanguages, spreadsRoots } from "./placement_cases.ts";
 import {
   keepsClosedQueue,

@@ -10,10 +10,10 @@ import fc from "fast-check";
 import { fileURLToPath } from "node:url";
 import { from, type ParquetColumns, readCsv, readJson, readNdjson, readParquet } from "../../bag.ts";
 import { Client } from "../../mod.ts";
-import { installDuckDb } from "../../tools/duckdb.ts";
-import { Folder } from "../support/files.ts";
+import { installDuckDb } from "../../tools/setup/duckdb.ts";
+import { Folder } from "../support/files/files.ts";
 import { runToEnd } from "../support/processes.ts";
-import { pythonProgram } from "../support/python.ts";
+import { pythonProgram } from "../support/python/python.ts";
 
 const SEED = Number(Deno.env.get("DATASETS_SEED") ?? 1);
 const RUNS = Number(Deno.env.get("DATASETS_RUNS") ?? 150);

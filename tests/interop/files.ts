@@ -7,11 +7,11 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { announceMemory, taskMemory } from "../../internal/memory/task_memory.ts";
-import { installDuckDb } from "../../tools/duckdb.ts";
-import { cutSplits, Folder, readRows, rowsOfSplits, writeRows } from "../support/files.ts";
+import { announceMemory, taskMemory } from "../../runtime/memory/task_memory.ts";
+import { installDuckDb } from "../../tools/setup/duckdb.ts";
+import { cutSplits, Folder, readRows, rowsOfSplits, writeRows } from "../support/files/files.ts";
 import { runToEnd } from "../support/processes.ts";
-import { pythonProgram } from "../support/python.ts";
+import { pythonProgram } from "../support/python/python.ts";
 
 const ROWS = [
   {

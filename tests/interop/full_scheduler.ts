@@ -7,7 +7,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { runToEnd, startRole } from "../support/processes.ts";
-import { pythonProgram, startDaskWorker } from "../support/python.ts";
+import { pythonProgram, startDaskWorker } from "../support/python/python.ts";
 
 const SCRIPT = fileURLToPath(new URL("full_scheduler.py", import.meta.url));
 

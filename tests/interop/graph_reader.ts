@@ -8,7 +8,7 @@
 import { assertEquals } from "@std/assert";
 import { Scheduler } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
-import { pythonProgram } from "../support/python.ts";
+import { pythonProgram } from "../support/python/python.ts";
 
 /** Runs classes of `graph_reader.py` against a new scheduler. */
 async function check(python: string, ...classes: readonly string[]): Promise<void> {

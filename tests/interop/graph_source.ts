@@ -7,7 +7,7 @@
 import { assertEquals } from "@std/assert";
 import { MATERIALISE } from "../../scheduler/python/graph_reader/python_source.ts";
 import { runToEnd } from "../support/processes.ts";
-import { pythonProgram } from "../support/python.ts";
+import { pythonProgram } from "../support/python/python.ts";
 
 for (const [release, variable] of [["current", "DASK_PYTHON"], ["oldest", "DASK_PYTHON_OLDEST"]] as const) {
   Deno.test(`MATERIALISE saves work without changing any task, with the ${release} Dask`, async () => {

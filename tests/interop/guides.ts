@@ -5,10 +5,10 @@
  * @module
  */
 
-import { MANUAL_PAGES, readPage } from "../../tools/manual_pages.ts";
+import { MANUAL_PAGES, readPage } from "../../tools/docs/manual_pages.ts";
 import { ExampleCluster, stepsOf } from "../support/docs/manual.ts";
 import { needsPython } from "../support/docs/markdown.ts";
-import { pythonProgram } from "../support/python.ts";
+import { pythonProgram } from "../support/python/python.ts";
 
 for (const name of MANUAL_PAGES) {
   const steps = stepsOf(await readPage(name));

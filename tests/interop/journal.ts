@@ -8,7 +8,7 @@ import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { JournaledCluster } from "../support/clusters/journaled_cluster.ts";
 import { TestProcess } from "../support/processes.ts";
-import { pythonProgram, startDaskWorker } from "../support/python.ts";
+import { pythonProgram, startDaskWorker } from "../support/python/python.ts";
 
 const SCRIPT = fileURLToPath(new URL("journal.py", import.meta.url));
 

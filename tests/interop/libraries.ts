@@ -7,7 +7,7 @@
 import { assertEquals } from "@std/assert";
 import { Scheduler } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
-import { CertificateFolder, pythonProgram, startDaskWorker } from "../support/python.ts";
+import { CertificateFolder, pythonProgram, startDaskWorker } from "../support/python/python.ts";
 
 Deno.test("dask.array, dask.bag, dask.dataframe, joblib and scikit-learn run on this scheduler over mutual TLS", async () => {
   await using stack = new AsyncDisposableStack();

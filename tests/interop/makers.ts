@@ -10,7 +10,7 @@ import { Scheduler } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { madePairs } from "../support/pki/made_certificates.ts";
 import { TestProcess } from "../support/processes.ts";
-import { pythonProgram } from "../support/python.ts";
+import { pythonProgram } from "../support/python/python.ts";
 
 Deno.test("Dask's scheduler and ours answer identity requests with certificates from every tool, over TLS 1.2 and 1.3", async () => {
   const python = pythonProgram();

@@ -19,8 +19,8 @@ import {
 } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";
-import { pythonProgram, startDaskScheduler, startDaskWorker } from "../support/python.ts";
-import { SilentProxy } from "../support/silent_proxy.ts";
+import { pythonProgram, startDaskScheduler, startDaskWorker } from "../support/python/python.ts";
+import { SilentProxy } from "../support/network/silent_proxy.ts";
 import { changesArrays, failsOnUnreadable, keepsErrorTexts } from "./value_cases.ts";
 import { OF_JAVASCRIPT } from "./mixed_cases.ts";
 

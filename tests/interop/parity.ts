@@ -1,8 +1,8 @@
 /** `docs/parity.md` covers every public name of the installed Dask. */
 
 import { assertEquals } from "@std/assert";
-import { namesOf, parityPage } from "../../tools/parity.ts";
-import { root } from "../../tools/package.ts";
+import { namesOf, parityPage } from "../../tools/docs/parity.ts";
+import { root } from "../../tools/common/package.ts";
 
 const page = await Deno.readTextFile(new URL("docs/parity.md", root));
 const names = await namesOf(Deno.env.get("DASK_PYTHON") ?? "python3");

@@ -11,7 +11,7 @@ import { connect } from "../../comm/core/connect.ts";
 import { CommAuthError } from "../../comm/core/errors.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { runToEnd, startRole, TestProcess } from "../support/processes.ts";
-import { CertificateFolder, pythonProgram, startDaskScheduler } from "../support/python.ts";
+import { CertificateFolder, pythonProgram, startDaskScheduler } from "../support/python/python.ts";
 
 /** Certificates that Python's `Security.temporary()` makes. */
 async function madeByPython(): Promise<CertificateFolder> {

@@ -7,9 +7,9 @@
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { Client, Scheduler } from "../../mod.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 import { runToEnd } from "../support/processes.ts";
-import { pythonProgram, startDaskScheduler, startDaskWorker } from "../support/python.ts";
+import { pythonProgram, startDaskScheduler, startDaskWorker } from "../support/python/python.ts";
 
 const SCRIPT = fileURLToPath(new URL("plain_values.py", import.meta.url));
 const LOCAL = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;

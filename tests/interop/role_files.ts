@@ -7,7 +7,7 @@
 import { assertEquals } from "@std/assert";
 import { Scheduler } from "../../mod.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
-import { pythonProgram } from "../support/python.ts";
+import { pythonProgram } from "../support/python/python.ts";
 
 const DASK = new URL("../../dask.ts", import.meta.url).href;
 

@@ -7,7 +7,7 @@
 import { assertEquals } from "@std/assert";
 import { Scheduler, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
-import { pythonProgram, startDaskWorker } from "../support/python.ts";
+import { pythonProgram, startDaskWorker } from "../support/python/python.ts";
 
 /** What a program prints on a cluster with a Python worker, and one of ours. */
 async function runOn(worker: string, client: string): Promise<unknown> {

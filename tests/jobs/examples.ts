@@ -1,7 +1,7 @@
 /** Runs the programs in `examples/` with the flags that their comments give, on small inputs. */
 
 import { assert, assertAlmostEquals, assertEquals, assertStringIncludes } from "@std/assert";
-import { root } from "../../tools/package.ts";
+import { root } from "../../tools/common/package.ts";
 import { programCommand, runToEnd } from "../support/processes.ts";
 
 /** Runs an example, and returns the lines of its stdout, and its stderr. */

@@ -5,8 +5,8 @@ import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { Client, type Future, Worker } from "../../mod.ts";
 import type { JournalRow, JournalStore, RowChange } from "../../scheduler/journal/store.ts";
-import { waitForFile } from "../support/executor_harness.ts";
-import { Folder } from "../support/files.ts";
+import { waitForFile } from "../support/worker/executor_harness.ts";
+import { Folder } from "../support/files/files.ts";
 import { type SchedulerParts, SchedulerShell } from "../../scheduler/scheduler_server.ts";
 import { pollUntil } from "../support/poll.ts";
 

@@ -10,7 +10,7 @@ import { decodeRows } from "../../scheduler/journal/rows.ts";
 import { PAYLOAD_VERSION, SCHEMA_VERSION } from "../../scheduler/journal/sqlite_format.ts";
 import { readJournalFile } from "../../scheduler/journal/sqlite_store.ts";
 import { FACT_KINDS, StoredFacts } from "../../scheduler/state/model/journal_facts.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 import { ARGUMENTS, GOLDEN_FOLDER, goldenName, SETTINGS, TAGGED } from "../support/journal/golden_values.ts";
 
 const NAMES = Array.from(Deno.readDirSync(GOLDEN_FOLDER), ({ name }) => name);

@@ -10,8 +10,8 @@ import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { checkSecurity, type Security } from "../../security/security.ts";
 import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";
-import { TestListener } from "../support/tls_pair.ts";
-import { TwoCas } from "../support/two_cas.ts";
+import { TestListener } from "../support/network/tls_pair.ts";
+import { TwoCas } from "../support/pki/two_cas.ts";
 
 interface Start {
   readonly runtime?: readonly string[];

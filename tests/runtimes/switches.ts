@@ -7,8 +7,8 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { runToEnd } from "../support/processes.ts";
 import { installedRuntimes } from "../support/runtimes/installed.ts";
-import { TestListener } from "../support/tls_pair.ts";
-import { TwoCas } from "../support/two_cas.ts";
+import { TestListener } from "../support/network/tls_pair.ts";
+import { TwoCas } from "../support/pki/two_cas.ts";
 
 interface Attempt {
   readonly flags?: readonly string[];

@@ -17,7 +17,7 @@ import {
   type Security,
   Worker,
 } from "../../mod.ts";
-import { EndlessTasks, spins } from "../support/endless_tasks.ts";
+import { EndlessTasks, spins } from "../support/worker/endless_tasks.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa, type TestCertificateOptions, type TestPair } from "../support/pki/pki.ts";
 import { RuledPki, RULES } from "../support/pki/rules.ts";

@@ -7,9 +7,9 @@ import { commOptions } from "../../comm/core/options_from_config.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { FalseWorker } from "../support/false_worker.ts";
+import { FalseWorker } from "../support/peers/false_worker.ts";
 import { RuledPki } from "../support/pki/rules.ts";
-import { taskFinished } from "../support/scheduler_simulation.ts";
+import { taskFinished } from "../support/scheduler/scheduler_simulation.ts";
 
 Deno.test("A worker's claim to hold results that it was not assigned is ignored, and they are not fetched from it", async () => {
   const pki = await RuledPki.make();

@@ -18,7 +18,7 @@ import {
   type TestPair,
 } from "../support/pki/pki.ts";
 import { RuledPki } from "../support/pki/rules.ts";
-import { SocketCount } from "../support/sockets.ts";
+import { SocketCount } from "../support/network/sockets.ts";
 import { selfSigned, Stranger, strangerDials, VERSIONS } from "../support/pki/lax_peers.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0, validate: true };

@@ -1,6 +1,6 @@
 // Wherever a plain address comes from: a role that requires encryption does not dial it.
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { type Comm, linkTo, Peer } from "../support/scripted_peer.ts";
+import { type Comm, linkTo, Peer } from "../support/peers/scripted_peer.ts";
 import { Client, Scheduler, Security, Worker } from "../../mod.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { TestCa } from "../support/pki/pki.ts";

@@ -25,7 +25,7 @@ import { SharedConnections } from "../../comm/rpc/shared_connections.ts";
 import { LogWatch } from "../support/logs.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { TestCa, type TestPair } from "../support/pki/pki.ts";
-import { SilentProxy } from "../support/silent_proxy.ts";
+import { SilentProxy } from "../support/network/silent_proxy.ts";
 
 const DAY_MS = 86_400_000;
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { type StoryEntry, TRANSITION } from "../../internal/machine/story.ts";
-import type { TransitionTable } from "../../internal/machine/transition_table.ts";
+import { type StoryEntry, TRANSITION } from "../../runtime/machine/story.ts";
+import type { TransitionTable } from "../../runtime/machine/transition_table.ts";
 import type { Extension } from "../../scheduler/state/model/extension.ts";
 import type { SchedulerStateOptions } from "../../scheduler/state/model/state_machine_data.ts";
 import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";

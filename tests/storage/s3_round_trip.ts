@@ -9,7 +9,7 @@ import { stdout } from "node:process";
 import { sinkOf } from "../../bag/formats/options.ts";
 import { beginOutput, commitOutput } from "../../bag/formats/output_folder.ts";
 import { writePart } from "../../bag/formats/write.ts";
-import { readRows } from "../support/files.ts";
+import { readRows } from "../support/files/files.ts";
 
 const [endpoint] = Deno.args;
 if (endpoint === undefined) throw new Error("Usage: s3_round_trip.ts ENDPOINT");

@@ -5,9 +5,9 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { S3 } from "../../storage/s3.ts";
 import { FileChangedError, type FileInfo, StorageError } from "../../storage/storage.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 import { runToEnd } from "../support/processes.ts";
-import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/s3_server.ts";
+import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/servers/s3_server.ts";
 
 type Fault = "busy" | "reset" | "cut";
 

@@ -3,9 +3,9 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { Client, type Future, Scheduler, Worker } from "../../mod.ts";
-import { Folder } from "../support/files.ts";
+import { Folder } from "../support/files/files.ts";
 import { runToEnd } from "../support/processes.ts";
-import { root } from "../../tools/package.ts";
+import { root } from "../../tools/common/package.ts";
 
 function testFile(name: string): string {
   return fileURLToPath(new URL(`testdata/${name}`, import.meta.url));

@@ -6,7 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
-import { CHROMIUM } from "../../tools/chromium.ts";
+import { CHROMIUM } from "../../tools/setup/chromium.ts";
 
 /** A page, and what went wrong on it. */
 export interface OpenPage {

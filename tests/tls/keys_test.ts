@@ -10,7 +10,7 @@ import type { Security } from "../../security/security.ts";
 import { certificateName, parseCertificate } from "../../security/x509/certificate.ts";
 import { LogWatch } from "../support/logs.ts";
 import { madeBy } from "../support/pki/made_certificates.ts";
-import { dialAs, TestListener } from "../support/tls_pair.ts";
+import { dialAs, TestListener } from "../support/network/tls_pair.ts";
 import { openssl } from "../support/matrix/openssl.ts";
 
 const V3 = "basicConstraints=critical,CA:TRUE\n";

@@ -20,7 +20,7 @@ import { fingerprint256, parseCertificate } from "../../security/x509/certificat
 import { LogWatch } from "../support/logs.ts";
 import { madeBy, madePairs } from "../support/pki/made_certificates.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { dialAs, readAll, TestListener } from "../support/tls_pair.ts";
+import { dialAs, readAll, TestListener } from "../support/network/tls_pair.ts";
 
 const ALL = madePairs();
 

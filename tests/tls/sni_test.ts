@@ -2,7 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { Client, Nanny, Scheduler, Security, Worker } from "../../mod.ts";
-import { SilentProxy } from "../support/silent_proxy.ts";
+import { SilentProxy } from "../support/network/silent_proxy.ts";
 
 for (const Role of [Worker, Nanny]) {
   Deno.test(`${Role.name}.start: schedulerSni is sent, and does not affect which certificates are trusted`, async () => {

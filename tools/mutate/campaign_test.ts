@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { pathToFileURL } from "node:url";
-import { readManifest } from "../package.ts";
+import { readManifest } from "../common/package.ts";
 import { runCampaign } from "./campaign.ts";
 import type { Judged } from "./judge.ts";
 import { score, survivors, table } from "./report.ts";

@@ -1,20 +1,20 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { setLogLevel } from "../../runtime/config/logging.ts";
-import { Folder } from "../../tests/support/files.ts";
+import { Folder } from "../../tests/support/files/files.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { dumpMachine } from "../../tests/support/machine_dump.ts";
 import { runToEnd } from "../../tests/support/processes.ts";
 import { Random } from "../../internal/random.ts";
-import { SchedulerDriver, SHIPPED_OPTIONS } from "../../tests/support/scheduler_driver.ts";
-import { A } from "../../tests/support/scheduler_fixture.ts";
+import { SchedulerDriver, SHIPPED_OPTIONS } from "../../tests/support/scheduler/scheduler_driver.ts";
+import { A } from "../../tests/support/scheduler/scheduler_fixture.ts";
 import { Parts } from "../../tests/support/simulation/setting.ts";
 import { runSimulation } from "../../tests/support/simulation/simulation.ts";
 import {
   type GraphRowSpec,
   SimulatedCluster,
   updateGraph,
-} from "../../tests/support/scheduler_simulation.ts";
+} from "../../tests/support/scheduler/scheduler_simulation.ts";
 import { Client, Scheduler, Worker } from "../../mod.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";

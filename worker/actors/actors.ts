@@ -6,7 +6,7 @@
  */
 
 import { orAborted } from "../../internal/async/deadline.ts";
-import { processLedger } from "../../internal/memory/ledger.ts";
+import { processLedger } from "../../runtime/memory/ledger.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { sizeOf } from "../../protocol/messages/requests/actor_handles.ts";

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { DistributedError, wrongArgument } from "../../internal/errors.ts";
-import { mayLoadPackage, needsPackageFiles, PACKAGE } from "../../internal/modules/package_files.ts";
+import { mayLoadPackage, needsPackageFiles, PACKAGE } from "../../runtime/modules/package_files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { oneOf, whole } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";

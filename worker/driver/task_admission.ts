@@ -5,9 +5,9 @@
  * @module
  */
 
-import { doesNotFit } from "../../internal/memory/does_not_fit.ts";
+import { doesNotFit } from "../../runtime/memory/does_not_fit.ts";
 import { bytesText } from "../../internal/units.ts";
-import { withoutFrames } from "../../internal/v8/stack_filter.ts";
+import { withoutFrames } from "../../runtime/modules/stack_filter.ts";
 import { type ComputeTask, inputsOf } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { TaskErred } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { SocketAddress } from "../../internal/node_socket_adapter.ts";
-import type { ExpectedPeer } from "../../internal/task_client_interface.ts";
+import type { ExpectedPeer } from "../../runtime/task_client_interface.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 
 /** A message about one proxied connection, in either direction. */

@@ -6,7 +6,7 @@
 
 import { getLogger, TASK_LOG } from "../../runtime/config/logging.ts";
 import { timeOrigin } from "../../internal/async/clock.ts";
-import { withoutFrames } from "../../internal/v8/stack_filter.ts";
+import { withoutFrames } from "../../runtime/modules/stack_filter.ts";
 import { encodeError, exceptionText, tracebackText } from "../../protocol/values/errors/remote_error.ts";
 import { withinSpan } from "../../runtime/telemetry/tracing.ts";
 import type { ExecutionFailure, ExecutionRequest, ExecutorOptions, LineLevel } from "./executor.ts";

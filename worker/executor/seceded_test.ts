@@ -1,10 +1,10 @@
 /** Tests of tasks that secede, and then keep their thread or process busy. */
 
 import { assert, assertEquals } from "@std/assert";
-import type { TaskServices } from "../../internal/task_client_interface.ts";
+import type { TaskServices } from "../../runtime/task_client_interface.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import { EndlessTasks } from "../../tests/support/endless_tasks.ts";
-import { Harness, success, waitForFile } from "../../tests/support/executor_harness.ts";
+import { EndlessTasks } from "../../tests/support/worker/endless_tasks.ts";
+import { Harness, success, waitForFile } from "../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import type { Executor } from "./executor.ts";
 import { SLOTS } from "./channel/shared_task_status.ts";

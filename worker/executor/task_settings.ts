@@ -4,7 +4,7 @@
  * @module
  */
 
-import { defaultHeapLimit } from "../../internal/memory/policy.ts";
+import { defaultHeapLimit } from "../../runtime/memory/policy.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import { messageMax } from "../../protocol/values/errors/size_limits.ts";

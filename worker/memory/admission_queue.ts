@@ -7,7 +7,7 @@
  */
 
 import { Fifo } from "../../internal/collections/fifo.ts";
-import { STEP_BYTES } from "../../internal/memory/policy.ts";
+import { STEP_BYTES } from "../../runtime/memory/policy.ts";
 
 /** Admits allocations in FIFO order. */
 export class AdmissionQueue {

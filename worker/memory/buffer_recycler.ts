@@ -7,7 +7,7 @@
  * - a disk write that has finished;
  * - a task that never started;
  * - a task that succeeded on its first attempt, if it was given a copy of the result, or if its function is
- *   on the allow-list of `internal/syntax/sharing_allow_list.ts`.
+ *   on the allow-list of `analysis/functions/sharing_allow_list.ts`.
  *
  * Results whose count never reaches zero are left to the garbage collector.
  *
@@ -18,7 +18,7 @@ import { newSize } from "../../internal/v8/buffer_sizes.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import { RECYCLED_BYTES_MIN, sharedMemory } from "../../internal/v8/shared_memory.ts";
-import { type Ledger, processLedger } from "../../internal/memory/ledger.ts";
+import { type Ledger, processLedger } from "../../runtime/memory/ledger.ts";
 import { sum } from "../../internal/sum.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import { Ledger } from "../../internal/memory/ledger.ts";
+import { Ledger } from "../../runtime/memory/ledger.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import { bytesPayload } from "../../protocol/values/serialize.ts";

@@ -1,6 +1,6 @@
 /**
  * The owner of a worker process's memory. It measures the process, asks the policy
- * (`internal/memory/policy.ts`) what to do, and does it: drop caches, spill, collect, trim, pause. Its part
+ * (`runtime/memory/policy.ts`) what to do, and does it: drop caches, spill, collect, trim, pause. Its part
  * in each executor thread is `worker/executor/guest/memory/thread_governor.ts`.
  *
  * @module
@@ -8,7 +8,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { type Ledger, processLedger } from "../../internal/memory/ledger.ts";
+import { type Ledger, processLedger } from "../../runtime/memory/ledger.ts";
 import {
   admission,
   hasDroppedEnough,
@@ -22,7 +22,7 @@ import {
   STEP_BYTES,
   type Steps,
   urgencyOf,
-} from "../../internal/memory/policy.ts";
+} from "../../runtime/memory/policy.ts";
 import { collectGarbage, onCollected } from "../../internal/v8/garbage_collection.ts";
 import { sum } from "../../internal/sum.ts";
 import { bytesText } from "../../internal/units.ts";

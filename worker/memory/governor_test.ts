@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { FakeProcess } from "../../tests/support/governed_process.ts";
+import { FakeProcess } from "../../tests/support/worker/governed_process.ts";
 
 const MB = 1e6;
 

@@ -8,7 +8,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { SIGNIFICANT_BYTES, STEP_BYTES } from "../../internal/memory/policy.ts";
+import { SIGNIFICANT_BYTES, STEP_BYTES } from "../../runtime/memory/policy.ts";
 import { sum } from "../../internal/sum.ts";
 import { BIG_FRAME_BYTES } from "../../protocol/framing/frames.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

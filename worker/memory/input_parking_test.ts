@@ -4,7 +4,7 @@ import { systemClock } from "../../internal/async/clock.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
-import { Harness, success } from "../../tests/support/executor_harness.ts";
+import { Harness, success } from "../../tests/support/worker/executor_harness.ts";
 import { pollUntil } from "../../tests/support/poll.ts";
 import { InputParking } from "./input_parking.ts";
 import { SpillFolder } from "./spill_folder.ts";

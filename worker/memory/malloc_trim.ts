@@ -10,7 +10,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { moduleUrl } from "../../internal/modules/import_module.ts";
+import { moduleUrl } from "../../runtime/modules/import_module.ts";
 import { runtime, type Thread } from "../../internal/js_runtime_compat.ts";
 
 const logger = getLogger("distributed.worker.memory");

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { processLedger } from "../../internal/memory/ledger.ts";
+import { processLedger } from "../../runtime/memory/ledger.ts";
 import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";

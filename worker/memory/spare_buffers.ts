@@ -6,7 +6,7 @@
 
 import { bestFit, nearMiss } from "../../internal/v8/buffer_sizes.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Cache, Ledger } from "../../internal/memory/ledger.ts";
+import type { Cache, Ledger } from "../../runtime/memory/ledger.ts";
 import { sum } from "../../internal/sum.ts";
 
 /** Minimum time that a buffer stays in the pool, in ms. It expires within twice this time. */

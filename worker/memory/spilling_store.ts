@@ -12,7 +12,7 @@ import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { bytesText } from "../../internal/units.ts";
-import { processLedger } from "../../internal/memory/ledger.ts";
+import { processLedger } from "../../runtime/memory/ledger.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HeldInMemory } from "./memory_store.ts";

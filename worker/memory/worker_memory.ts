@@ -8,7 +8,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import { type MemoryThresholds, TRANSFER_SHARE } from "../../internal/memory/policy.ts";
+import { type MemoryThresholds, TRANSFER_SHARE } from "../../runtime/memory/policy.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Parking } from "../executor/executor.ts";

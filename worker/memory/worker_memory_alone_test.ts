@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
-import { MEMORY_SETTINGS } from "../../tests/support/governed_process.ts";
+import { MEMORY_SETTINGS } from "../../tests/support/worker/governed_process.ts";
 import { WorkerMemory } from "./worker_memory.ts";
 
 Deno.test({

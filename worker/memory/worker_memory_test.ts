@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { FakeProcess, MEMORY_SETTINGS } from "../../tests/support/governed_process.ts";
+import { FakeProcess, MEMORY_SETTINGS } from "../../tests/support/worker/governed_process.ts";
 import { type MemorySettings, WorkerMemory } from "./worker_memory.ts";
 
 async function directoryFor(settings: Partial<MemorySettings>): Promise<string> {

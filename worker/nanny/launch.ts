@@ -8,8 +8,8 @@
 
 import type { Config } from "../../runtime/config/config.ts";
 import { relayedLine } from "../../runtime/config/logging.ts";
-import { needsPackageFiles, packageModule } from "../../internal/modules/package_files.ts";
-import { defaultHeapLimit } from "../../internal/memory/policy.ts";
+import { needsPackageFiles, packageModule } from "../../runtime/modules/package_files.ts";
+import { defaultHeapLimit } from "../../runtime/memory/policy.ts";
 import { checkVariable } from "../../internal/environment_variables.ts";
 import { preloadsOf } from "../../runtime/plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../../runtime/processes/child.ts";
@@ -27,7 +27,7 @@ import {
   optionalPermissions,
   supervisorOptions,
 } from "./options.ts";
-import type {} from "./worker_process.ts"; // for `deno install`: see `internal/modules/package_files.ts`
+import type {} from "./worker_process.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import type { Preparation, WorkerStartMessage } from "./ipc_messages.ts";
 
 /** The spawn parameters shared by all worker processes of a nanny. */

@@ -12,7 +12,7 @@ import {
   make,
   simple,
   succeeded,
-} from "../../tests/support/worker_fixture.ts";
+} from "../../tests/support/worker/worker_fixture.ts";
 import { PrefetchDepth } from "./prefetch_depth.ts";
 
 Deno.test("A failure reports the task's run time, if it had started", () => {

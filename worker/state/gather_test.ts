@@ -13,7 +13,7 @@ import {
   PEER,
   simple,
   succeeded,
-} from "../../tests/support/worker_fixture.ts";
+} from "../../tests/support/worker/worker_fixture.ts";
 import type { Instruction } from "./instruction.ts";
 import type { Stimulus } from "./stimulus.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { InvalidTransition, TRANSITION } from "../../internal/machine/story.ts";
+import { InvalidTransition, TRANSITION } from "../../runtime/machine/story.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import {
   clock,
@@ -15,7 +15,7 @@ import {
   succeeded,
   TICK,
   withdrawn,
-} from "../../tests/support/worker_fixture.ts";
+} from "../../tests/support/worker/worker_fixture.ts";
 import { WorkerMachine } from "./state_machine_data.ts";
 import type { Stimulus } from "./stimulus.ts";
 import { State, TaskState } from "./task_state.ts";

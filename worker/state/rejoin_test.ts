@@ -9,7 +9,7 @@ import {
   PEER,
   succeeded,
   wait,
-} from "../../tests/support/worker_fixture.ts";
+} from "../../tests/support/worker/worker_fixture.ts";
 import type { Instruction } from "./instruction.ts";
 import type { WorkerState } from "./worker_state.ts";
 

@@ -8,8 +8,8 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import { InvalidTransition } from "../../internal/machine/story.ts";
-import { TransitionTable } from "../../internal/machine/transition_table.ts";
+import { InvalidTransition } from "../../runtime/machine/story.ts";
+import { TransitionTable } from "../../runtime/machine/transition_table.ts";
 import type { WorkerMachine } from "./state_machine_data.ts";
 import { type Payload, State, STATE_NAMES, stateName, type TaskState } from "./task_state.ts";
 import {

@@ -21,7 +21,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { StoryEntry } from "../../internal/machine/story.ts";
+import type { StoryEntry } from "../../runtime/machine/story.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { heldThreads, reportThreads } from "./cancelled_runs.ts";

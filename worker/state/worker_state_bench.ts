@@ -8,7 +8,7 @@
  * @module
  */
 
-import { computeTasks, live } from "../../tests/support/worker_lives.ts";
+import { computeTasks, live } from "../../tests/support/worker/worker_lives.ts";
 
 const trivial = computeTasks(0);
 const dependent = computeTasks(3);

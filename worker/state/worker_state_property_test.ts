@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { TRANSITION } from "../../internal/machine/story.ts";
+import { TRANSITION } from "../../runtime/machine/story.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";

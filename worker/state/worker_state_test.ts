@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
-import { InvalidTransition } from "../../internal/machine/story.ts";
+import { InvalidTransition } from "../../runtime/machine/story.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import {
   assertInstructions,
@@ -22,7 +22,7 @@ import {
   TYPE,
   wait,
   withdrawn,
-} from "../../tests/support/worker_fixture.ts";
+} from "../../tests/support/worker/worker_fixture.ts";
 import type { Stimulus } from "./stimulus.ts";
 
 Deno.test("WorkerState runs a task, reports its result, and drops it when it is freed", () => {

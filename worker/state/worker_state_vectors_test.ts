@@ -1,10 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
-import { TRANSITION } from "../../internal/machine/story.ts";
+import { TRANSITION } from "../../runtime/machine/story.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import { canonicalKey } from "../../protocol/msgpack/canonical_keys.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { WORKER_DIFFERENCES, WORKER_SCENARIOS } from "../../tools/parity/scenarios.ts";
+import { WORKER_DIFFERENCES, WORKER_SCENARIOS } from "../../tools/docs/parity/scenarios.ts";
 import type { Instruction } from "./instruction.ts";
 import type { Stimulus } from "./stimulus.ts";
 import { VIA_RELEASED } from "./transitions.ts";

@@ -9,7 +9,7 @@ import { claim, OddCa, publicKeyOf } from "../../../tests/support/pki/odd_certif
 import { oddLeaves } from "../../../tests/support/pki/odd_leaves.ts";
 import { Random } from "../../../internal/random.ts";
 import { rawDial, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
-import { TestListener } from "../../../tests/support/tls_pair.ts";
+import { TestListener } from "../../../tests/support/network/tls_pair.ts";
 import { mutateBytes } from "../../../tests/support/fuzz/mutate.ts";
 import type { ByteStream } from "../byte_stream.ts";
 import { loadTlsContext } from "../../../security/live/tls_context.ts";

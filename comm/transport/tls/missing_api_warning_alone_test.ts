@@ -7,7 +7,7 @@ import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { claim, NULL, OddCa } from "../../../tests/support/pki/odd_certificates.ts";
 import { concat, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
-import { dialAs, StreamPair } from "../../../tests/support/tls_pair.ts";
+import { dialAs, StreamPair } from "../../../tests/support/network/tls_pair.ts";
 import { checkServerInternals, checkSocketInternals } from "./missing_api_warning.ts";
 import { field } from "./node_internals.ts";
 

@@ -14,7 +14,7 @@ import { expired, notYetValid, TestCa, type TestPair } from "../../../tests/supp
 import { selfSigned, Stranger, strangerDials, VERSIONS } from "../../../tests/support/pki/lax_peers.ts";
 import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/pki/strict_tls.ts";
 import { rawDial, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
-import { dialAs, TestListener } from "../../../tests/support/tls_pair.ts";
+import { dialAs, TestListener } from "../../../tests/support/network/tls_pair.ts";
 import { SecurityError } from "../../../security/material/errors.ts";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import type { Security } from "../../../security/security.ts";

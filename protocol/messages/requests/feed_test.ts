@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { fromTagged, loadVectors } from "../../../tests/support/vectors.ts";
+import { fromTagged, loadVectors } from "../../../tests/support/protocol/vectors.ts";
 import { canonicalKey } from "../../msgpack/canonical_keys.ts";
 import { type Key, MessageError, type RawMessage } from "../types/field_validators.ts";
 import { parseFeed } from "./feed.ts";

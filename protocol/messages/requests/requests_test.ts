@@ -27,8 +27,8 @@ import {
   SECONDS,
   STATUS,
   WHOLE,
-} from "../../../tests/support/fields.ts";
-import { fromBase64 } from "../../../tests/support/vectors.ts";
+} from "../../../tests/support/protocol/fields.ts";
+import { fromBase64 } from "../../../tests/support/protocol/vectors.ts";
 import { MessageError } from "../types/field_validators.ts";
 import { NANNY_OPERATIONS } from "./nanny_operations.ts";
 import { isUnimplemented, type OperationTable, type ServedBy } from "../types/operation_table.ts";

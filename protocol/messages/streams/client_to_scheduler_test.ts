@@ -8,7 +8,7 @@ import {
 } from "./client_to_scheduler.ts";
 import { canonicalKey } from "../../msgpack/canonical_keys.ts";
 import type { RawMessage } from "../types/field_validators.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 Deno.test("awaitedKeys returns the keys that a client waits for after a message", () => {
   const awaited = (message: RawMessage) =>

@@ -3,7 +3,7 @@
  * sent as columns, which is more compact and is what the charts need.
  *
  * To add a column to the table of workers, add a field to `ShownWorker`, fill it in
- * `scheduler/extensions/dashboard/cluster_summary.ts`, and show it in `comm/http/dashboard/tables.js`.
+ * `scheduler/extensions/dashboard/cluster_summary.ts`, and show it in `scheduler/http/page/tables.js`.
  *
  * @module
  */

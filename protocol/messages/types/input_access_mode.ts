@@ -9,7 +9,8 @@
 const LEVELS = ["none", "values", "memory"] as const;
 
 /**
- * What tasks can safely share, according to the static analysis in `internal/syntax/sharing_allow_list.ts`.
+ * What tasks can safely share, according to the static analysis in
+ * `analysis/functions/sharing_allow_list.ts`.
  *
  * - `"none"`: each task needs its own copy of each input.
  * - `"values"`: tasks of one thread may get the same decoded input.

@@ -7,8 +7,8 @@
  */
 
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
-import { Edges } from "../../../internal/order/adjacency_lists.ts";
-import { lowMemoryOrder } from "../../../internal/order/low_memory_order.ts";
+import { Edges } from "../../../analysis/order/adjacency_lists.ts";
+import { lowMemoryOrder } from "../../../analysis/order/low_memory_order.ts";
 import { isRecord, type RawMessage } from "./field_validators.ts";
 
 /** Default number of tasks or keys in a part. */

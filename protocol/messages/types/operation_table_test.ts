@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import { loadVectors } from "../../../tests/support/vectors.ts";
+import { loadVectors } from "../../../tests/support/protocol/vectors.ts";
 import { CLIENT_STREAM } from "../streams/client_to_scheduler.ts";
 import { CLIENT_REPORTS } from "../streams/scheduler_to_client.ts";
 import { isString, listOf, mapOf, MessageError, type RawMessage } from "./field_validators.ts";

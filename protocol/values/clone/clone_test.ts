@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { runInNewContext } from "node:vm";
-import { cloneBody, rootArray, slot } from "../../../tests/support/clone_body.ts";
+import { cloneBody, rootArray, slot } from "../../../tests/support/protocol/clone_body.ts";
 import { SerializationError } from "../../msgpack/serialized.ts";
 import { encodeClone } from "./encode.ts";
 import { decodeClone } from "./decode.ts";

@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { deepStrictEqual } from "node:assert";
-import { printedWithNatives } from "../../../tests/support/natives.ts";
+import { printedWithNatives } from "../../../tests/support/protocol/natives.ts";
 import { decodeColumns } from "./decode.ts";
 import { encodeColumns } from "./encode.ts";
 import { BLOCK_ITEMS, ColumnsMark, isColumns, ItemKind, KINDS } from "./format.ts";

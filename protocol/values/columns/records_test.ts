@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { printedWithNatives } from "../../../tests/support/natives.ts";
+import { printedWithNatives } from "../../../tests/support/protocol/natives.ts";
 import { joinRecords, splitRecords } from "./records.ts";
 
 Deno.test("splitRecords puts numbers into the smallest typed array, and a field with other values into a list", () => {

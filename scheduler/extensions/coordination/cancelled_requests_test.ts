@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { ALICE } from "../../../tests/support/scheduler_fixture.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { ALICE } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
 
 Deno.test("A queue loses no item to a request that thousands of cancellations overtake", () => {

@@ -1,8 +1,12 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { A, ALICE } from "../../../tests/support/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { A, ALICE } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import {
+  taskErred,
+  taskFinished,
+  updateGraph,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 /** Alice submits tasks, marks them as fire-and-forget, and releases them. */
 function leave(fixture: ExtensionFixture, ...keys: string[]): void {

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { ALICE, BOB } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { ByClient } from "./index_by_client.ts";
 
 Deno.test("ByClient separates items by client, including items without a client", () => {

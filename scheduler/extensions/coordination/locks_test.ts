@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { ALICE, BOB } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import type { SemaphoreStats } from "./semaphores.ts";
 
 Deno.test("Semaphores grants leases up to the maximum, then in request order", () => {

@@ -2,8 +2,8 @@ import { assert, assertEquals } from "@std/assert";
 import { Fifo } from "../../../internal/collections/fifo.ts";
 import type { Address, ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import { EnumMember } from "../../../protocol/msgpack/serialized.ts";
-import { A, ALICE, B, BOB } from "../../../tests/support/scheduler_fixture.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { A, ALICE, B, BOB } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
 
 const name = "v";
 

@@ -10,9 +10,13 @@ import type {
 } from "../../../protocol/messages/types/dashboard_data.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_error.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { A, ALICE, B } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import {
+  taskErred,
+  taskFinished,
+  updateGraph,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { TaskStreamBlocks } from "./task_stream_blocks.ts";
 
 const picture = (fixture: ExtensionFixture) => ({

@@ -2,9 +2,13 @@ import { assertEquals } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskRecord } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { A, ALICE, B, BOB } from "../../../tests/support/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { A, ALICE, B, BOB } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import {
+  taskErred,
+  taskFinished,
+  updateGraph,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { TaskState } from "../../state/model/task_state.ts";
 import type { ProgressReport } from "./progress.ts";
 import type { NewRuns } from "./task_stream.ts";

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { Digests, PerformanceInfo } from "../../../protocol/messages/types/performance_metrics.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { A, B } from "../../../tests/support/scheduler_fixture.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { A, B } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 
 const CPU = ["execute", "x", "thread-cpu", "seconds"];
 

@@ -1,6 +1,14 @@
 import { assertEquals } from "@std/assert";
-import { A, ALICE, B, BOB, freed, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  BOB,
+  freed,
+  keys,
+  SchedulerFixture,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 Deno.test("SchedulerState sends a function's body once to a worker, ahead of the first task that names it", () => {
   const fixture = new SchedulerFixture();

@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { A, ALICE, B } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { Entries } from "../../../protocol/framing/incremental_encoding.ts";
-import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 Deno.test("Introspection requests describe tasks and workers", () => {
   const fixture = new ExtensionFixture();

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import { taskClientName } from "../../../protocol/messages/types/programs.ts";
-import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 Deno.test("ProgramNotices tells a worker once of a program whose tasks it gets, and when that has left", () => {
   const fixture = new SchedulerFixture();

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { NO_STATE } from "../../../internal/machine/recommendations.ts";
+import { NO_STATE } from "../../../runtime/machine/recommendations.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";

@@ -3,9 +3,9 @@ import type { Address, Key } from "../../../protocol/messages/types/field_valida
 import type { PythonRow } from "../../../protocol/messages/types/python_graph.ts";
 import { decodePickle, PyObject } from "../../../protocol/pickle/decode.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { A, ALICE, keys } from "../../../tests/support/scheduler_fixture.ts";
-import { taskFinished } from "../../../tests/support/scheduler_simulation.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { A, ALICE, keys } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskFinished } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const P = "tls://10.0.0.3:1" as Address;
 const Q = "tls://10.0.0.4:1" as Address;

@@ -10,8 +10,12 @@ import {
   SchedulerFixture,
   status,
   toClients,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import {
+  taskErred,
+  taskFinished,
+  updateGraph,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 /** Says what was sent ahead, such as `"b c"`. */
 function ahead({ state }: SchedulerFixture): string {

@@ -4,8 +4,8 @@ import { isNative } from "../../../protocol/messages/types/run_spec.ts";
 import type { ComputeTask } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
-import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const INPUTS = ["x", "y", "z"];
 

@@ -2,8 +2,8 @@ import { assertEquals } from "@std/assert";
 import { programOf } from "../../../protocol/messages/types/programs.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { inputsOf } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
-import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { taskErred, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskErred, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 Deno.test("compute-task has all that a worker needs to run a task, including the attempt number", () => {
   const fixture = new SchedulerFixture();

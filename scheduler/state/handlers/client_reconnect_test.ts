@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
 
 const CAROL = "carol" as ClientId;

@@ -2,8 +2,15 @@ import { assertEquals } from "@std/assert";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
-import { A, ALICE, B, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  BOB,
+  keys,
+  SchedulerFixture,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const desire = (...names: string[]) => ({ op: "client-desires-keys", keys: keys(...names) }) as const;
 const release = (...names: string[]) => ({ op: "client-releases-keys", keys: keys(...names) }) as const;

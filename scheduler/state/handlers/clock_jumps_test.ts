@@ -1,7 +1,13 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, METRICS, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  METRICS,
+  SchedulerFixture,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 Deno.test("A silent worker is found although the clock was set back", () => {
   const { state } = new SchedulerFixture({ workerTtl: 300 });

@@ -1,6 +1,13 @@
 import { assertEquals } from "@std/assert";
-import { A, ALICE, B, METRICS, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  METRICS,
+  SchedulerFixture,
+  status,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const EXPIRED = {
   op: "worker-status-change",

@@ -7,8 +7,8 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { Edges } from "../../../internal/order/adjacency_lists.ts";
-import { lowMemoryOrderSync } from "../../../internal/order/low_memory_order.ts";
+import { Edges } from "../../../analysis/order/adjacency_lists.ts";
+import { lowMemoryOrderSync } from "../../../analysis/order/low_memory_order.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskGroupRows, TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { TaskState } from "../model/task_state.ts";

@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { GRAPH_SHAPES } from "../../../tests/support/graph_shapes.ts";
-import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { GRAPH_SHAPES } from "../../../tests/support/scheduler/graph_shapes.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { GraphRow, orderRows } from "./graph_order.ts";
 
 /** Rows of a graph, given as the numbers of the rows before each that it depends on. */

@@ -10,8 +10,8 @@ import {
   keys,
   SchedulerFixture,
   toClients,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { comparePriority } from "../model/task_state.ts";
 
 Deno.test("SchedulerState refuses tasks whose function was never sent, and their dependents", () => {

@@ -10,8 +10,8 @@ import {
   METRICS,
   SchedulerFixture,
   status,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;
 

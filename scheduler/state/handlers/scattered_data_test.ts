@@ -1,8 +1,15 @@
 import { assert, assertEquals } from "@std/assert";
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { pythonGraph, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  BOB,
+  keys,
+  SchedulerFixture,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { pythonGraph, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { FREED_SECONDS } from "../dispatch/worker_accounting.ts";
 import { machineOf } from "../scheduler_state.ts";
 

@@ -4,8 +4,8 @@ import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_
 import { CACHED_GRAPH } from "../../../protocol/messages/types/cached_tasks.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { JournalFixture } from "../../../tests/support/journal/journal_fixture.ts";
-import { A, ALICE, keys } from "../../../tests/support/scheduler_fixture.ts";
-import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, keys } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 /** Returns a scheduler on which "d" runs: it takes the end of the chain "a", "b", "c", and also "plain". */
 function running(annotations: GraphAnnotations = { pure: true }): JournalFixture {

@@ -8,8 +8,8 @@ import {
   METRICS,
   SchedulerFixture,
   status,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 /** Lets ten seconds pass. Returns the warnings to Alice, one per line. */
 function warnings(fixture: SchedulerFixture): string {

@@ -10,8 +10,8 @@ import {
   keys,
   METRICS,
   SchedulerFixture,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { SchedulerStimulus } from "../model/stimulus.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;

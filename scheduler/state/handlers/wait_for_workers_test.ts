@@ -1,6 +1,13 @@
 import { assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, METRICS, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
+import {
+  A,
+  ALICE,
+  B,
+  METRICS,
+  SchedulerFixture,
+  status,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
 
 /** Begins to wait. Returns what is answered so far: nothing yet, addresses, or null when the time is up. */
 function wait(

@@ -9,8 +9,8 @@ import {
   METRICS,
   SchedulerFixture,
   status,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const C = "tls://10.0.0.2:1003" as Address;
 

@@ -11,8 +11,12 @@ import {
   SchedulerFixture,
   status,
   toClients,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import {
+  taskErred,
+  taskFinished,
+  updateGraph,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 function started(...graph: Parameters<typeof updateGraph>): SchedulerFixture {
   const fixture = new SchedulerFixture();

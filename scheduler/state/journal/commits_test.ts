@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { JournalFixture } from "../../../tests/support/journal/journal_fixture.ts";
-import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const FULL = "The disk is full";
 

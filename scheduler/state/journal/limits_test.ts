@@ -6,8 +6,8 @@ import { assertEquals } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
 import { JournalFixture } from "../../../tests/support/journal/journal_fixture.ts";
-import { A, B, METRICS } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, B, METRICS } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const KEYS = ["a", "b", "c", "d"];
 

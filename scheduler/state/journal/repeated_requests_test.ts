@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { JournalFixture } from "../../../tests/support/journal/journal_fixture.ts";
-import { ALICE } from "../../../tests/support/scheduler_fixture.ts";
+import { ALICE } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 
 function withQueue(...items: string[]): JournalFixture {
   const f = new JournalFixture();

@@ -2,8 +2,8 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import fc from "fast-check";
 import { JournalFixture } from "../../../tests/support/journal/journal_fixture.ts";
 import { testProperty } from "../../../tests/support/properties.ts";
-import { A, ALICE, B, BOB } from "../../../tests/support/scheduler_fixture.ts";
-import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, BOB } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { Fact } from "../model/journal_facts.ts";
 import { REJOIN_SECONDS } from "./absent_workers.ts";
 

@@ -1,13 +1,13 @@
 import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { AssertionError } from "../../../internal/assert.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, status } from "../../../tests/support/scheduler_fixture.ts";
+import { A, ALICE, status } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import {
   pythonGraph,
   taskErred,
   taskFinished,
   updateGraph,
-} from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { type Extension, type ExtensionHandlers, Extensions } from "./extension.ts";
 import type { SchedulerMachine, SchedulerStateOptions } from "./state_machine_data.ts";
 import { machineOf, SchedulerState } from "../scheduler_state.ts";

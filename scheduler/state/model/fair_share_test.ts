@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, BOB, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, BOB, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { LEAD } from "./fair_share.ts";
 
 /** A scheduler with two workers that run what is most urgent, as real ones do. */

@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { PythonGraph } from "../../../protocol/messages/types/python_graph.ts";
-import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
-import { A, ALICE, B, BOB, keys } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
+import { A, ALICE, B, BOB, keys } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const GRAPH: PythonGraph = {
   op: "python-graph",

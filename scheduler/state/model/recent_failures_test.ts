@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { A, ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { taskErred, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskErred, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 Deno.test("SchedulerState.latestFailures lists the tasks that raised errors, not their dependents", () => {
   const fixture = new SchedulerFixture({ failuresKept: 2 });

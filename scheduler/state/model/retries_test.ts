@@ -2,8 +2,8 @@ import { assert, assertEquals } from "@std/assert";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
-import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { retryDelayOf } from "./retries.ts";
 
 const POLICY: RetryPolicy = { delay: 10, factor: 2, max_delay: 30, jitter: 0 };

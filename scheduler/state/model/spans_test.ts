@@ -2,8 +2,8 @@ import { assertEquals } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { PythonGraph } from "../../../protocol/messages/types/python_graph.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 /** A graph of a Python client whose tasks have these annotations. */
 function graph(

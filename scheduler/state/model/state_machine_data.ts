@@ -7,8 +7,8 @@
 import { assert, assertTask } from "../../../internal/assert.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { hasSameBytes } from "../../../internal/bytes.ts";
-import { Recommendations } from "../../../internal/machine/recommendations.ts";
-import { Story } from "../../../internal/machine/story.ts";
+import { Recommendations } from "../../../runtime/machine/recommendations.ts";
+import { Story } from "../../../runtime/machine/story.ts";
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -1,9 +1,9 @@
 import { assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../../internal/assert.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
-import { keys } from "../../../tests/support/scheduler_fixture.ts";
+import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
+import { keys } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { TaskGroups } from "./task_group_assignment.ts";
 import { State } from "./task_state.ts";
 

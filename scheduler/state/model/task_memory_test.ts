@@ -6,9 +6,13 @@ import { taskClientName } from "../../../protocol/messages/types/programs.ts";
 import { isSchedulerFull } from "../../../protocol/messages/types/scheduler_full.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/encode.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { SHIPPED_OPTIONS } from "../../../tests/support/scheduler_driver.ts";
-import { A, ALICE, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { pythonGraph, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { SHIPPED_OPTIONS } from "../../../tests/support/scheduler/scheduler_driver.ts";
+import { A, ALICE, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import {
+  pythonGraph,
+  taskFinished,
+  updateGraph,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { defaultTaskMemory } from "../../driver/memory_limits.ts";
 import { machineOf } from "../scheduler_state.ts";
 

@@ -18,7 +18,7 @@ import type { FrameString } from "../../../protocol/framing/frame_strings.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import { assert } from "../../../internal/assert.ts";
 import { hasSameBytes } from "../../../internal/bytes.ts";
-import { NO_STATE } from "../../../internal/machine/recommendations.ts";
+import { NO_STATE } from "../../../runtime/machine/recommendations.ts";
 import type { ClientState } from "./client_state.ts";
 import { Members, NONE, withMember, withoutMember } from "../../../internal/collections/compact_sets.ts";
 import type { Pool } from "./worker_pool.ts";

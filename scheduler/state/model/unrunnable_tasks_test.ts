@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, BOB, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, BOB, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 class Fixture extends SchedulerFixture {
   /** Lets three seconds pass. Returns what clients were told. */

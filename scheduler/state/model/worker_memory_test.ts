@@ -1,6 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
-import { A, ALICE, B, METRICS, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  METRICS,
+  SchedulerFixture,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import { memoryOf, memoryUsed, UnmanagedMemory } from "./worker_memory.ts";
 

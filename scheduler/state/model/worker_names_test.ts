@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
-import { SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
+import { SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 
 const SEVEN = canonicalKey(7) as string;
 const [NUMBER, TEXT] = ["tls://10.0.0.1:7000", "tls://10.0.0.2:7000"] as [Address, Address];

@@ -2,8 +2,8 @@ import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/ass
 import { AssertionError } from "../../../internal/assert.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
-import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { wantTask } from "../handlers/graph.ts";
 import { Pool } from "./worker_pool.ts";
 import { NO_DETAILS } from "./task_options_and_failures.ts";

@@ -6,7 +6,7 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import { workerLabel } from "../../../internal/worker_label.ts";
+import { workerLabel } from "../../../protocol/messages/types/worker_label.ts";
 import { hostOf } from "../../../protocol/messages/types/address.ts";
 import type { Address, Key, WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_info.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { exitProcessing } from "../dispatch/worker_accounting.ts";
 import { place } from "../transitions/assign_and_finish.ts";
 

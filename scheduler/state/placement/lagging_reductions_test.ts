@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const LOADS = Array.from({ length: 20 }, (_, i): GraphRowSpec => [`load-${i}`, [], "load"]);
 const STEPS = LOADS.map(([load], i): GraphRowSpec => [`sum-${i}`, i === 0 ? [load] : [`sum-${i - 1}`, load]]);

@@ -10,8 +10,12 @@ import {
   METRICS,
   SchedulerFixture,
   status,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import {
+  type GraphRowSpec,
+  taskFinished,
+  updateGraph,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { MANY_WORKERS } from "./candidates.ts";
 
 Deno.test("SchedulerState looks up default durations by key prefix", () => {

@@ -1,7 +1,14 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, keys, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  keys,
+  SchedulerFixture,
+  status,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;
 const D = "tls://10.0.0.4:1004" as Address;

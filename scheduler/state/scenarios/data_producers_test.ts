@@ -2,8 +2,8 @@
 
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { pythonGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { pythonGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const READS = ["read-0", "read-1", "read-2"];
 

@@ -1,7 +1,14 @@
 import { assertEquals } from "@std/assert";
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, METRICS, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  METRICS,
+  SchedulerFixture,
+  status,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { Effects } from "../model/effects.ts";
 
 /** What a wait is answered; `undefined` while it is not. */

@@ -1,7 +1,14 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, keys, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  keys,
+  SchedulerFixture,
+  status,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
 import { isWorkerFull, occupancy } from "../placement/worker_load.ts";
 import type { GroupRules } from "../model/task_group.ts";

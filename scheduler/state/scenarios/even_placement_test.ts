@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 /** Four workers of one thread, and a client that waits for each task before it submits the next. */
 class Fixture extends SchedulerFixture {

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const map = (name: string, length: number) =>
   Array.from({ length }, (_, i): GraphRowSpec => [`${name}-${i}`, [], name]);

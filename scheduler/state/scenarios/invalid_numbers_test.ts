@@ -8,10 +8,20 @@ import {
   parseWorkerStreamMessage,
   type WorkerStreamMessage,
 } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import { A, ALICE, B, METRICS, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { SchedulerDriver } from "../../../tests/support/scheduler_driver.ts";
+import {
+  A,
+  ALICE,
+  B,
+  METRICS,
+  SchedulerFixture,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { SchedulerDriver } from "../../../tests/support/scheduler/scheduler_driver.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
-import { type GraphRowSpec, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  type GraphRowSpec,
+  taskFinished,
+  updateGraph,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 for (const odd of [NaN, Infinity, -Infinity, 1e300, -1]) {
   Deno.test(`SchedulerState keeps a valid estimate when a worker reports that a task took ${odd} seconds`, () => {

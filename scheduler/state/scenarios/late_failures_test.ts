@@ -1,6 +1,13 @@
 import { assert, assertEquals } from "@std/assert";
-import { A, ALICE, B, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import {
+  A,
+  ALICE,
+  B,
+  BOB,
+  keys,
+  SchedulerFixture,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 // A task whose result is there, and whose dependency was run again for another task, and failed. What happens
 // when the result is lost was found by the simulator.

@@ -2,8 +2,8 @@
 
 import { assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 /** Returns a scheduler whose workers have nannies and these limits. */
 function cluster(...limits: readonly (readonly [Address, number])[]): SchedulerFixture {

@@ -6,8 +6,8 @@
 import { assert, assertEquals } from "@std/assert";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 /** Number of names that the test of `typeOf` gives types before it fills the cache. */
 const machineTypes = 4;

@@ -2,8 +2,8 @@ import { assertEquals } from "@std/assert";
 import type { TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
-import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { taskErred } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { taskErred } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const F = "f" as FunctionHash;
 const PICKLE = new Pickled({ "pickled-obj": Uint8Array.of(1), "compression": [] }, []);

@@ -8,8 +8,8 @@ import {
   type RawMessage,
 } from "../../../protocol/messages/types/field_validators.ts";
 import { graphParts } from "../../../protocol/messages/types/message_splitting.ts";
-import { ALICE, BOB, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { ALICE, BOB, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const OPTIONS = [{ retries: 1 }, { permissions: {} }, { timeout: 2 }];
 

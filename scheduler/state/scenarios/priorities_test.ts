@@ -2,8 +2,8 @@
 
 import { assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
-import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;

@@ -2,8 +2,12 @@ import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { PythonRow } from "../../../protocol/messages/types/python_graph.ts";
 import { canonicalForm } from "../../../protocol/msgpack/canonical_keys.ts";
-import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { pythonGraph, taskErred, taskFinished } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import {
+  pythonGraph,
+  taskErred,
+  taskFinished,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
 import type { WorkerInfo } from "../model/worker_state.ts";
 

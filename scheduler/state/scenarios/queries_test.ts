@@ -8,8 +8,8 @@ import {
   keys,
   METRICS,
   SchedulerFixture,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { machineOf } from "../scheduler_state.ts";
 import type { WorkerInfo } from "../model/worker_state.ts";
 

@@ -2,8 +2,8 @@
 
 import { assert, assertEquals } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 /** Two workers with many threads and a GPU. A has an input of `nbytes`, and tasks that take it. */
 function waiting(names: readonly string[], nbytes = 8): SchedulerFixture {

@@ -28,8 +28,8 @@ import {
 } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { canonicalKey, rawKey } from "../../../protocol/msgpack/canonical_keys.ts";
-import { METRICS } from "../../../tests/support/scheduler_fixture.ts";
-import { type Compared, DIFFERENCES, SCENARIOS } from "../../../tools/parity/scenarios.ts";
+import { METRICS } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { type Compared, DIFFERENCES, SCENARIOS } from "../../../tools/docs/parity/scenarios.ts";
 import { standardExtensions } from "../../driver/create_state_machine.ts";
 import type { Effects } from "../model/effects.ts";
 import type { ClientState } from "../model/client_state.ts";

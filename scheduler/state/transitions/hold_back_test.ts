@@ -8,8 +8,8 @@ import {
   keys,
   METRICS,
   SchedulerFixture,
-} from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { explain } from "../../extensions/introspection/explain.ts";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 

@@ -8,9 +8,9 @@
  */
 
 import { assert, AssertionError } from "../../../internal/assert.ts";
-import { NO_STATE } from "../../../internal/machine/recommendations.ts";
-import { InvalidTransition, TRANSITION } from "../../../internal/machine/story.ts";
-import { TransitionTable } from "../../../internal/machine/transition_table.ts";
+import { NO_STATE } from "../../../runtime/machine/recommendations.ts";
+import { InvalidTransition, TRANSITION } from "../../../runtime/machine/story.ts";
+import { TransitionTable } from "../../../runtime/machine/transition_table.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";
 import { mayOvertake } from "../placement/root_tasks.ts";

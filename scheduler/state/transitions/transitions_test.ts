@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { InvalidTransition } from "../../../internal/machine/story.ts";
+import { InvalidTransition } from "../../../runtime/machine/story.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { SchedulerMachine } from "../model/state_machine_data.ts";
 import { NO_DETAILS } from "../model/task_options_and_failures.ts";

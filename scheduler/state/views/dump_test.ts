@@ -1,7 +1,13 @@
 import { assertEquals } from "@std/assert";
-import { A, ALICE, B, METRICS, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
+import {
+  A,
+  ALICE,
+  B,
+  METRICS,
+  SchedulerFixture,
+} from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { taskErred, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { taskErred, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 type Fields = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 Deno.test("tallyOf counts workers by load and status", () => {
   const fixture = new SchedulerFixture();

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
 Deno.test("describeTask reports where a task is, and the size of its result once that is known", () => {
   const fixture = new SchedulerFixture();

@@ -1,7 +1,7 @@
 /** Each fault that was found in use has a test that would notice it again. */
 
 import { assert, assertEquals } from "@std/assert";
-import { root } from "../../../tools/package.ts";
+import { root } from "../../../tools/common/package.ts";
 import { CALLS } from "./calls.ts";
 import type { Faults } from "./fault.ts";
 import { LINKS } from "./links.ts";

@@ -127,9 +127,12 @@ export const TASKS: Faults = {
   T12: {
     what: "Names that a module imports were resolved by the import map of the worker, not of the program.",
     tests: [
-      ["client/functions/module_graph_test.ts", "readModuleGraph resolves names by the program's import map"],
       [
-        "client/functions/module_graph_test.ts",
+        "client/functions/modules/module_graph_test.ts",
+        "readModuleGraph resolves names by the program's import map",
+      ],
+      [
+        "client/functions/modules/module_graph_test.ts",
         "readModuleGraph warns about specifiers that the import map lacks",
       ],
     ],

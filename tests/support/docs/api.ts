@@ -6,7 +6,7 @@
 
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { root } from "../../../tools/package.ts";
+import { root } from "../../../tools/common/package.ts";
 import { runToEnd } from "../processes.ts";
 
 /** A function or method; the parts of `deno doc --json` that are read. */

@@ -9,7 +9,7 @@
 
 import { assert } from "@std/assert";
 import { cp } from "node:fs/promises";
-import { readPage } from "../../../tools/manual_pages.ts";
+import { readPage } from "../../../tools/docs/manual_pages.ts";
 import { checkoutPackages, startRegistry } from "../registry/registry.ts";
 import { type Block, blocksOf, isSelfContained, needsPython, Reader, withOwnDask } from "./markdown.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { root } from "../../../tools/package.ts";
+import { root } from "../../../tools/common/package.ts";
 import { rolePermissions, runToEnd } from "../processes.ts";
 
 /** What an example printed, and its error if it had one. */

@@ -10,7 +10,7 @@ import { encodeFrames } from "../../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../../protocol/framing/message.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { cloneBody, rootArray, slot } from "../clone_body.ts";
+import { cloneBody, rootArray, slot } from "../protocol/clone_body.ts";
 import type { Random } from "../../../internal/random.ts";
 import { type Corpus, flat } from "./corpus.ts";
 

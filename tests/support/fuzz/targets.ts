@@ -23,7 +23,7 @@ import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { Pickled, SerializationError, Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";
 import { parseRegisterWorker } from "../../../protocol/messages/requests/membership.ts";
-import { SchedulerDriver } from "../scheduler_driver.ts";
+import { SchedulerDriver } from "../scheduler/scheduler_driver.ts";
 import { ClientState } from "../../../client/state/client_state.ts";
 import type { Stimulus } from "../../../worker/state/stimulus.ts";
 import { Random } from "../../../internal/random.ts";

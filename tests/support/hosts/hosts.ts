@@ -8,9 +8,9 @@
 
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { importModule } from "../../../internal/modules/import_module.ts";
-import { readManifest, root } from "../../../tools/package.ts";
-import { Folder } from "../files.ts";
+import { importModule } from "../../../runtime/modules/import_module.ts";
+import { readManifest, root } from "../../../tools/common/package.ts";
+import { Folder } from "../files/files.ts";
 import { runToEnd, TestProcess } from "../processes.ts";
 
 const SUBNET = "10.92.0";

@@ -15,9 +15,9 @@
 import { TextLineStream } from "@std/streams/text-line-stream";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { dependencyOf, type Installed, packageOf } from "../../../internal/modules/installed_packages.ts";
-import { type NpmPackage, tarballOf } from "../../../tools/npm.ts";
-import { printLine } from "../../../tools/run.ts";
+import { dependencyOf, type Installed, packageOf } from "../../../runtime/modules/installed_packages.ts";
+import { type NpmPackage, tarballOf } from "../../../tools/release/npm.ts";
+import { printLine } from "../../../tools/common/run.ts";
 import { startNpmRegistry } from "../registry/npm.ts";
 import { checkoutPackages, type RegistryPackage, startRegistry } from "../registry/registry.ts";
 

@@ -24,9 +24,9 @@ import type { Fact } from "../../../scheduler/state/model/journal_facts.ts";
 import type { ClientMessage, SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
 import type { TaskState } from "../../../scheduler/state/model/task_state.ts";
 import { machineOf, type SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
-import { SHIPPED_OPTIONS } from "../scheduler_driver.ts";
-import { A, ALICE, status } from "../scheduler_fixture.ts";
-import { taskErred, taskFinished } from "../scheduler_simulation.ts";
+import { SHIPPED_OPTIONS } from "../scheduler/scheduler_driver.ts";
+import { A, ALICE, status } from "../scheduler/scheduler_fixture.ts";
+import { taskErred, taskFinished } from "../scheduler/scheduler_simulation.ts";
 
 /** A scheduler with a journal. It starts with the client Alice and the worker A, which are committed. */
 export class JournalFixture {

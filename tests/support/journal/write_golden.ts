@@ -30,7 +30,7 @@ import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { JournalWriter } from "../../../scheduler/journal/journal.ts";
 import { PAYLOAD_VERSION, SCHEMA_VERSION } from "../../../scheduler/journal/sqlite_format.ts";
 import { openJournalFile } from "../../../scheduler/journal/sqlite_store.ts";
-import { Folder } from "../files.ts";
+import { Folder } from "../files/files.ts";
 import { ARGUMENTS, GOLDEN_FOLDER, goldenName, SETTINGS, TAGGED } from "./golden_values.ts";
 
 /** Only the worker of the test has this resource, so the tasks that need it are pending in the journal. */

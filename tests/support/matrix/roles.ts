@@ -21,7 +21,7 @@ import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";
 import { SecurityError } from "../../../security/material/errors.ts";
 import { tapLog } from "../logs.ts";
-import { taskFinished } from "../scheduler_simulation.ts";
+import { taskFinished } from "../scheduler/scheduler_simulation.ts";
 import { registration, VALUE_LENGTH } from "./peer_scripts.ts";
 
 /** Who can be at an end. */

@@ -14,8 +14,8 @@
  */
 
 import { forgedKey } from "../pki/pki.ts";
-import { pythonWithDask } from "../../../tools/interop.ts";
-import { printLine } from "../../../tools/run.ts";
+import { pythonWithDask } from "../../../tools/suites/interop.ts";
+import { printLine } from "../../../tools/common/run.ts";
 import {
   allCases,
   type Case,

@@ -7,7 +7,7 @@
 import type { Security } from "../../../security/security.ts";
 import type { TlsRole } from "../../../security/roles.ts";
 import type { TestPair } from "./pki.ts";
-import { loadVectors } from "../vectors.ts";
+import { loadVectors } from "../protocol/vectors.ts";
 
 /** One CA, and the pairs that it signed. */
 export interface MadePairs {

@@ -15,8 +15,8 @@ import type { Address, FunctionHash, Key } from "../../../protocol/messages/type
 import { isNative } from "../../../protocol/messages/types/run_spec.ts";
 import type { ComputeTask } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import { Random } from "../../../internal/random.ts";
-import { SchedulerDriver } from "../scheduler_driver.ts";
-import { SimulatedClient, SimulatedCluster } from "../scheduler_simulation.ts";
+import { SchedulerDriver } from "../scheduler/scheduler_driver.ts";
+import { SimulatedClient, SimulatedCluster } from "../scheduler/scheduler_simulation.ts";
 import { FUNCTIONS, type Outcome } from "./oracle.ts";
 import { type Argument, describeProgram, type FunctionName, type Program, type Step } from "./program.ts";
 

@@ -9,7 +9,7 @@
 import { type Claim, dial13, HandshakeEnded, serve12, serve13 } from "./handshake.ts";
 import { ecdsaSignature, type KeyPair } from "../../../security/x509/issue_certificate.ts";
 import { concat, Content, Wire } from "./records.ts";
-import { Arrivals } from "../tls_pair.ts";
+import { Arrivals } from "../network/tls_pair.ts";
 
 export type { Claim } from "./handshake.ts";
 export { concat } from "./records.ts";

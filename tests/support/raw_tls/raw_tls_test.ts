@@ -2,7 +2,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import { claim, OddCa } from "../pki/odd_certificates.ts";
 import { rawDial, RawServer } from "./raw_tls.ts";
-import { dialAs, TestListener } from "../tls_pair.ts";
+import { dialAs, TestListener } from "../network/tls_pair.ts";
 
 const ca = await OddCa.make("our-ca");
 const security = await ca.security();

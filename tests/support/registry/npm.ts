@@ -6,7 +6,7 @@
  */
 
 import { createHash } from "node:crypto";
-import type { NpmPackage } from "../../../tools/npm.ts";
+import type { NpmPackage } from "../../../tools/release/npm.ts";
 
 /** A running registry. */
 export interface NpmRegistry extends AsyncDisposable {

@@ -6,7 +6,7 @@
  */
 
 import ts from "typescript";
-import { type Manifest, publishedFiles, readManifest, root } from "../../../tools/package.ts";
+import { type Manifest, publishedFiles, readManifest, root } from "../../../tools/common/package.ts";
 
 /** A package as the registry holds it. */
 export interface RegistryPackage {

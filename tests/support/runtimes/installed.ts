@@ -4,9 +4,9 @@
  * @module
  */
 
-import { npmPackages } from "../../../tools/npm.ts";
-import { cacheFolder } from "../../../tools/interop.ts";
-import { run } from "../../../tools/run.ts";
+import { npmPackages } from "../../../tools/release/npm.ts";
+import { cacheFolder } from "../../../tools/suites/interop.ts";
+import { run } from "../../../tools/common/run.ts";
 import { startNpmRegistry } from "../registry/npm.ts";
 
 /** The oldest Node that has all that this package uses, and a Bun that does; from npm. */

@@ -9,7 +9,7 @@ import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import { joinBytes, joinFrames } from "../../../protocol/framing/payload_shards.ts";
 import { decodePickle, PyObject } from "../../../protocol/pickle/decode.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { loadVectors } from "../vectors.ts";
+import { loadVectors } from "../protocol/vectors.ts";
 import { check } from "../../../testing/world/simulation_loop.ts";
 
 /** A message of a stream. */

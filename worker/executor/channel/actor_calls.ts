@@ -5,7 +5,7 @@
  * @module
  */
 
-import { processLedger } from "../../../internal/memory/ledger.ts";
+import { processLedger } from "../../../runtime/memory/ledger.ts";
 import { sum } from "../../../internal/sum.ts";
 import { NONE_STARTED } from "../../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../../protocol/messages/requests/actors.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
-import type { LedgerMemory } from "../../../internal/memory/ledger.ts";
+import type { LedgerMemory } from "../../../runtime/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { LineLevel } from "../executor.ts";

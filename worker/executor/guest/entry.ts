@@ -13,7 +13,7 @@ import process from "node:process";
 import { clearInterval, setInterval } from "node:timers";
 import { getHeapStatistics } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
-import { Ledger } from "../../../internal/memory/ledger.ts";
+import { Ledger } from "../../../runtime/memory/ledger.ts";
 import { hideWorkerGlobals } from "./program_globals.ts";
 import { startTaskLoop } from "./setup.ts";
 import { ThreadGovernor } from "./memory/thread_governor.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { announceMemory } from "../../../internal/memory/task_memory.ts";
+import { announceMemory } from "../../../runtime/memory/task_memory.ts";
 import process from "node:process";
-import { type ClientTask, registerTaskServices } from "../../../internal/task_client_interface.ts";
+import { type ClientTask, registerTaskServices } from "../../../runtime/task_client_interface.ts";
 import { setErrorLength } from "../../../protocol/values/errors/size_limits.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { cleanMessagesBy, tracebackText } from "../../../protocol/values/errors/remote_error.ts";

@@ -6,7 +6,7 @@ Deno.test("startTaskLoop exits its thread once, although both a message and the 
   const source = `
     import { startTaskLoop } from ${beside("./setup.ts")};
     import { ALL, Slots } from ${beside("../channel/shared_task_status.ts")};
-    import { Ledger } from ${beside("../../../internal/memory/ledger.ts")};
+    import { Ledger } from ${beside("../../../runtime/memory/ledger.ts")};
     import { settingsOf } from ${beside("../task_settings.ts")};
     const slots = new Slots();
     const governor = { ledger: new Ledger() };

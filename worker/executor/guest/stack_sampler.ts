@@ -6,7 +6,7 @@
 
 import { Session } from "node:inspector";
 import { setInterval } from "node:timers";
-import { PACKAGE } from "../../../internal/modules/package_files.ts";
+import { PACKAGE } from "../../../runtime/modules/package_files.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { Sampling } from "../executor.ts";
 

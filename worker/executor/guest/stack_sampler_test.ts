@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
-import { Harness } from "../../../tests/support/executor_harness.ts";
+import { Harness } from "../../../tests/support/worker/executor_harness.ts";
 import { stacksIn } from "./stack_sampler.ts";
 
 const call = (id: number, functionName: string, url: string, hitCount: number, ...children: number[]) => {

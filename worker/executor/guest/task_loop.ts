@@ -9,7 +9,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { DistributedError } from "../../../internal/errors.ts";
 import { isPromiseLike } from "../../../internal/async/promise_like.ts";
-import type { ClientTask } from "../../../internal/task_client_interface.ts";
+import type { ClientTask } from "../../../runtime/task_client_interface.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";

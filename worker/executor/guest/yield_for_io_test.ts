@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Harness, success } from "../../../tests/support/executor_harness.ts";
+import { Harness, success } from "../../../tests/support/worker/executor_harness.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";
 import { IoPauses } from "./yield_for_io.ts";
 

@@ -10,7 +10,7 @@
  */
 
 import { parentPort } from "node:worker_threads";
-import { moduleUrl } from "../../../internal/modules/import_module.ts";
+import { moduleUrl } from "../../../runtime/modules/import_module.ts";
 import {
   FIRST_REQUEST,
   HAS_SIGNAL,

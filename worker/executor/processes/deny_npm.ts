@@ -7,8 +7,8 @@
 
 import { createRequire } from "node:module";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { importModule, tryResolveHere } from "../../../internal/modules/import_module.ts";
-import { IS_COMPILED } from "../../../internal/modules/package_files.ts";
+import { importModule, tryResolveHere } from "../../../runtime/modules/import_module.ts";
+import { IS_COMPILED } from "../../../runtime/modules/package_files.ts";
 import type { Permissions } from "../../../protocol/messages/types/permissions.ts";
 import { mayUseNpm } from "../../../protocol/messages/types/sandbox.ts";
 

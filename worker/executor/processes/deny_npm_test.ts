@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { publishedFiles, readManifest, root } from "../../../tools/package.ts";
+import { publishedFiles, readManifest, root } from "../../../tools/common/package.ts";
 import { DEPENDENCIES } from "./deny_npm.ts";
 
 Deno.test("DEPENDENCIES lists every specifier that roles and clients import, and the published form of npm ones", async () => {

@@ -10,7 +10,7 @@
  */
 
 import process from "node:process";
-import { processLedger } from "../../../internal/memory/ledger.ts";
+import { processLedger } from "../../../runtime/memory/ledger.ts";
 import { hideWorkerGlobals } from "../guest/program_globals.ts";
 import { startTaskLoop } from "../guest/setup.ts";
 import { ThreadGovernor } from "../guest/memory/thread_governor.ts";

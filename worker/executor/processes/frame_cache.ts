@@ -5,8 +5,8 @@
  * @module
  */
 
-import { processLedger } from "../../../internal/memory/ledger.ts";
-import { cacheBudget } from "../../../internal/memory/policy.ts";
+import { processLedger } from "../../../runtime/memory/ledger.ts";
+import { cacheBudget } from "../../../runtime/memory/policy.ts";
 import { shared } from "../channel/batch_format.ts";
 
 /**

@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
-import { processLedger } from "../../../internal/memory/ledger.ts";
+import { processLedger } from "../../../runtime/memory/ledger.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
-import { type AnyFunction, Harness, success } from "../../../tests/support/executor_harness.ts";
+import { type AnyFunction, Harness, success } from "../../../tests/support/worker/executor_harness.ts";
 import { KeptFrames, PipedFrames } from "./frame_cache.ts";
 
 /** Both sides of a frame cache of 100 bytes. */

@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
-import { IS_COMPILED, PACKAGE } from "../../../internal/modules/package_files.ts";
+import { IS_COMPILED, PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { PERMISSION_NAMES, type Permissions } from "../../../protocol/messages/types/permissions.ts";
 import { mayUseNpm, NPM_HOST } from "../../../protocol/messages/types/sandbox.ts";
@@ -16,7 +16,7 @@ import { spawnCommand } from "../../../runtime/processes/deno_command.ts";
 import type { TaskSettings } from "../task_settings.ts";
 import type { CallActor } from "../executor.ts";
 import type { ProxiedSandbox, StartProxy } from "../connection_proxy.ts";
-import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
+import type {} from "./sandbox_entry.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
 import { flagsWithoutNpm, importMapFlag, readFlags } from "./deny_npm.ts";
 
@@ -69,6 +69,7 @@ const BAG_FOLDERS: readonly URL[] = [
   "bag",
   "internal",
   "protocol",
+  "runtime/memory",
   "storage",
   ...IS_COMPILED ? ["vendor"] : [],
 ]

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { PACKAGE } from "../../../internal/modules/package_files.ts";
+import { PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { permissionsFrom } from "../../../protocol/messages/types/permissions.ts";
-import { Harness } from "../../../tests/support/executor_harness.ts";
+import { Harness } from "../../../tests/support/worker/executor_harness.ts";
 import { isAlive, runToEnd, TestProcess, untilEnded } from "../../../tests/support/processes.ts";
 
 /**

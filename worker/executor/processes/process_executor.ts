@@ -5,8 +5,8 @@
  */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
-import { packageModule } from "../../../internal/modules/package_files.ts";
-import { Renewal } from "../../../internal/memory/policy.ts";
+import { packageModule } from "../../../runtime/modules/package_files.ts";
+import { Renewal } from "../../../runtime/memory/policy.ts";
 import { bytesText } from "../../../internal/units.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import {
@@ -30,7 +30,7 @@ import type {
 import { heapMibOf, settingsOf } from "../task_settings.ts";
 import { logFromTask } from "../failure_and_output_reports.ts";
 import { timeoutError } from "../stopped_task_errors.ts";
-import type {} from "./entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
+import type {} from "./entry.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions, type Sandbox } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
 import { SpareProcesses } from "./spare_processes.ts";

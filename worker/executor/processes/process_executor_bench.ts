@@ -4,7 +4,7 @@
  * @module
  */
 
-import { benchExecutor } from "../../../tests/support/executor_bench.ts";
+import { benchExecutor } from "../../../tests/support/worker/executor_bench.ts";
 import { ProcessExecutor } from "./process_executor.ts";
 
 await benchExecutor(ProcessExecutor.start, " in a process", "process");

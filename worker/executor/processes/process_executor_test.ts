@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";
-import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
+import { failure, Harness, success, waitForFile } from "../../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { isAlive } from "../../../tests/support/processes.ts";
 import { currentTask } from "../current_task.ts";

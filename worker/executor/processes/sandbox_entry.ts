@@ -8,8 +8,8 @@
 
 import { once } from "node:events";
 import { SHARE_ENV, Worker } from "node:worker_threads";
-import { threadUrl } from "../../../internal/modules/import_module.ts";
-import { packageModule } from "../../../internal/modules/package_files.ts";
+import { threadUrl } from "../../../runtime/modules/import_module.ts";
+import { packageModule } from "../../../runtime/modules/package_files.ts";
 import { revokeStartPermissions, type StartPermissions } from "./start_permissions.ts";
 
 const entry = packageModule("worker/executor/processes/entry.ts");

@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { PACKAGE } from "../../../internal/modules/package_files.ts";
+import { PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { permissionsFrom } from "../../../protocol/messages/types/permissions.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";
-import { type AnyFunction, Harness, success } from "../../../tests/support/executor_harness.ts";
+import { type AnyFunction, Harness, success } from "../../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { isAlive, untilEnded } from "../../../tests/support/processes.ts";
 

@@ -1,11 +1,11 @@
 import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { PACKAGE } from "../../../internal/modules/package_files.ts";
+import { PACKAGE } from "../../../runtime/modules/package_files.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { readOnly } from "../../../client/functions/read_only_inputs.ts";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
-import { processLedger } from "../../../internal/memory/ledger.ts";
+import { processLedger } from "../../../runtime/memory/ledger.ts";
 import { sharedMemory } from "../../../internal/v8/shared_memory.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
@@ -15,8 +15,13 @@ import {
   serializeArguments,
   serializeValue,
 } from "../../../protocol/values/serialize.ts";
-import { copied } from "../../../tests/support/counted_copies.ts";
-import { type AnyFunction, failure, Harness, success } from "../../../tests/support/executor_harness.ts";
+import { copied } from "../../../tests/support/worker/counted_copies.ts";
+import {
+  type AnyFunction,
+  failure,
+  Harness,
+  success,
+} from "../../../tests/support/worker/executor_harness.ts";
 import type { ExecutionRequest } from "../executor.ts";
 import { shareString } from "../guest/inputs/large_strings.ts";
 import { shared } from "../channel/batch_format.ts";
@@ -58,7 +63,7 @@ function countCopies(harness: Harness): (fn: AnyFunction, input?: Serialized) =>
   };
 }
 
-const entry = new URL("tests/support/counted_copies.ts", PACKAGE).href;
+const entry = new URL("tests/support/worker/counted_copies.ts", PACKAGE).href;
 
 Deno.test("A task that only reads its operand gets it without a copy, any other with one", async () => {
   await using harness = await Harness.start({ entry });

@@ -7,11 +7,11 @@
  */
 
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
-import { threadUrl } from "../../../internal/modules/import_module.ts";
-import { mayLoadPackage, packageModule } from "../../../internal/modules/package_files.ts";
-import { processLedger } from "../../../internal/memory/ledger.ts";
+import { threadUrl } from "../../../runtime/modules/import_module.ts";
+import { mayLoadPackage, packageModule } from "../../../runtime/modules/package_files.ts";
+import { processLedger } from "../../../runtime/memory/ledger.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
-import type {} from "../guest/entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
+import type {} from "../guest/entry.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import { CHANNEL_BYTES } from "../channel/thread_channel.ts";
 import type { ThreadData } from "../channel/messages.ts";
 import { Slots } from "../channel/shared_task_status.ts";

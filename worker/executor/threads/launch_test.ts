@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
-import { Harness } from "../../../tests/support/executor_harness.ts";
+import { Harness } from "../../../tests/support/worker/executor_harness.ts";
 import { startThreadsAhead } from "./launch.ts";
 
 const HEAP = 2 ** 28;

@@ -1,6 +1,6 @@
 // deno-lint-ignore-file no-console
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { type AnyFunction, failure, Harness } from "../../../tests/support/executor_harness.ts";
+import { type AnyFunction, failure, Harness } from "../../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 
 // Tests of tasks that tamper with their thread. Each must get a result or an error, as must the tasks after

@@ -9,7 +9,7 @@ import {
   Harness,
   success,
   waitForFile,
-} from "../../../tests/support/executor_harness.ts";
+} from "../../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { currentTask } from "../current_task.ts";
 

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { PACKAGE } from "../../../internal/modules/package_files.ts";
+import { PACKAGE } from "../../../runtime/modules/package_files.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
-import { Harness, success } from "../../../tests/support/executor_harness.ts";
+import { Harness, success } from "../../../tests/support/worker/executor_harness.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 
 const LINES = serializeValue(Array.from({ length: 100_000 }, (_, i) => String(i).padEnd(200)));

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import { bodyOfSource } from "../../../protocol/messages/types/opaque_deno_task.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";
-import { Harness, success } from "../../../tests/support/executor_harness.ts";
+import { Harness, success } from "../../../tests/support/worker/executor_harness.ts";
 
 const makeRows = (count: number) => Array.from({ length: count }, (_, id) => ({ id, half: id / 2 }));
 

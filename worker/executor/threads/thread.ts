@@ -7,7 +7,7 @@
 import type { MessagePort, Worker } from "node:worker_threads";
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import { messageOf } from "../../../internal/errors.ts";
-import { processLedger } from "../../../internal/memory/ledger.ts";
+import { processLedger } from "../../../runtime/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";

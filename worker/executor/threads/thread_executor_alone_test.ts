@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { collectGarbage } from "../../../internal/v8/garbage_collection.ts";
-import { Harness } from "../../../tests/support/executor_harness.ts";
+import { Harness } from "../../../tests/support/worker/executor_harness.ts";
 
 Deno.test("ThreadExecutor.collectGarbage frees the inputs of a task, also if it left a timer", async () => {
   await using harness = await Harness.start();

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { benchExecutor } from "../../../tests/support/executor_bench.ts";
+import { benchExecutor } from "../../../tests/support/worker/executor_bench.ts";
 import { ThreadExecutor } from "./thread_executor.ts";
 
 await benchExecutor(ThreadExecutor.start, "", "thread");

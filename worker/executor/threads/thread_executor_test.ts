@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { PACKAGE } from "../../../internal/modules/package_files.ts";
+import { PACKAGE } from "../../../runtime/modules/package_files.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
-import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
+import { failure, Harness, success, waitForFile } from "../../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { programCommand, runToEnd } from "../../../tests/support/processes.ts";
 import { SLOTS } from "../channel/shared_task_status.ts";

@@ -3,7 +3,12 @@ import type { FunctionHash } from "../../../protocol/messages/types/field_valida
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";
-import { type AnyFunction, failure, Harness, success } from "../../../tests/support/executor_harness.ts";
+import {
+  type AnyFunction,
+  failure,
+  Harness,
+  success,
+} from "../../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 
 Deno.test("ThreadExecutor reports what a task threw", async () => {

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../../../internal/random.ts";
-import { A, ALICE, B, SchedulerFixture } from "../../../../tests/support/scheduler_fixture.ts";
-import { updateGraph } from "../../../../tests/support/scheduler_simulation.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../../../tests/support/scheduler/scheduler_fixture.ts";
+import { updateGraph } from "../../../../tests/support/scheduler/scheduler_simulation.ts";
 import { TaskPrefix } from "./task_prefix.ts";
 import { Workload } from "./occupancy.ts";
 

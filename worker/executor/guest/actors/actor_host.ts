@@ -5,7 +5,7 @@
  */
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
-import { findTaskServices } from "../../../../internal/task_client_interface.ts";
+import { findTaskServices } from "../../../../runtime/task_client_interface.ts";
 import { ThreadActivity } from "./thread_activity.ts";
 
 type TaskFunction = (...args: unknown[]) => unknown;

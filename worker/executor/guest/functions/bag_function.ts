@@ -6,8 +6,8 @@
  * @module
  */
 
-import { importModule } from "../../../../internal/modules/import_module.ts";
-import { packageModule } from "../../../../internal/modules/package_files.ts";
+import { importModule } from "../../../../runtime/modules/import_module.ts";
+import { packageModule } from "../../../../runtime/modules/package_files.ts";
 import { isSameMinorRelease, VERSION } from "../../../../internal/versions.ts";
 import type { Imported } from "./import_function.ts";
 import { FunctionLoadError } from "./load_error.ts";

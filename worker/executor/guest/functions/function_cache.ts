@@ -38,7 +38,7 @@ export class LoadedFunction {
   longest = Infinity;
   /**
    * Whether the function is compiled, and is known to only read its inputs
-   * (`internal/syntax/sharing_allow_list.ts`).
+   * (`analysis/functions/sharing_allow_list.ts`).
    */
   onlyReads = false;
   /** Whether Python is likely to read the function's results. */

@@ -3,8 +3,8 @@
  *
  * A step gets the previous step's result without a copy, except where user code could observe the difference:
  *
- * - A step that is not on the allow-list (`internal/syntax/sharing_allow_list.ts`) may retain its result, as
- *   in a module's cache. A later such step might modify that result, so it gets a copy.
+ * - A step that is not on the allow-list (`analysis/functions/sharing_allow_list.ts`) may retain its result,
+ *   as in a module's cache. A later such step might modify that result, so it gets a copy.
  * - A typed array that covers only part of its buffer is copied, because an input from another task always
  *   covers its whole buffer.
  *

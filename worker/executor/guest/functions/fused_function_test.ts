@@ -6,7 +6,7 @@ import type { Job } from "../task/thread_task_state.ts";
 import * as loaded from "./load_function.ts";
 import { Slots } from "../../channel/shared_task_status.ts";
 
-// This affects the whole isolate, so this file runs in its own (`tools/test_groups.ts`).
+// This affects the whole isolate, so this file runs in its own (`tools/suites/test_groups.ts`).
 hostFusedRuns(new Slots(), () => ({ slot: 0, isEnded: false }) as Job);
 
 function fusedOf(...steps: readonly object[]): loaded.TaskFunction {

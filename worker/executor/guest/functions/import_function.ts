@@ -4,7 +4,7 @@
  * @module
  */
 
-import { importModule } from "../../../../internal/modules/import_module.ts";
+import { importModule } from "../../../../runtime/modules/import_module.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import { suggestReadFolder } from "../guards/missing_permission.ts";
 import { fetchModule } from "../modules/fetch_module.ts";

@@ -14,8 +14,8 @@
 import util from "node:util";
 import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
-import { PACKAGE, packageModule } from "../../../../internal/modules/package_files.ts";
-import { importModule } from "../../../../internal/modules/import_module.ts";
+import { PACKAGE, packageModule } from "../../../../runtime/modules/package_files.ts";
+import { importModule } from "../../../../runtime/modules/import_module.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import {
   type InputUse,

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { withoutOwnFrames } from "../../../../internal/v8/stack_filter.ts";
+import { withoutOwnFrames } from "../../../../runtime/modules/stack_filter.ts";
 import type { StopPoint, StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
 import { type CheckSnippets, withoutChecks } from "../guards/cancellation_checks.ts";
 

@@ -7,7 +7,7 @@
 
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { PACKAGE } from "../../../../internal/modules/package_files.ts";
+import { PACKAGE } from "../../../../runtime/modules/package_files.ts";
 import { permissionsFrom } from "../../../../protocol/messages/types/permissions.ts";
 import { holeIn, NPM_HOST } from "../../../../protocol/messages/types/sandbox.ts";
 import type { GivenPermissions, TaskSettings } from "../../task_settings.ts";

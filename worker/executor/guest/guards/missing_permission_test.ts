@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { PACKAGE } from "../../../../internal/modules/package_files.ts";
+import { PACKAGE } from "../../../../runtime/modules/package_files.ts";
 import { permissionsFrom } from "../../../../protocol/messages/types/permissions.ts";
 import { explainPermissionError, suggestReadFolder } from "./missing_permission.ts";
 

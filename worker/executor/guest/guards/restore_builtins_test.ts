@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { deserializeValue } from "../../../../protocol/values/serialize.ts";
-import { Harness, success } from "../../../../tests/support/executor_harness.ts";
+import { Harness, success } from "../../../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../../../tests/support/logs.ts";
 import type { Executor } from "../../executor.ts";
 

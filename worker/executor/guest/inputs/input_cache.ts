@@ -6,7 +6,7 @@
  */
 
 import { setTimeout } from "node:timers";
-import type { Cache, Ledger } from "../../../../internal/memory/ledger.ts";
+import type { Cache, Ledger } from "../../../../runtime/memory/ledger.ts";
 import type { InputSize } from "./input_size.ts";
 
 /** An entry is dropped if no task has used it for a whole period of this many milliseconds. */

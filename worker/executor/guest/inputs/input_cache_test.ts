@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Ledger } from "../../../../internal/memory/ledger.ts";
+import { Ledger } from "../../../../runtime/memory/ledger.ts";
 import { InputCache } from "./input_cache.ts";
 
 function makeCache(limits: { heapBytes: number; totalBytes: number }) {

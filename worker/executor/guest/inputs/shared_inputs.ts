@@ -3,7 +3,7 @@
  *
  * - A copy of its own. This is the default.
  * - A cached value that earlier tasks of this thread have used. For that, its function must be on the
- *   allow-list (`internal/syntax/sharing_allow_list.ts`), or be marked with `readOnly`. Allow-listed and
+ *   allow-list (`analysis/functions/sharing_allow_list.ts`), or be marked with `readOnly`. Allow-listed and
  *   marked functions never get the same value, so a wrong mark can harm only other marked functions. A
  *   function that is both counts as allow-listed.
  * - Views of the stored typed arrays, with no copy at all. Only allow-listed functions get those.
@@ -13,7 +13,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { getHeapStatistics } from "node:v8";
-import type { Ledger } from "../../../../internal/memory/ledger.ts";
+import type { Ledger } from "../../../../runtime/memory/ledger.ts";
 import { type InputUse, sharesValues } from "../../../../protocol/messages/types/input_access_mode.ts";
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../../protocol/values/serialize.ts";

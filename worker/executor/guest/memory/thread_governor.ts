@@ -1,13 +1,13 @@
 /**
  * The memory governor's part in an executor thread or task process. Only a thread itself can collect its
- * garbage and drop its caches, so it applies the policy (`internal/memory/policy.ts`) between tasks, before
+ * garbage and drop its caches, so it applies the policy (`runtime/memory/policy.ts`) between tasks, before
  * it copies a large value, and when a long task asks for it.
  *
  * @module
  */
 
 import { setTimeout } from "node:timers";
-import type { Ledger } from "../../../../internal/memory/ledger.ts";
+import type { Ledger } from "../../../../runtime/memory/ledger.ts";
 import {
   admission,
   hasDroppedEnough,
@@ -19,9 +19,9 @@ import {
   Stall,
   STEP_BYTES,
   urgencyOf,
-} from "../../../../internal/memory/policy.ts";
-import { doesNotFit } from "../../../../internal/memory/does_not_fit.ts";
-import type { DescribeNeed } from "../../../../internal/memory/task_memory.ts";
+} from "../../../../runtime/memory/policy.ts";
+import { doesNotFit } from "../../../../runtime/memory/does_not_fit.ts";
+import type { DescribeNeed } from "../../../../runtime/memory/task_memory.ts";
 import { bytesText } from "../../../../internal/units.ts";
 import {
   collectGarbage,

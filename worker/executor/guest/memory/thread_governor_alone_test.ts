@@ -2,11 +2,11 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { systemClock } from "../../../../internal/async/clock.ts";
-import { processLedger } from "../../../../internal/memory/ledger.ts";
-import { PATIENCE_MS } from "../../../../internal/memory/policy.ts";
+import { processLedger } from "../../../../runtime/memory/ledger.ts";
+import { PATIENCE_MS } from "../../../../runtime/memory/policy.ts";
 import { sharedMemory } from "../../../../internal/v8/shared_memory.ts";
 import { deserializeValue } from "../../../../protocol/values/serialize.ts";
-import { failure, Harness, success } from "../../../../tests/support/executor_harness.ts";
+import { failure, Harness, success } from "../../../../tests/support/worker/executor_harness.ts";
 import { pollUntil } from "../../../../tests/support/poll.ts";
 
 /** Leaves no room for copies until it is disposed of. An idle process would have room for 50 MB. */

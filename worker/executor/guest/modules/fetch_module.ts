@@ -5,7 +5,7 @@
  * @module
  */
 
-import { importModule, moduleUrl } from "../../../../internal/modules/import_module.ts";
+import { importModule, moduleUrl } from "../../../../runtime/modules/import_module.ts";
 
 const STOPPED = "fetched, and not run";
 const STOP = moduleUrl(`throw "${STOPPED}";`);

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { packageIn } from "../../../../internal/modules/installed_packages.ts";
+import { packageIn } from "../../../../runtime/modules/installed_packages.ts";
 import { rewriteError } from "../guards/missing_permission.ts";
 import { explainImportSource } from "./wasm_module.ts";
 

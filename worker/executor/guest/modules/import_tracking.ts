@@ -6,13 +6,13 @@
 
 import { Module } from "node:module";
 import { pathToFileURL } from "node:url";
-import { packageModule } from "../../../../internal/modules/package_files.ts";
+import { packageModule } from "../../../../runtime/modules/package_files.ts";
 import { noteLoaded } from "../actors/thread_activity.ts";
 import { importedAs, noteDependency, noteUse } from "../programs/import_effects.ts";
 import { isFetcher } from "./fetch_module.ts";
 
 /** The modules that import on behalf of all programs. Functions sent as source count as the second. */
-const LOADERS = ["internal/modules/import_module.ts", "worker/executor/guest/functions/load_function.ts"]
+const LOADERS = ["runtime/modules/import_module.ts", "worker/executor/guest/functions/load_function.ts"]
   .map((path) => packageModule(path));
 
 let isInTask = (): boolean => false;

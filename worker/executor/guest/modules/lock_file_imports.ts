@@ -8,9 +8,9 @@
  * @module
  */
 
-import { resolveHere } from "../../../../internal/modules/import_module.ts";
-import { type Lock, ownLock } from "../../../../internal/modules/lock_file.ts";
-import { isAt, packageId, rangeFor } from "../../../../internal/modules/package_versions.ts";
+import { resolveHere } from "../../../../runtime/modules/import_module.ts";
+import { type Lock, ownLock } from "../../../../runtime/modules/lock_file.ts";
+import { isAt, packageId, rangeFor } from "../../../../runtime/modules/package_versions.ts";
 import { download } from "./fetch_module.ts";
 
 /** Range specifiers by exact specifier. Has only ranges that Deno was seen to resolve to that version. */

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { writesOf } from "../../../../internal/syntax/assignment_targets.ts";
-import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../../../internal/syntax/ast_helpers.ts";
-import { resolveModuleVariables } from "../../../../internal/syntax/free_variables.ts";
-import { parseModule } from "../../../../internal/syntax/parse_function.ts";
+import { writesOf } from "../../../../analysis/functions/assignment_targets.ts";
+import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../../../analysis/functions/ast_helpers.ts";
+import { resolveModuleVariables } from "../../../../analysis/functions/free_variables.ts";
+import { parseModule } from "../../../../analysis/functions/parse_function.ts";
 import { findModuleStopPoints } from "../../../../protocol/find_stop_points.ts";
 import type { StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
 

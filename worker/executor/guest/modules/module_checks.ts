@@ -8,7 +8,7 @@
  * @module
  */
 
-import { withShiftedMap } from "../../../../internal/modules/source_maps.ts";
+import { withShiftedMap } from "../../../../runtime/modules/source_maps.ts";
 import type { StopPoint } from "../../../../protocol/messages/types/cancellation_points.ts";
 import { type CheckSnippets, noteModuleState, withChecks } from "../guards/cancellation_checks.ts";
 

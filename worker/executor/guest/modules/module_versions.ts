@@ -9,11 +9,11 @@
 import { createHash } from "node:crypto";
 import { isBuiltin, type ResolveHookSync } from "node:module";
 import { messageOf } from "../../../../internal/errors.ts";
-import { setImportHooks } from "../../../../internal/modules/import_hooks.ts";
-import { importModule } from "../../../../internal/modules/import_module.ts";
-import type { Packages } from "../../../../internal/modules/installed_packages.ts";
-import { readText } from "../../../../internal/modules/local_files.ts";
-import { compiledModule, isTypeScript } from "../../../../internal/modules/source_maps.ts";
+import { setImportHooks } from "../../../../runtime/modules/import_hooks.ts";
+import { importModule } from "../../../../runtime/modules/import_module.ts";
+import type { Packages } from "../../../../runtime/modules/installed_packages.ts";
+import { readText } from "../../../../runtime/modules/local_files.ts";
+import { compiledModule, isTypeScript } from "../../../../runtime/modules/source_maps.ts";
 import { noteModuleState } from "../guards/cancellation_checks.ts";
 import { fetchModule, stopDownloader } from "./fetch_module.ts";
 import { trackImport, trackRequire } from "./import_tracking.ts";
@@ -25,7 +25,7 @@ import { NO_PACKAGES, pinOf, preparePackage, resolvePackage } from "./package_pi
 import { checkImport, noteImport, noteLoad, type WebPins } from "./remote_module_hashes.ts";
 import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
-/** The local modules that a function needs; see `client/functions/module_graph.ts`. */
+/** The local modules that a function needs; see `client/functions/modules/module_graph.ts`. */
 export interface ModuleVersions {
   /** Version and SHA-256 of each file, by URL. The SHA-256 is empty if the client lacks the file. */
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;

@@ -17,8 +17,8 @@ import {
   type PackageFacts,
   packageOf,
   type Packages,
-} from "../../../../internal/modules/installed_packages.ts";
-import { isRange, packageParts, splitBareName } from "../../../../internal/modules/package_versions.ts";
+} from "../../../../runtime/modules/installed_packages.ts";
+import { isRange, packageParts, splitBareName } from "../../../../runtime/modules/package_versions.ts";
 import { hasImportsBelow } from "../programs/import_effects.ts";
 import { AFTER_ARCHIVE, CHECK_REGISTRY, IN_USE, NOT_DOWNLOADED } from "./import_errors.ts";
 import { workerLocks } from "./lock_file_imports.ts";

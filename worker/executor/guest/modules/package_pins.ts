@@ -5,14 +5,14 @@
  * @module
  */
 
-import { resolveHere, tryResolveHere } from "../../../../internal/modules/import_module.ts";
+import { resolveHere, tryResolveHere } from "../../../../runtime/modules/import_module.ts";
 import {
   insideHook,
   packageAround,
   packageOf,
   type Packages,
-} from "../../../../internal/modules/installed_packages.ts";
-import { lockedPackage, packageId, packageParts } from "../../../../internal/modules/package_versions.ts";
+} from "../../../../runtime/modules/installed_packages.ts";
+import { lockedPackage, packageId, packageParts } from "../../../../runtime/modules/package_versions.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import { download } from "./fetch_module.ts";
 import { findLockedName, isLocked, lockedName } from "./lock_file_imports.ts";

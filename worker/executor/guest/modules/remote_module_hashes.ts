@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { Packages } from "../../../../internal/modules/installed_packages.ts";
-import { lockedPackage } from "../../../../internal/modules/package_versions.ts";
+import type { Packages } from "../../../../runtime/modules/installed_packages.ts";
+import { lockedPackage } from "../../../../runtime/modules/package_versions.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { checkPin, pinPackage } from "./package_pins.ts";
 import { forgetText, knownText, targetOf, type Text, textOf } from "./remote_sources.ts";
 
-/** The entries of the client's lock file; see `client/functions/http_modules.ts`. */
+/** The entries of the client's lock file; see `client/functions/modules/http_modules.ts`. */
 export interface WebPins {
   /** SHA-256 of each module's source, by URL. */
   readonly remote: Readonly<Record<string, string>>;

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { importModule } from "../../../../internal/modules/import_module.ts";
+import { importModule } from "../../../../runtime/modules/import_module.ts";
 
 /** Matches probable imports of URLs and packages. */
 const IMPORT = /\b(?:from|import)\s*\(?\s*["'`]((?:\.{0,2}\/|https?:|npm:|jsr:)[^"'`$\n]*)["'`]/g;

@@ -11,7 +11,7 @@ import { pathToFileURL } from "node:url";
 import { trackRequired } from "./import_tracking.ts";
 import { types } from "node:util";
 import { type RawFrame, type Stack, withRawStacks } from "../../../../internal/v8/raw_stacks.ts";
-import { isRequiredPath } from "../../../../internal/modules/require_specifiers.ts";
+import { isRequiredPath } from "../../../../runtime/modules/require_specifiers.ts";
 
 /** One version of a local file. */
 export interface VersionedFile {

@@ -1,0 +1,317 @@
+/**
+ * Converts the values that hyparquet returns to the types in which a job reads them.
+ *
+ * @module
+ */
+
+import { BadValue, placesIn, rowTemplate } from "../common/columns.ts";
+import { parseJson } from "../common/json.ts";
+import type { Declared, Field } from "../common/parquet_columns.ts";
+import { decimalText, nearestNumber, parseDecimal, rescaled, unitsOf } from "./parquet_decimals.ts";
+import { DAY, defaultType, type Stored, storedName } from "./parquet_schema.ts";
+import { quoted } from "../common/reader.ts";
+
+/** Converts a value. Returns a {@linkcode BadValue} if it does not fit. */
+export type Converter = (value: unknown) => unknown;
+
+type Of<T, Kind> = T & { readonly kind: Kind };
+type Struct = Record<string, unknown>;
+
+const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const ANY: Stored = { kind: "any" };
+const ROUNDED = new BadValue('would be rounded as a number. Use the type "bigint".');
+const NOT_TEXT = new BadValue('is not UTF-8 text. Use the type "bytes".');
+/** The Julian day of 1970-01-01. */
+const EPOCH_DAY = 2_440_588n;
+
+/** Decodes UTF-8, or returns a {@linkcode BadValue}. */
+export function textOf(bytes: Uint8Array): string | BadValue {
+  try {
+    return UTF8.decode(bytes);
+  } catch {
+    return NOT_TEXT;
+  }
+}
+
+/** Returns a function that gives the values of a stored type the wanted type, if that loses nothing. */
+export function converterOf(stored: Stored, wanted: Declared): Converter {
+  const convert = presentConverter(stored, wanted);
+  const missing = wanted.isNullable ? null : new BadValue('is null. To allow that, add "?" to its type.');
+  if (stored.kind === "json") {
+    return (bytes) => {
+      const value = bytes === null ? null : jsonOf(bytes as Uint8Array);
+      return value === null ? missing : value instanceof BadValue ? value : convert(value);
+    };
+  }
+  if (convert === same) return (value) => value ?? missing;
+  return (value) => value === null || value === undefined ? missing : convert(value);
+}
+
+/** Like {@linkcode converterOf}, for values that are not null. */
+function presentConverter(stored: Stored, wanted: Declared): Converter {
+  if (stored.kind === "json") return wanted.kind === "json" ? same : presentConverter(ANY, wanted);
+  if (wanted.kind === "json") {
+    if (stored.kind === "interval") return (bytes) => intervalOf(bytes as Uint8Array);
+    if (stored.kind === "any" || stored.kind === "null") return (value) => faultIn(value) ?? value;
+    return presentConverter(stored, defaultType(stored));
+  }
+  if (stored.kind === "any") return dynamicConverter(wanted);
+  // A file whose column has another type has no good rows, so they are never skipped.
+  const mismatch = new BadValue(`has the type ${storedName(stored)}, not ${wanted.kind}.`, true);
+  return typedConverter(stored, wanted) ?? (() => mismatch);
+}
+
+function typedConverter(stored: Stored, wanted: Declared): Converter | undefined {
+  switch (stored.kind) {
+    case "boolean":
+    case "string":
+      if (stored.kind === wanted.kind) return same;
+      return stored.kind === "string" && wanted.kind === "decimal" ? decimalConverter(wanted) : undefined;
+    case "bytes":
+      // Copies, because the values share the memory of a page, and equal ones are the same object.
+      if (wanted.kind === "bytes") return (bytes) => (bytes as Uint8Array).slice();
+      return wanted.kind === "string" ? (bytes) => textOf(bytes as Uint8Array) : undefined;
+    case "int32":
+    case "int64":
+    case "float":
+      return numberConverter(stored.kind === "int64", wanted);
+    case "decimal":
+      return fromDecimal(stored.scale, wanted);
+    case "timestamp":
+    case "time":
+      return timeConverter(stored, wanted);
+    case "list":
+      return wanted.kind === "list" ? listConverter(stored, wanted.item) : undefined;
+    case "map":
+      if (wanted.kind === "map") return mapConverter(stored, wanted.item);
+      if (wanted.kind !== "struct") return undefined;
+      return chained(presentConverter(stored, defaultType(stored)), dynamicConverter(wanted));
+    case "struct":
+      return wanted.kind === "struct" ? structConverter(stored.fields, wanted.fields) : undefined;
+    default:
+      return undefined;
+  }
+}
+
+/** Converts values whose type differs from row to row, as in JSON. */
+function dynamicConverter(wanted: Declared): Converter {
+  const fields = wanted.kind === "struct" ? wanted.fields.map(({ name }) => ({ name, type: ANY })) : [];
+  const to = (stored: Stored) => typedConverter(stored, wanted);
+  const fromMillis = to({ kind: "timestamp", unit: 1e6 });
+  const converters: Record<string, Converter | undefined> = {
+    string: to({ kind: "string" }),
+    boolean: to({ kind: "boolean" }),
+    number: to({ kind: "float" }),
+    bigint: to({ kind: "int64" }),
+    bytes: to({ kind: "bytes" }),
+    date: fromMillis && ((date) => fromMillis((date as Date).getTime())),
+    list: to({ kind: "list", item: ANY }),
+    object: to({ kind: "struct", fields }),
+  };
+  return (value) => {
+    if (value instanceof BadValue) return value;
+    const kind = Array.isArray(value)
+      ? "list"
+      : value instanceof Date
+      ? "date"
+      : value instanceof Uint8Array
+      ? "bytes"
+      : typeof value;
+    return converters[kind]?.(value) ?? new BadValue(`has the type ${kind}, not ${wanted.kind}.`);
+  };
+}
+
+function numberConverter(isBigint: boolean, wanted: Declared): Converter | undefined {
+  switch (wanted.kind) {
+    case "number":
+      return isBigint ? (value) => nearestNumber(value as bigint, 0) ?? ROUNDED : same;
+    case "bigint": {
+      const fault = new BadValue("is not an exact integer.");
+      return isBigint ? same : (value) => Number.isSafeInteger(value) ? BigInt(value as number) : fault;
+    }
+    case "int32": {
+      const fault = new BadValue("is not an integer of 32 bits.");
+      return (value) => (Number(value) | 0) === Number(value) ? Number(value) | 0 : fault;
+    }
+    case "decimal":
+      return decimalConverter(wanted);
+    default:
+      return undefined;
+  }
+}
+
+function decimalConverter(size: Of<Declared, "decimal">): Converter {
+  const fault = new BadValue(`does not fit decimal(${size.precision},${size.scale}).`);
+  return (value) => {
+    if (value instanceof BadValue) return value;
+    const units = parseDecimal(String(value), size);
+    return units === undefined ? fault : decimalText(units, size.scale);
+  };
+}
+
+function fromDecimal(scale: number, wanted: Declared): Converter | undefined {
+  const toText: Converter = (value) => decimalText(unitsOf(value as bigint), scale);
+  if (wanted.kind === "string") return toText;
+  if (wanted.kind === "decimal") return chained(toText, decimalConverter(wanted));
+  if (wanted.kind === "number") {
+    const fault = scale === 0
+      ? ROUNDED
+      : new BadValue('would be rounded as a number. Use the type "string".');
+    return (value) => nearestNumber(unitsOf(value as bigint), scale) ?? fault;
+  }
+  const fraction = new BadValue('is not an integer. Use the type "string" or "number".');
+  const fromInteger = numberConverter(true, wanted);
+  return fromInteger &&
+    chained((value) => rescaled(BigInt(unitsOf(value as bigint)), scale, 0) ?? fraction, fromInteger);
+}
+
+function timeConverter(
+  { kind, unit }: Of<Stored, "timestamp" | "time">,
+  wanted: Declared,
+): Converter | undefined {
+  const factor = BigInt(unit === "int96" ? DAY : unit);
+  const nanosOf = (value: unknown): bigint =>
+    unit === "int96"
+      ? ((value as bigint >> 64n) - EPOCH_DAY) * factor + BigInt.asIntN(64, value as bigint)
+      : BigInt(value as bigint) * factor;
+  if (wanted.kind === "bigint") return nanosOf;
+  if (kind === "time") {
+    if (wanted.kind === "number") return (value) => Number(nanosOf(value));
+    if (wanted.kind !== "string") return undefined;
+    return (value) => {
+      const nanos = Number(nanosOf(value));
+      const parts = [nanos / 3600e9, nanos / 60e9 % 60, nanos / 1e9 % 60].map((part) => padded(part, 2));
+      return `${parts.join(":")}.${padded(nanos % 1e9, 9)}`;
+    };
+  }
+  const outside = new BadValue('is outside the range of a Date. Use the type "bigint".');
+  const toDate = (value: unknown): Date | BadValue => { // hot: per value
+    const count = unit === "int96" ? NaN : Number(value);
+    const millis = !Number.isSafeInteger(count)
+      ? Number(floorDivide(nanosOf(value), 1_000_000n))
+      : Math.floor(unit as number >= 1e6 ? count * (unit as number / 1e6) : count / (1e6 / (unit as number)));
+    return Math.abs(millis) <= 8.64e15 ? new Date(millis) : outside;
+  };
+  const multipleOf = (step: number, what: string, convert: Converter): Converter => {
+    const [divisor, fault] = [BigInt(step), new BadValue(`is not ${what}.`)];
+    return (value) => nanosOf(value) % divisor === 0n ? convert(value) : fault;
+  };
+  switch (wanted.kind) {
+    case "date":
+      return toDate;
+    case "day":
+      return multipleOf(DAY, "midnight in UTC", toDate);
+    case "timestamp(us)":
+      return multipleOf(1e3, "in whole microseconds", nanosOf);
+    case "timestamp(ns)":
+      return nanosOf;
+    case "string":
+      return (value) => {
+        const date = toDate(value);
+        if (date instanceof BadValue) return date;
+        if (unit === DAY) return date.toISOString().split("T")[0];
+        const rest = nanosOf(value) - BigInt(date.getTime()) * 1_000_000n;
+        return `${date.toISOString().slice(0, -1)}${padded(Number(rest), 6)}Z`;
+      };
+    default:
+      return undefined;
+  }
+}
+
+function listConverter({ item, under }: Of<Stored, "list">, wanted: Declared): Converter {
+  const convert = converterOf(item, wanted);
+  return (value) => {
+    const items = (under === undefined ? value : (value as Struct)[under]) as unknown[];
+    for (let i = 0; i < items.length; i++) {
+      const converted = items[i] = convert(items[i]);
+      if (converted instanceof BadValue) return within("an item", converted);
+    }
+    return items;
+  };
+}
+
+function mapConverter({ under, key, value }: Of<Stored, "map">, wanted: Declared): Converter {
+  const isExactAsText = ["bytes", "decimal", "timestamp", "time"].includes(key.type.kind);
+  const convertKey = converterOf(key.type, { kind: isExactAsText ? "string" : "json", isNullable: true });
+  const convert = converterOf(value.type, wanted);
+  return (map) => {
+    const entries: [string, unknown][] = [];
+    for (const entry of (map as Struct)[under] as Struct[]) {
+      const [name, item] = [convertKey(entry[key.name]), convert(entry[value.name])];
+      if (name instanceof BadValue) return within("a key", name);
+      if (item instanceof BadValue) return within("an entry", item);
+      const text = typeof name === "object"
+        ? JSON.stringify(name, (_, part) => typeof part === "bigint" ? String(part) : part)
+        : String(name);
+      entries.push([text, item]);
+    }
+    return Object.fromEntries(entries);
+  };
+}
+
+function structConverter(stored: readonly Field<Stored>[], wanted: readonly Field<Declared>[]): Converter {
+  const places = placesIn(stored, wanted);
+  const fields = wanted.map(({ name, type }, i) => {
+    const source = stored[places[i] as number];
+    return { name, from: source?.name, convert: converterOf(source?.type ?? { kind: "null" }, type) };
+  });
+  const template = rowTemplate(wanted.map(({ name }) => name));
+  return (value) => {
+    const struct = { ...template };
+    for (const { name, from, convert } of fields) {
+      const isPresent = from !== undefined && Object.hasOwn(value as Struct, from);
+      const converted = struct[name] = convert(isPresent ? (value as Struct)[from] : null);
+      if (converted instanceof BadValue) return within(`a field ${quoted(name)}`, converted);
+    }
+    return struct;
+  };
+}
+
+function jsonOf(bytes: Uint8Array): unknown {
+  const text = textOf(bytes);
+  try {
+    return text instanceof BadValue ? text : parseJson(text.trim());
+  } catch {
+    return new BadValue('is not JSON. Use the type "bytes".');
+  }
+}
+
+function intervalOf({ buffer, byteOffset, byteLength }: Uint8Array): Struct {
+  const view = new DataView(buffer, byteOffset, byteLength);
+  const [months, days, milliseconds] = [0, 4, 8].map((offset) => view.getUint32(offset, true));
+  return { months, days, milliseconds };
+}
+
+/** Finds the result of {@linkcode textOf} for invalid text in a value that hyparquet has assembled. */
+function faultIn(value: unknown): BadValue | undefined {
+  if (value instanceof BadValue) return value;
+  if (typeof value !== "object" || value === null || value instanceof Uint8Array) return undefined;
+  for (const part of Object.values(value)) {
+    const fault = faultIn(part);
+    if (fault !== undefined) return fault;
+  }
+  return undefined;
+}
+
+function same(value: unknown): unknown {
+  return value;
+}
+
+function chained(first: Converter, second: Converter): Converter {
+  return (value) => {
+    const middle = first(value);
+    return middle instanceof BadValue ? middle : second(middle);
+  };
+}
+
+function within(part: string, { message, isAmbiguous }: BadValue): BadValue {
+  return new BadValue(`has ${part} that ${message}`, isAmbiguous);
+}
+
+function floorDivide(value: bigint, divisor: bigint): bigint {
+  return value / divisor - (value % divisor < 0n ? 1n : 0n);
+}
+
+function padded(value: number, digits: number): string {
+  return String(Math.floor(value)).padStart(digits, "0");
+}

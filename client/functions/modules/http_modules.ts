@@ -1,0 +1,47 @@
+/**
+ * Pins remote (HTTP) modules: workers may only run the contents that the program's `deno.lock` records.
+ *
+ * @module
+ */
+
+import { getLogger } from "../../../runtime/config/logging.ts";
+import { type Lock, locksFor } from "../../../runtime/modules/lock_file.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Matches a release number or a commit hash. The content behind such a URL does not change. */
+const VERSION = /\d+\.\d+\.\d+|\b[0-9a-f]{40}\b/;
+
+/** The lock entries for remote modules that are sent to workers (`docs/wire.md`). */
+export interface WebPins extends Pick<Lock, "specifiers" | "remote" | "redirects"> {
+  /** URLs of the remote modules that the program or a local module imports directly. */
+  readonly roots: readonly string[];
+}
+
+/** Whether a specifier is an `http:` or `https:` URL. */
+export function isFromWeb(specifier: string): boolean {
+  return /^https?:/.test(specifier);
+}
+
+/**
+ * Returns the lock file that records the remote module at `url`, with all its other modules and packages,
+ * because that module may import them. Warns if no lock file records it and `url` has no version.
+ *
+ * @param importer URL of the importing module. Default: the main module.
+ */
+export function webPins(url: string, importer?: string): WebPins {
+  const lock = locksFor(importer).find(({ remote, redirects }) =>
+    Object.hasOwn(remote, redirects[url] ?? url)
+  );
+  if (lock !== undefined) {
+    return { specifiers: lock.specifiers, remote: lock.remote, redirects: lock.redirects, roots: [url] };
+  }
+  const { pathname, search } = new URL(url);
+  if (!VERSION.test(pathname + search)) {
+    logger.warning(
+      `Workers could load different contents of "${url}": put a version in the URL, or record its hash in ` +
+        `deno.lock with "deno cache ${importer ?? url}"`,
+    );
+  }
+  return { specifiers: {}, remote: {}, redirects: {}, roots: [url] };
+}

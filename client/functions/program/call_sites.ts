@@ -1,0 +1,338 @@
+/**
+ * Maps stack positions in a function that was sent to a worker back to positions in the user's source files.
+ *
+ * A function is sent as the source that V8 holds. For TypeScript that source is compiled output, so the
+ * function is searched for in its file, compiled the same way, and the source map gives the line. A line is
+ * reported only if the function is found exactly once.
+ *
+ * @module
+ */
+
+import { SourceMap } from "node:module";
+import { isAbsolute } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { tryResolveHere } from "../../../runtime/modules/import_module.ts";
+import { IS_BUNDLED, PACKAGE } from "../../../runtime/modules/package_files.ts";
+import { type RawFrame, type Stack, withRawStacks } from "../../../internal/v8/raw_stacks.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { localTexts } from "../modules/module_graph.ts";
+
+/** Maximum number of remembered functions. */
+const SITES_MAX = 10_000;
+/** Number of characters before the function in the source that a worker evaluates: `"use strict";(`. */
+const PREFIX = 14;
+/** Maximum number of files that are searched for a function. */
+const FILES_MAX = 1000;
+/**
+ * Number of stack frames to capture at a submit: up to four frames of this package, followed by those of user
+ * code.
+ */
+const FRAMES_MAX = 6;
+/**
+ * Number of stack frames to capture when a function can't be sent. That error is raised deeper inside this
+ * package, so more frames are needed.
+ */
+const REFUSAL_FRAMES_MAX = 40;
+/**
+ * Number of hash digits in a function's script name; see `worker/executor/guest/functions/load_function.ts`.
+ */
+const DIGITS = 16;
+/**
+ * Matches a frame such as `at eval (task:inc/0123456789abcdef, <anonymous>:3:11)`. V8 names the outermost
+ * function "eval".
+ */
+const FRAME =
+  /at (?:(async )?(?:(eval) \(|([^()]*) \()?)task:([^\s/()]*)\/([0-9a-f]{16})(?:, <anonymous>)?:(\d+):(\d+)\)?/;
+const MODULE = /^(?:file|https?):/;
+/**
+ * URL prefixes of this package's code, whose frames are not call sites. The serializer of values is on the
+ * stack for a function among the values of a closure.
+ */
+const OWN = ["bag/", "client/", "worker/", "protocol/"].map((folder) => new URL(folder, PACKAGE).href);
+/** `OWN` as file paths, because V8 names some files by their paths. */
+const OWN_PATHS = OWN.filter((url) => url.startsWith("file:")).map((url) => fileURLToPath(url));
+const TYPESCRIPT = /\.[cm]?ts$/;
+
+/** A function that was submitted. */
+interface Site {
+  /** The function's source, as V8 holds it. */
+  readonly text: string;
+  /** Number of characters before `text` in the source that was sent: a class is wrapped in a function. */
+  readonly before: number;
+  /**
+   * The distinct positions in user code where a function with this source was submitted. Only the first few
+   * are recorded.
+   */
+  readonly calls: Call[];
+  /** Number of function objects with this source whose call sites were captured. */
+  captured: number;
+  /** Maps a position in `text` to a file position; undefined before the search, null if the search failed. */
+  places: Places | null | undefined;
+}
+
+/** A position in user code. */
+interface Call {
+  /** URL of the module, or its path. */
+  readonly file: string;
+  /** Line and column, such as `10:8`. */
+  readonly position: string;
+}
+
+type Places = (line: number, column: number) => string | undefined;
+
+/** Maximum number of captured stacks that may wait to be read. Reading this many takes a few milliseconds. */
+const UNREAD_MAX = 100;
+
+/** Runs `act` later, after the pending messages have been sent, so that it does not delay them. */
+export type Later = (act: () => void) => void;
+
+const sites = new Map<string, Site>();
+/** Sites whose stacks have not been read yet. A stack keeps user objects alive, so it is read soon. */
+let unread: (readonly [site: Site, stack: Stack])[] = [];
+/**
+ * Maximum number of call sites that are captured for one function source. A limit is needed because a
+ * function literal in a loop creates a new function object in each iteration.
+ */
+const CALLS_MAX = 8;
+
+/**
+ * Records where a function was submitted. The submitting call invokes this once per function; the stack is
+ * captured from the caller of `inner` upwards. Reading a stack takes longer than the rest of a submit, so it
+ * is deferred.
+ *
+ * @param before Number of characters before `text` in the source that is sent.
+ */
+export function rememberSite( // hot: per function
+  hash: string,
+  text: string,
+  inner: (...args: never[]) => unknown,
+  later: Later,
+  before = 0,
+): void {
+  const digits = hash.slice(0, DIGITS);
+  let site = sites.get(digits); // exists if another function has the same source
+  if (site === undefined) {
+    if (sites.size >= SITES_MAX) sites.clear();
+    sites.set(digits, site = { text, before, calls: [], captured: 0, places: undefined });
+  }
+  if (site.captured === CALLS_MAX) return;
+  site.captured++;
+  // Discard the cached source positions, because this function may be from another file.
+  site.places = undefined;
+  const stack: Stack = {};
+  withRawStacks(() => Error.captureStackTrace(stack, inner), FRAMES_MAX);
+  const count = unread.push([site, stack]);
+  if (count === 1) later(readStacks);
+  else if (count === UNREAD_MAX) readStacks();
+}
+
+/** Records that the function with `hash` has the same source and call site as the one with hash `known`. */
+export function shareSite(hash: string, known: string): void {
+  const site = sites.get(known.slice(0, DIGITS));
+  if (site !== undefined) sites.set(hash.slice(0, DIGITS), site);
+}
+
+/** Returns file, line and column of the user code that is calling this package, if known. This is slow. */
+export function currentCall(): string | undefined {
+  const call = runningCall();
+  return call && `${urlOf(call)}:${call.position}`;
+}
+
+/** Returns the URL of the user module that is calling this package, if known. This is slow. */
+export function callingFile(): string | undefined {
+  const call = runningCall();
+  return call && urlOf(call);
+}
+
+/** Returns the URLs of the user modules on the stack, innermost first. This is slow. */
+export function callingFiles(): string[] {
+  return [...new Set(Array.from(userCalls(runningStack()), urlOf))];
+}
+
+function runningCall(): Call | undefined {
+  return userCallSite(runningStack());
+}
+
+function runningStack(): Stack {
+  const stack: Stack = {};
+  withRawStacks(() => Error.captureStackTrace(stack, runningStack), REFUSAL_FRAMES_MAX);
+  return stack;
+}
+
+function readStacks(): void {
+  const stacks = unread;
+  unread = [];
+  for (const [{ calls }, stack] of stacks) {
+    const call = userCallSite(stack);
+    const isNew = !calls.some(({ file, position }) => file === call?.file && position === call.position);
+    if (call !== undefined && isNew) calls.push(call);
+  }
+}
+
+/** Returns the position where user code called this package. */
+function userCallSite(stack: Stack): Call | undefined {
+  return userCalls(stack).next().value;
+}
+
+/** Yields the positions in user code that are on a stack, innermost first. */
+function* userCalls(stack: Stack): Generator<Call, undefined> {
+  // In a bundle, user code and this package share one file, so their frames can't be told apart.
+  if (IS_BUNDLED) return;
+  const frames = withRawStacks(() => stack.stack, FRAMES_MAX);
+  if (!Array.isArray(frames)) return;
+  for (const frame of frames as readonly RawFrame[]) {
+    const file = frame.getScriptNameOrSourceURL(); // a path for scripts that are not modules
+    if (typeof file !== "string" || OWN.some((folder) => file.startsWith(folder))) continue;
+    if (isAbsolute(file) ? OWN_PATHS.some((folder) => file.startsWith(folder)) : !MODULE.test(file)) continue;
+    yield { file, position: `${frame.getLineNumber()}:${frame.getColumnNumber()}` };
+  }
+}
+
+/** Returns the module's URL. It is computed on demand, as that takes longer than finding the call. */
+function urlOf({ file }: Call): string {
+  return isAbsolute(file) ? pathToFileURL(file).href : file;
+}
+
+/** Rewrites a remote stack so that positions in submitted functions refer to the user's source files. */
+export function withSourceLines(stack: string): string {
+  return stack.split("\n").filter((frame) => !isInWrapper(frame)).map((frame) =>
+    frame.replace(FRAME, (_, isAsync = "", isOutermost, inner, name, hash, line, column) => {
+      const where = isOutermost !== undefined || inner === undefined ? decodeURIComponent(name) : inner;
+      return `at ${isAsync}${where} (${placeOf(sites.get(hash), Number(line), Number(column))})`;
+    })
+  ).join("\n");
+}
+
+/** Whether a frame is in the wrapper code that this package put before the user's source. */
+function isInWrapper(frame: string): boolean {
+  const [, , , , , hash = "", line, column] = FRAME.exec(frame) ?? [];
+  return line === "1" && Number(column) <= PREFIX + (sites.get(hash)?.before ?? 0);
+}
+
+function placeOf(site: Site | undefined, line: number, column: number): string {
+  const asSent = `line ${line} of the function as it was sent`;
+  if (site === undefined) return asSent;
+  if (unread.length > 0) readStacks();
+  // A failed search is cached as null, because a search reads all modules.
+  if (site.places === undefined) site.places = find(site);
+  const place = site.places?.(line, column);
+  if (place !== undefined) return place;
+  const calls = site.calls.map((call) => `${urlOf(call)}:${call.position}`);
+  return calls.length === 0 ? asSent : `${asSent}; first submitted at ${calls.join(" or ")}`;
+}
+
+/**
+ * Searches for a function in the files that submitted it, and in all local modules that they import. Returns
+ * null unless the source occurs exactly once.
+ */
+function find({ text, before, calls, captured }: Site): Places | null {
+  const files = calls.map(urlOf);
+  // The limit on captured call sites was reached, so the function may also have been submitted from any other
+  // module. Search from the main module too.
+  if (captured === CALLS_MAX && files.length > 0) files.push(runtime.mainModule);
+  const [found, second] = occurrencesOf(text, files).take(2);
+  if (found === undefined || second !== undefined) return null;
+  const places = placesAt(found);
+  return (line, column) => places(line, line === 1 ? column - before : column);
+}
+
+/** An occurrence of a function's source in a module. */
+export interface Occurrence {
+  /** URL of the module. */
+  readonly file: string;
+  /** The module's code as V8 holds it, or its TypeScript source if the runtime replaces types by spaces. */
+  readonly code: string;
+  /** Offset of the function in `code`. */
+  readonly at: number;
+  /** Whether `code` was compiled, and so has a source map. */
+  readonly isCompiled: boolean;
+}
+
+/** Yields each occurrence of a function's source in `files`, and in the local modules that they import. */
+export function* occurrencesOf(text: string, files: readonly string[]): Generator<Occurrence> {
+  const words = wordsOf(text);
+  for (const [url, source] of localTexts(files, resolveOrSkip).take(FILES_MAX)) {
+    yield* findIn(url, source, text, words);
+  }
+}
+
+/** Whether a URL is an entry point of this package, of which each worker has its own copy. */
+export function isOwnEntry(url: string): boolean {
+  return url.startsWith(PACKAGE.href) && !url.includes("/", PACKAGE.href.length);
+}
+
+/** Whether a URL is a module of this package that a program may import or be called by. */
+export function isOwnFile(url: string): boolean {
+  return isOwnEntry(url) || OWN.some((folder) => url.startsWith(folder));
+}
+
+/**
+ * Resolves a specifier by the program's import map. The specifiers come from user modules, not from this one.
+ */
+export function resolveOrSkip(name: string): string {
+  return tryResolveHere(name) ?? `unknown:${name}`;
+}
+
+/**
+ * Returns the longest identifiers of a function. A file that lacks one of them can't contain the function,
+ * which saves compiling it (milliseconds per file).
+ */
+export function wordsOf(text: string): string[] {
+  const words = new Set(text.match(/(?<![\\\w$])[A-Za-z_$][\w$]{2,}/g));
+  return [...words].sort((a, b) => b.length - a.length).slice(0, 8);
+}
+
+function findIn(file: string, source: string, text: string, words: readonly string[]): Occurrence[] {
+  if (file.endsWith(".json")) return [];
+  if (!words.every((word) => source.includes(word))) return [];
+  try {
+    const isTypeScript = TYPESCRIPT.test(new URL(file).pathname);
+    const compiled = isTypeScript ? runtime.compile?.(source) : undefined;
+    const code = compiled ?? source;
+    const starts = isTypeScript && compiled === undefined ? blankedIn(code, text) : startsIn(code, text);
+    return Array.from(starts.take(2), (at) => ({ file, code, at, isCompiled: compiled !== undefined }));
+  } catch {
+    return []; // the file can't be compiled here
+  }
+}
+
+/** Yields the offsets at which `text` occurs in `code`. */
+export function* startsIn(code: string, text: string): Generator<number> {
+  for (let at = code.indexOf(text); at >= 0; at = code.indexOf(text, at + 1)) yield at;
+}
+
+/**
+ * Yields the offsets at which the function source `text` occurs in the TypeScript `code`. This is for Node,
+ * which strips types by overwriting them with spaces, so a space in `text` matches any character.
+ */
+function* blankedIn(code: string, text: string): Generator<number> {
+  for (let at = 0; at + text.length <= code.length; at++) {
+    let same = 0;
+    while (same < text.length && (text[same] === code[at + same] || text[same] === " ")) same++;
+    if (same === text.length) yield at;
+  }
+}
+
+function placesAt({ file, code, at, isCompiled }: Occurrence): Places {
+  const before = code.slice(0, at).split("\n");
+  const [firstLine, firstColumn] = [before.length - 1, before.at(-1)?.length ?? 0];
+  const original = isCompiled ? mapOf(code) : undefined;
+  return (line, column) => {
+    const own: [number, number] = [
+      firstLine + line - 1,
+      line === 1 ? firstColumn + Math.max(column - 1 - PREFIX, 0) : column - 1,
+    ];
+    const [row, cell] = original === undefined ? own : original(...own) ?? [];
+    return row === undefined || cell === undefined ? undefined : `${file}:${row + 1}:${cell + 1}`;
+  };
+}
+
+/** Returns a function that maps zero-based lines and columns of compiled code to those of its source. */
+function mapOf(code: string): (line: number, column: number) => [number, number] | undefined {
+  const [, encoded = ""] = /sourceMappingURL=data:application\/json;base64,(\S+)/.exec(code) ?? [];
+  const map = new SourceMap(JSON.parse(atob(encoded)));
+  return (line, column) => {
+    const entry = map.findEntry(line, column);
+    return "originalLine" in entry ? [entry.originalLine, entry.originalColumn] : undefined;
+  };
+}

@@ -1,0 +1,178 @@
+/**
+ * A fake worker that registers normally, and then sends, answers and holds whatever a test scripts.
+ *
+ * @module
+ */
+
+import type { Comm, Listener } from "../../../comm/core/comm.ts";
+import { connect } from "../../../comm/core/connect.ts";
+import type { CommOptions } from "../../../comm/core/connection_options.ts";
+import { listen } from "../../../comm/core/listen.ts";
+import { commOptions } from "../../../comm/core/options_from_config.ts";
+import {
+  type Address,
+  isRecord,
+  type RawMessage,
+} from "../../../protocol/messages/types/field_validators.ts";
+import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
+import { CONFIRMATION } from "../../../protocol/messages/types/operation_table.ts";
+import { call } from "../../../comm/rpc/send_recv.ts";
+import type { Security } from "../../../security/security.ts";
+import { METRICS } from "../scheduler/scheduler_fixture.ts";
+
+/** Returns the answer to a request; undefined for none at all. */
+export type Answerer = (request: RawMessage) => unknown;
+
+/** How a {@linkcode FalseWorker} registers. */
+export interface FalseWorkerOptions {
+  /** Name. */
+  readonly name: string;
+  /** Address that others are told. Default: where it listens. */
+  readonly contactAddress?: string;
+  /** Fields of the registration that it adds or replaces. */
+  readonly registration?: RawMessage;
+  /** Answers to `get_data`. Default: none. */
+  readonly onGetData?: Answerer;
+}
+
+/** Milliseconds between signs of life on the stream. */
+const KEEP_ALIVE_MS = 200;
+
+/** A worker that may lie. */
+export class FalseWorker implements AsyncDisposable {
+  /** Where peers are told to dial it. */
+  readonly address: Address;
+  /** Answers requests for results. */
+  onGetData: Answerer;
+  readonly #name: string;
+  readonly #comm: Comm;
+  readonly #listener: Listener;
+  readonly #accepted: Set<Comm>;
+  readonly #commands: RawMessage[] = [];
+  #signsOfLife: ReturnType<typeof setInterval> | undefined;
+  #wake: PromiseWithResolvers<void> = Promise.withResolvers();
+  #asked = 0;
+
+  private constructor(
+    comm: Comm,
+    listener: Listener,
+    accepted: Set<Comm>,
+    { name, onGetData = () => undefined, contactAddress = listener.contactAddress }: FalseWorkerOptions,
+  ) {
+    this.address = contactAddress as Address;
+    this.onGetData = onGetData;
+    this.#name = name;
+    this.#comm = comm;
+    this.#listener = listener;
+    this.#accepted = accepted;
+  }
+
+  /** Registers one with the scheduler at `address`, and says that it runs. */
+  static async start(address: string, security: Security, options: FalseWorkerOptions): Promise<FalseWorker> {
+    const links: CommOptions = await commOptions(security, "worker");
+    const self: { worker?: FalseWorker } = {};
+    const accepted = new Set<Comm>();
+    const listener = await listen("tls://127.0.0.1:0", {
+      ...links,
+      onComm: (comm) => {
+        accepted.add(comm);
+        if (self.worker !== undefined) void self.worker.#serve(comm);
+      },
+    });
+    const comm = await connect(address, links);
+    const worker = self.worker = new FalseWorker(comm, listener, accepted, options);
+    try {
+      await worker.#register(options.registration);
+    } catch (error) {
+      await worker[Symbol.asyncDispose]();
+      throw error;
+    }
+    void worker.#read();
+    await worker.say({ op: "worker-status-change", status: "running", stimulus_id: "start" });
+    return worker;
+  }
+
+  /** Number of requests for results so far. */
+  get asked(): number {
+    return this.#asked;
+  }
+
+  /** Says something to the scheduler. */
+  async say(...messages: readonly object[]): Promise<void> {
+    await this.#comm.write(messages);
+  }
+
+  /** The `nth` command with this operation, when it has come. */
+  async command(op: string, nth = 1): Promise<RawMessage> {
+    for (;;) {
+      const found = this.#commands.filter((command) => command["op"] === op)[nth - 1];
+      if (found !== undefined) return found;
+      await this.#wake.promise;
+    }
+  }
+
+  async #register(fields: RawMessage = {}): Promise<void> {
+    const reply = await call(this.#comm, SCHEDULER_OPERATIONS["register-worker"], {
+      address: this.address,
+      status: "init",
+      nthreads: 1,
+      name: this.#name,
+      now: 0,
+      resources: {},
+      memory_limit: null,
+      local_directory: "",
+      services: {},
+      nanny: null,
+      pid: 1,
+      versions: { host: {}, packages: {} },
+      metrics: METRICS,
+      extra: {},
+      stimulus_id: "register",
+      server_id: "Worker-false",
+      ...fields,
+    });
+    if (reply.status !== "OK") throw new Error(reply.message);
+    this.#signsOfLife = setInterval(() => void this.say({ op: "keep-alive" }).catch(() => {}), KEEP_ALIVE_MS);
+  }
+
+  async #read(): Promise<void> {
+    try {
+      for (;;) {
+        const batch = await this.#comm.read();
+        this.#commands.push(...(Array.isArray(batch) ? batch : [batch]).filter(isRecord));
+        this.#wake.resolve();
+        this.#wake = Promise.withResolvers();
+      }
+    } catch {
+      // The link ended.
+    }
+  }
+
+  async #serve(comm: Comm): Promise<void> {
+    try {
+      for (;;) {
+        const request = await comm.read();
+        if (request === CONFIRMATION || !isRecord(request)) continue;
+        const answer = this.#answer(request);
+        if (answer !== undefined) await comm.write(answer);
+      }
+    } catch {
+      this.#accepted.delete(comm);
+    }
+  }
+
+  #answer(request: RawMessage): unknown {
+    if (request["op"] === "identity") return { type: "Worker", id: this.#name };
+    if (request["op"] !== "get_data") return undefined;
+    this.#asked++;
+    return this.onGetData(request);
+  }
+
+  /** Ends it as if it had died. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    clearInterval(this.#signsOfLife);
+    this.#comm.abort();
+    for (const comm of this.#accepted) comm.abort();
+    await this.#listener.close();
+  }
+}

@@ -1,0 +1,248 @@
+/**
+ * Runs Dask's own tests, with Python's clients and workers, on a scheduler of this package.
+ *
+ * `deno task test conformance [--tests FOLDER] [--only TEXT] [--one-in N] [--write]`. `--tests` names a
+ * checkout of Dask's repository, which contains `distributed/tests`. The default is the older and smaller set
+ * of tests that Debian packages. `--one-in` runs a sample, which differs from commit to commit. `--write`
+ * writes `docs/conformance.md`.
+ *
+ * The run fails if the tests cannot be downloaded, if a test fails that `failures.tsv` does not list, or if
+ * it exceeds its retry budget.
+ *
+ * @module
+ */
+
+import { fileURLToPath } from "node:url";
+import { wholeNumber } from "../../cli/flags.ts";
+import { TestCa } from "../../tests/support/pki/pki.ts";
+import { pythonWithDask, QUICK_PYTHON } from "./interop.ts";
+import { root } from "../common/package.ts";
+import { toolFlags } from "../common/flags.ts";
+import { printLine, run } from "../common/run.ts";
+import { wrapped } from "../common/wrap_text.ts";
+import { judge, type Result, type Results, RETRY_BUDGET, runWithRetries } from "./conformance_results.ts";
+import { commitSeed, sampleOf } from "../common/commit_sample.ts";
+import { download } from "../setup/download.ts";
+import { exitWithCounts } from "./suite_runner.ts";
+import type { Counts } from "../common/summary.ts";
+
+const FOLDER = new URL("tests/conformance/", root);
+/** Number of parallel pytest processes. Each runs one cluster at a time. */
+const LANES = 2;
+/** Time limit of a test, in seconds. */
+const SECONDS = 20;
+
+/** Dask's tests as Debian packages them. */
+const DEBIAN = {
+  archive: "https://deb.debian.org/debian",
+  path: "pool/main/d/dask.distributed/dask.distributed_2024.12.1+ds.orig.tar.xz",
+  sha256: "e9c010426e74c79b4cbb01dc0b7eb0046dc152453447e0c2631750105dbcea24",
+};
+
+/** A folder with Dask's tests, and the file that lists which of them to run. */
+interface Suite {
+  readonly folder: string;
+  readonly list: URL;
+  readonly name: string;
+}
+
+async function readLines(file: URL): Promise<string[]> {
+  return (await Deno.readTextFile(file)).split("\n").filter((line) => line !== "");
+}
+
+/** Returns the reasons of the expected failures, by test id. */
+async function knownFailures(): Promise<Map<string, string>> {
+  return new Map(
+    (await readLines(new URL("failures.tsv", FOLDER))).map((line) => line.split("\t") as [string, string]),
+  );
+}
+
+/**
+ * Shell script that copies the tests of all sub-packages of `distributed` into one folder. Of two files with
+ * the same name, it keeps the first.
+ */
+const COPY = `cp "$1/conftest.py" "$2/" && cp -r "$1/distributed/tests" "$2/tests" &&
+  for file in "$1"/distributed/*/tests/test_*.py; do [ -e "$2/tests/\${file##*/}" ] || cp "$file" "$2/tests/"; done`;
+
+/**
+ * Copies the tests out of a checkout, so that they import the installed `distributed` and not the checkout's.
+ */
+async function fromRepository(checkout: string, work: string): Promise<Suite> {
+  const { code } = await run(["bash", "-c", COPY, "copy", checkout, work]);
+  if (code !== 0) throw new Error(`"${checkout}" has no conftest.py, or no folder distributed/tests`);
+  return { folder: work, list: new URL("repository.txt", FOLDER), name: "Dask's repository" };
+}
+
+/** Downloads the tests from the Debian mirror of this machine, or else from Debian's main archive. */
+async function fromDebian(work: string): Promise<Suite> {
+  const sources = await run(
+    ["bash", "-c", "cat /etc/apt/sources.list /etc/apt/sources.list.d/* 2>/dev/null"],
+    {
+      quiet: true,
+    },
+  );
+  const [archive = DEBIAN.archive] = /https?:\/\/\S+\/debian(?=\/?\s)/.exec(sources.output) ?? [];
+  const packed = await download(`${archive}/${DEBIAN.path}`, DEBIAN.sha256);
+  await Deno.writeFile(`${work}/tests.tar.xz`, packed);
+  const unpack = `cd "$1" && tar xJf tests.tar.xz && set -- distributed-* . && ${COPY}`;
+  const { code } = await run(["bash", "-c", unpack, "unpack", work]);
+  if (code !== 0) throw new Error("the archive can't be unpacked");
+  return { folder: work, list: new URL("debian.txt", FOLDER), name: "Debian's package" };
+}
+
+/** Writes new certificates under the file names that Dask's tests expect. */
+async function writeCertificates(folder: string): Promise<void> {
+  await Deno.mkdir(folder);
+  const ca = await TestCa.make("our-ca-server");
+  const { cert, key } = await ca.issue("localhost", { dnsNames: ["localhost"] });
+  const stranger = await TestCa.make("self-signed");
+  const own = await stranger.issue("localhost");
+  const files = {
+    "tls-ca-cert.pem": ca.pem,
+    "tls-cert.pem": cert,
+    "tls-key.pem": key,
+    "tls-key-cert.pem": key + cert,
+    "tls-cert-chain.pem": cert + ca.pem,
+    "tls-self-signed-cert.pem": own.cert,
+    "tls-self-signed-key.pem": own.key,
+  };
+  for (const [name, text] of Object.entries(files)) await Deno.writeTextFile(`${folder}/${name}`, text);
+}
+
+/** Runs the tests `ids` in one pytest process. */
+async function runLane(
+  ids: readonly string[],
+  { folder }: Suite,
+  python: string,
+  lane: string,
+): Promise<Result[]> {
+  if (ids.length === 0) return [];
+  const [only, results] = [`${folder}/only-${lane}.txt`, `${folder}/results-${lane}.tsv`];
+  await Deno.writeTextFile(only, ids.join("\n"));
+  await Deno.writeTextFile(results, "");
+  const permissions = ["--allow-net", "--allow-read", "--allow-env", `--allow-write=${folder},/tmp`];
+  const scheduler = [Deno.execPath(), "run", "--no-prompt", "--no-check", ...permissions, "scheduler.ts"];
+  const files = [...new Set(ids.map((id) => `tests/${id.split("::")[0]}`))];
+  const configuration = fileURLToPath(new URL("pytest.ini", FOLDER));
+  await run([
+    python,
+    "-m",
+    "pytest",
+    "-p",
+    "scheduler_plugin",
+    "-c",
+    configuration,
+    "--rootdir",
+    folder,
+    // Assertion rewriting takes seconds and only improves failure messages, so only retries use it.
+    `--assert=${lane === "again" ? "rewrite" : "plain"}`,
+    ...files,
+  ], {
+    cwd: new URL(`file://${folder}/`),
+    env: {
+      SCHEDULER: [...scheduler.slice(0, -1), fileURLToPath(new URL("scheduler.ts", root)), "--no-dashboard"]
+        .join(" "),
+      ONLY: only,
+      RESULTS: results,
+      CERTS: `${folder}/certificates`,
+      SECONDS: String(SECONDS),
+      ...QUICK_PYTHON,
+      PYTHONPATH: `${fileURLToPath(FOLDER)}:${folder}:${QUICK_PYTHON.PYTHONPATH}`,
+      PYTHONDONTWRITEBYTECODE: "1",
+      DENO_NO_UPDATE_CHECK: "1",
+      NO_COLOR: "1",
+    },
+    quiet: true,
+    limit: 60,
+  });
+  return (await Deno.readTextFile(results)).split("\n").filter(Boolean).map((line) => {
+    const [outcome = "", , id = "", reason = ""] = line.split("\t");
+    return { id, outcome, reason };
+  });
+}
+
+async function runAll(
+  suite: Suite,
+  python: string,
+  known: ReadonlyMap<string, string>,
+  ids: readonly string[],
+): Promise<Results> {
+  await writeCertificates(`${suite.folder}/certificates`);
+  return await runWithRetries(ids, known, async (some, isRetry) => {
+    if (isRetry) return await runLane(some, suite, python, "again");
+    // Round-robin, so that the tests of slow files are spread over the processes.
+    const lanes = Array.from({ length: LANES }, (_, lane) => some.filter((_, i) => i % LANES === lane));
+    return (await Promise.all(lanes.map((its, i) => runLane(its, suite, python, `${i}`)))).flat();
+  });
+}
+
+/** Returns the content of `docs/conformance.md`. */
+function report(results: readonly Result[], { name }: Suite, known: ReadonlyMap<string, string>): string {
+  const byFile = Map.groupBy(results, ({ id }) => id.split("::")[0] ?? id);
+  const isPassed = ({ outcome }: Result) => outcome === "passed";
+  const rows = Array.from(
+    byFile,
+    ([file, some]) => `| ${file} | ${some.length} | ${some.filter(isPassed).length} |`,
+  );
+  const failed = results.filter((result) => !isPassed(result));
+  return [
+    "# Dask's own tests on our scheduler",
+    "",
+    wrapped(
+      "Written by `deno task test conformance --write`; do not edit. Clients, workers and nannies are Python's, " +
+        "unchanged; the scheduler is ours, in a process of its own. A test counts if it speaks to its scheduler " +
+        "over the address alone, and passes on Python's own scheduler in a process of its own " +
+        "(`tests/conformance/scheduler_plugin.py`).",
+    ),
+    "",
+    wrapped(
+      "CI runs a sample of the older and smaller set of tests that Debian packages (`tests/conformance/debian.txt`). " +
+        "A run fails if that download or its checksum fails, if a test fails that " +
+        `\`tests/conformance/failures.tsv\` does not list, or if it needs more than ${RETRY_BUDGET} retries in ` +
+        "total. Many tests depend on timing, so a failing one is retried up to three times.",
+    ),
+    "",
+    `Tests: ${name}. Passed: ${results.filter(isPassed).length} of ${results.length}.`,
+    "",
+    "| file | counted | passed |",
+    "|---|--:|--:|",
+    ...rows.sort(),
+    "",
+    ...failed.length === 0 ? [] : ["What fails, and why:", ""],
+    ...failed.map(({ id, reason }) => wrapped(`- \`${id}\`: ${known.get(id) ?? reason}`, "  ")),
+    "",
+  ].join("\n");
+}
+
+async function main(args: readonly string[]): Promise<Counts> {
+  const { text, on } = toolFlags(args, {
+    tests: { type: "string", value: "FOLDER", help: "Checkout of Dask's repository" },
+    only: { type: "string", value: "TEXT", help: "Run only the tests with this in their names" },
+    "one-in": { type: "string", value: "N", help: "Run every Nth test; the commit decides which [1]" },
+    write: { type: "boolean", help: "Write docs/conformance.md" },
+  });
+  const oneIn = wholeNumber("one-in", text["one-in"] ?? "1", 1, 1000);
+  if (on["write"] === true && (text["only"] !== undefined || oneIn > 1)) {
+    throw new Error("--write needs the results of all tests: leave out --only and --one-in");
+  }
+  const work = await Deno.makeTempDir({ prefix: "conformance-" });
+  try {
+    const suite = text["tests"] === undefined
+      ? await fromDebian(work)
+      : await fromRepository(text["tests"], work);
+    const known = await knownFailures();
+    const named = (await readLines(suite.list)).filter((id) => id.includes(text["only"] ?? ""));
+    const ids = oneIn === 1 ? named : sampleOf(named, oneIn, await commitSeed());
+    const ran = await runAll(suite, await pythonWithDask(), known, ids);
+    const { counts, lines } = judge(ran, known);
+    for (const line of lines) printLine(line);
+    if (on["write"] === true) {
+      await Deno.writeTextFile(new URL("docs/conformance.md", root), report(ran.results, suite, known));
+    }
+    return counts;
+  } finally {
+    await Deno.remove(work, { recursive: true });
+  }
+}
+
+if (import.meta.main) await exitWithCounts(() => main(Deno.args));

@@ -1,0 +1,44 @@
+/**
+ * The common part of the suites that run `deno test` after a set-up of their own.
+ *
+ * @module
+ */
+
+import { checkoutFiles, root } from "../common/package.ts";
+import { printLine, run, TIME_LIMIT } from "../common/run.ts";
+import { closingLine, type Counts, denoCounts, none } from "../common/summary.ts";
+import { type PROGRAM_FOLDERS, programModules } from "./test_suites.ts";
+
+/**
+ * Runs the test modules of a suite, and returns their counts.
+ *
+ * @param args Additional arguments of `deno test`.
+ * @param env Additional environment variables.
+ */
+export async function runSuiteModules(
+  suite: keyof typeof PROGRAM_FOLDERS,
+  args: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<Counts> {
+  const modules = programModules(await checkoutFiles(), suite);
+  if (modules.length === 0) throw new Error(`The suite ${suite} has no test modules`);
+  const { code, output } = await run([Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...modules], {
+    cwd: root,
+    env: { ...env, NO_COLOR: "1" },
+    // Minutes, for a test that hangs. A busy machine takes several times as long as an idle one.
+    limit: suite === "interop" ? 30 : 15,
+  });
+  const counts = denoCounts(output) ?? none;
+  // A run can fail without a failed test: because of a leak, a module that does not load, or no tests.
+  return counts.failed === 0 && (code !== 0 || counts.passed === 0) ? { ...counts, failed: 1 } : counts;
+}
+
+/** Runs `main`, prints `N passed, N failed`, and exits. An exception counts as one failure. */
+export async function exitWithCounts(main: () => Promise<Counts>): Promise<never> {
+  const counts = await main().catch((error) => {
+    printLine(error instanceof Error ? error.message : String(error));
+    return { ...none, failed: 1 };
+  });
+  printLine(`\n${closingLine(counts)}`);
+  Deno.exit(counts.failed === 0 ? 0 : 1);
+}
