@@ -1,8 +1,6 @@
 /**
  * `Bag`: a lazy collection of rows in partitions, after Dask's (`dask.bag.Bag`). This module checks the
  * user's arguments, and says which stages each operation makes.
- *
- * @module
  */
 
 import { type AnyFunction, fixedValue } from "../client/functions/function_source.ts";

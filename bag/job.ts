@@ -1,8 +1,4 @@
-/**
- * One run of a Bag: submits its tasks with the right options, waits for them, and reports skipped rows.
- *
- * @module
- */
+/** One run of a Bag: submits its tasks with the right options, waits for them, and reports skipped rows. */
 
 import { type Future, markAwaited } from "../client/futures/future.ts";
 import { progress, progressOf } from "../client/futures/progress.ts";
@@ -68,7 +64,6 @@ export class Job implements Disposable {
   keepsPartitions: boolean;
   /** The packs that the job's rows come from, by id, in the order of their files. */
   readonly packs: Map<string, SourcePack> = new Map();
-  /** See `Sink.order`. */
   columnOrder: readonly string[] | undefined = undefined;
   /** Checks the local paths of the job. */
   readonly storage: SharedStorage;

@@ -1,8 +1,6 @@
 /**
  * Runs a job that writes files: checks the destination, writes the parts, checks them as a whole, and only
  * then replaces the earlier output.
- *
- * @module
  */
 
 import type { Delayed } from "../client/submit/delayed.ts";

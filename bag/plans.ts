@@ -1,8 +1,4 @@
-/**
- * Builds the stages of a Bag, and of the Bags that it is made from, for one job.
- *
- * @module
- */
+/** Builds the stages of a Bag, and of the Bags that it is made from, for one job. */
 
 import { pureNotStated } from "../client/submit/content_keys.ts";
 import type { Job } from "./job.ts";

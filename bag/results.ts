@@ -1,8 +1,4 @@
-/**
- * Runs the last stage of a Bag, for the results that are more than one graph.
- *
- * @module
- */
+/** Runs the last stage of a Bag, for the results that are more than one graph. */
 
 import type { Future } from "../client/futures/future.ts";
 import { isDelayed } from "../client/submit/delayed.ts";

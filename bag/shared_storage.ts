@@ -1,8 +1,6 @@
 /**
  * Checks that all workers which may run a job see the same at its local paths. Otherwise one worker's listing
  * would decide what is read, and the output would be scattered over several disks.
- *
- * @module
  */
 
 import { fileURLToPath } from "node:url";

@@ -1,8 +1,4 @@
-/**
- * The functions that make a Bag from values or files.
- *
- * @module
- */
+/** The functions that make a Bag from values or files. */
 
 import { Client } from "../client/client.ts";
 import { SessionSubmitter, type Submitter, withoutOptions } from "../client/submitter.ts";

@@ -1,8 +1,6 @@
 /**
  * Builds the graphs of Bags. A *stage* is a set of partitions with the steps that are pending on them. Steps
  * only accumulate; tasks are made when an end consumes the stage, one for each partition.
- *
- * @module
  */
 
 import type { Future } from "../client/futures/future.ts";

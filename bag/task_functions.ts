@@ -2,8 +2,6 @@
  * Makes the functions of `tasks/tasks.ts` into delayed functions. Their code is not sent: each worker has it
  * in its own copy of the package. What a group of tasks shares, including the user's functions, is sent once,
  * as the values of a closure.
- *
- * @module
  */
 
 import { bodyHash } from "../client/functions/body_hash.ts";

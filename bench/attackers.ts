@@ -2,8 +2,6 @@
  * The attacker process of `hostile.ts`: `attackers.ts NAME HOST PORT SECONDS FOLDER`. It connects from
  * several loopback addresses (127.0.0.2 and up), because the limits per host are tight, and prints an
  * {@linkcode Attacked} as JSON.
- *
- * @module
  */
 
 import { connect, type Socket } from "node:net";

@@ -3,8 +3,6 @@
  *
  * `baseline.ts serve CA CERT KEY` listens on a free port, which it prints. `baseline.ts dial CA
  * CERT KEY PORT SIZES` measures, and prints seconds by name as JSON. With empty paths, both use plain TCP.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

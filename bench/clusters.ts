@@ -1,8 +1,6 @@
 /**
  * Starts clusters of real processes for benchmarks, of this package or of Python's Dask. By default each has
  * one scheduler and two single-threaded workers, started with the same flags.
- *
- * @module
  */
 
 import { dirname } from "node:path";

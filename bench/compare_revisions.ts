@@ -6,8 +6,6 @@
  *
  * `deno task bench compare BEFORE [NOW] [--rounds N] [--part everyday|clusters|micro] [--only TEXT] [--json
  * FILE]`, in a git checkout. `NOW` defaults to the working tree. Exits with 1 if a median is slower.
- *
- * @module
  */
 
 import { choiceFrom, UsageError, wholeNumber } from "../cli/flags.ts";

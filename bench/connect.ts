@@ -1,8 +1,4 @@
-/**
- * Connects the client programs of benchmarks to their cluster.
- *
- * @module
- */
+/** Connects the client programs of benchmarks to their cluster. */
 
 import { Client } from "../mod.ts";
 

@@ -3,8 +3,6 @@
  * 100 simulated workers run short tasks. The three cases alternate.
  *
  * `deno task bench dashboard [--workers N] [--rate N] [--seconds N] [--rounds N]`
- *
- * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";

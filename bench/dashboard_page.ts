@@ -3,8 +3,6 @@
  * simulates an hour of updates from 100 workers, as fast as the page can draw them.
  *
  * `deno task bench page [--minutes N]`
- *
- * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";

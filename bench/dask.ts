@@ -5,8 +5,6 @@
  *
  * `deno task bench dask [--quick] [--repeats N] [--python PYTHON] [--no-write]`. Without `--python`, an
  * environment with `distributed` is created in the user's cache.
- *
- * @module
  */
 
 import { builtIn } from "../runtime/config/defaults.ts";

@@ -2,8 +2,6 @@
  * Everyday workloads on two worker processes with one thread each, over TLS. Prints one JSON object with the
  * median seconds of each workload. It uses only the public API, so `compare_revisions.ts` can run it on any
  * revision.
- *
- * @module
  */
 
 import { LocalCluster, readOnly } from "../mod.ts";

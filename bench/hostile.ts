@@ -6,8 +6,6 @@
  * A second table covers attacks with malicious messages (`message_attacks.ts`).
  *
  * `deno task bench hostile [--seconds N] [--rounds N] [--messages]`
- *
- * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";

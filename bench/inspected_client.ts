@@ -3,8 +3,6 @@
  * `bench.mapGather(count)` and the like.
  *
  * `inspected_client.ts ADDRESS CA CERT KEY`; the three paths are empty for `tcp://`.
- *
- * @module
  */
 
 import { Client, delayed, type Future, TaskError } from "../mod.ts";

@@ -2,8 +2,6 @@
  * A client for V8's inspector in another process. It reads the heap size after a garbage collection, the live
  * objects of a class, CPU profiles and coverage. The process is started with `--inspect`; its code needs no
  * changes.
- *
- * @module
  */
 
 import type { TestProcess } from "../tests/support/processes.ts";

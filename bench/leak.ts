@@ -4,8 +4,6 @@
  * the live objects for tasks and results. The processes are started as users start them, plus V8's inspector.
  *
  * `deno task bench leak [--tasks N] [--protocol tls|tcp]`; exits with 1 if it finds a leak.
- *
- * @module
  */
 
 import { TestProcess } from "../tests/support/processes.ts";

@@ -1,8 +1,6 @@
 /**
  * Entry point of `deno task bench [NAME]`. Without a name, it compares this package with Python's Dask, and
  * then with Ray and other task systems. `docs/performance.md` describes each benchmark.
- *
- * @module
  */
 
 import { printLine } from "../tools/common/run.ts";

@@ -1,8 +1,6 @@
 /**
  * The attacker process of `message_attacks.ts`, which sends malicious messages. Its argument is a
  * {@linkcode MessageAttack} as JSON; it prints the number of attempts.
- *
- * @module
  */
 
 import { connect as connectTcp } from "node:net";

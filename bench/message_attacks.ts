@@ -1,8 +1,6 @@
 /**
  * The part of `hostile.ts` that measures attacks with malicious messages or certificates. During each attack
  * it records the round-trip times of a legitimate client and the scheduler's memory.
- *
- * @module
  */
 
 import { Client, type Security, wait } from "../mod.ts";

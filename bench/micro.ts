@@ -1,8 +1,4 @@
-/**
- * Runs a revision's own micro-benchmarks with `deno bench`, and parses the results.
- *
- * @module
- */
+/** Runs a revision's own micro-benchmarks with `deno bench`, and parses the results. */
 
 import { runToEnd } from "../tests/support/processes.ts";
 import type { Revision } from "./revisions.ts";

@@ -6,8 +6,6 @@
  * if Redis is unavailable.
  *
  * `deno task bench peers [--rounds N] [--only TEXT] [--no-write]`
- *
- * @module
  */
 
 import { dirname } from "node:path";

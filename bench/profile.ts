@@ -3,8 +3,6 @@
  *
  * `deno task bench profile [--workload "mapGather(10000)"] [--rounds N] [--protocol tls|tcp] [--top N]
  * [--memory|--inclusive]`; the workloads are those of `inspected_client.ts`.
- *
- * @module
  */
 
 import { TestProcess } from "../tests/support/processes.ts";

@@ -1,8 +1,4 @@
-/**
- * Decides whether a revision is slower than another, from values that were measured in rounds.
- *
- * @module
- */
+/** Decides whether a revision is slower than another, from values that were measured in rounds. */
 
 import { quantile } from "./report.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Computes medians and ratios from the measurements of `dask.ts`, and writes benchmark tables to
  * `docs/performance.md`.
- *
- * @module
  */
 
 import { wrapped } from "../tools/common/wrap_text.ts";

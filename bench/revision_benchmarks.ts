@@ -1,8 +1,6 @@
 /**
  * The benchmarks on which two revisions are compared: whole clusters through the public API, and each
  * revision's own micro-benchmarks.
- *
- * @module
  */
 
 import { run } from "../tools/common/run.ts";

@@ -1,8 +1,4 @@
-/**
- * Copies git revisions of this package to temporary folders, so that they can be compared.
- *
- * @module
- */
+/** Copies git revisions of this package to temporary folders, so that they can be compared. */
 
 import { type Ran, run } from "../tools/common/run.ts";
 

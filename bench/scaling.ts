@@ -3,8 +3,6 @@
  * Dask, over TLS.
  *
  * `deno task bench scaling [--rounds N]`
- *
- * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";

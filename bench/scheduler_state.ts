@@ -3,8 +3,6 @@
  * per task in a graph of a million, and the memory per task.
  *
  * `deno task bench core [--tasks N]`
- *
- * @module
  */
 
 import { getHeapStatistics } from "node:v8";

@@ -3,8 +3,6 @@
  * alternately on two clusters with Python workers.
  *
  * `deno task bench schedulers [--rounds N] [--tasks N]`
- *
- * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";

@@ -1,8 +1,6 @@
 /**
  * Starts a scheduler in its own process, with a client and simulated workers in this one. The workers reply
  * at once, over real connections, so that only the scheduler does real work.
- *
- * @module
  */
 
 import { Client } from "../mod.ts";

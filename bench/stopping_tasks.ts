@@ -3,8 +3,6 @@
  * other tasks slow down meanwhile. Also measures the rate of actor calls. Everything runs over TLS.
  *
  * `deno task bench stops [--seconds N]`. Needs Linux, to read the CPU time of processes.
- *
- * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";

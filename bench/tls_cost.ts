@@ -3,8 +3,6 @@
  * gather, so that other load on the machine affects both.
  *
  * `deno task bench tls [--clusters N] [--rounds N] [--tasks N]`
- *
- * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";

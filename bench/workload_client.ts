@@ -3,8 +3,6 @@
  * number and the measured seconds as JSON.
  *
  * `workload_client.ts ADDRESS CA CERT KEY SIZES`; the three paths are empty for `tcp://`.
- *
- * @module
  */
 
 import { Client } from "../mod.ts";

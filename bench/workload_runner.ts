@@ -1,8 +1,4 @@
-/**
- * A cluster with one client that runs workloads on request.
- *
- * @module
- */
+/** A cluster with one client that runs workloads on request. */
 
 import { TestProcess } from "../tests/support/processes.ts";
 import { type ClusterOptions, startCluster } from "./clusters.ts";

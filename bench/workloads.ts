@@ -4,8 +4,6 @@
  * are not measured with Dask.
  *
  * They use only the public API, because `bench compare` runs them with other revisions of the package.
- *
- * @module
  */
 
 import type { Client, Future } from "../mod.ts";

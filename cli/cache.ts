@@ -1,8 +1,4 @@
-/**
- * The `dask cache list|clear FOLDER` command. It needs no cluster.
- *
- * @module
- */
+/** The `dask cache list|clear FOLDER` command. It needs no cluster. */
 
 import { absoluteFolder, CACHE_FOLDER } from "../client/cache/location.ts";
 import { sum } from "../internal/sum.ts";

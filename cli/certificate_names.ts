@@ -2,8 +2,6 @@
  * Chooses the names in the certificates of `dask certs`. Authorization rules, sessions and journals know a
  * peer by its subject and alternative names, so a certificate keeps those of the one that it replaces, except
  * where a flag says otherwise.
- *
- * @module
  */
 
 import { isIP } from "node:net";

@@ -1,8 +1,4 @@
-/**
- * The `client.ts check ADDRESS` command: explains why a connection works or fails.
- *
- * @module
- */
+/** The `client.ts check ADDRESS` command: explains why a connection works or fails. */
 
 import { addressHostPort, parseAddress } from "../comm/core/address.ts";
 import type { Comm } from "../comm/core/comm.ts";

@@ -1,8 +1,4 @@
-/**
- * The client's command line: dispatches to the subcommands that inspect a cluster.
- *
- * @module
- */
+/** The client's command line: dispatches to the subcommands that inspect a cluster. */
 
 import { commandLine } from "./command_name.ts";
 import { UsageError } from "./flags.ts";

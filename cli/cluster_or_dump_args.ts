@@ -1,8 +1,4 @@
-/**
- * Argument parsing for commands that inspect either a live cluster or a dump file (`--from`).
- *
- * @module
- */
+/** Argument parsing for commands that inspect either a live cluster or a dump file (`--from`). */
 
 import { type ClusterDump, readDump } from "./dump.ts";
 import { type Flags, type ParsedFlags, parseFlags, UsageError } from "./flags.ts";

@@ -1,8 +1,4 @@
-/**
- * Fetches a cluster's status from its scheduler, for the client's subcommands.
- *
- * @module
- */
+/** Fetches a cluster's status from its scheduler, for the client's subcommands. */
 
 import type { Comm } from "../comm/core/comm.ts";
 import { isPython } from "../comm/core/handshake.ts";

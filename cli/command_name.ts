@@ -1,8 +1,6 @@
 /**
  * The name under which the user started this program, for help texts and hints: `dask`, another name for it,
  * or one of the entry points that `deno run` starts.
- *
- * @module
  */
 
 const ROLE = "deno run --allow-net --allow-read jsr:@dask/distributed";

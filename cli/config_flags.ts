@@ -1,8 +1,4 @@
-/**
- * The `--config` and `--log-format` flags, shared by all commands.
- *
- * @module
- */
+/** The `--config` and `--log-format` flags, shared by all commands. */
 
 import type { Config } from "../runtime/config/config.ts";
 import { announceConfig, loadConfig } from "../runtime/config/load.ts";

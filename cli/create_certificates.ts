@@ -1,8 +1,6 @@
 /**
  * The `dask certs` command, also the entry point `security/create`: creates a CA, and certificates and a
  * configuration file for each role of a cluster.
- *
- * @module
  */
 
 import { isIP } from "node:net";

@@ -1,8 +1,4 @@
-/**
- * The `dashboard ADDRESS` command: serves a cluster's dashboard to browsers on this machine.
- *
- * @module
- */
+/** The `dashboard ADDRESS` command: serves a cluster's dashboard to browsers on this machine. */
 
 import { Credentials } from "../security/live/certificate_watcher.ts";
 import { wholeNumber } from "./flags.ts";

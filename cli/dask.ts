@@ -1,8 +1,6 @@
 /**
  * The `dask` command: one program for all roles and for the client's subcommands (the table in `client.ts`).
  * Each subcommand is loaded on demand, so that a role starts as fast as from its own entry point.
- *
- * @module
  */
 
 import { runtime } from "../internal/js_runtime_compat.ts";

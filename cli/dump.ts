@@ -1,8 +1,6 @@
 /**
  * The `client.ts dump FILE ADDRESS` command: writes the scheduler's state to a file, which `status`,
  * `explain` and `story` can read later with `--from`.
- *
- * @module
  */
 
 import type { Comm } from "../comm/core/comm.ts";

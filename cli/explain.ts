@@ -1,8 +1,4 @@
-/**
- * The `client.ts explain KEY ADDRESS` command: shows why a task does not run.
- *
- * @module
- */
+/** The `client.ts explain KEY ADDRESS` command: shows why a task does not run. */
 
 import { isPython } from "../comm/core/handshake.ts";
 import { DistributedError } from "../internal/errors.ts";

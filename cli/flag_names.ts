@@ -1,8 +1,4 @@
-/**
- * Rewrites the names of `Security` fields in messages as the matching command-line flags or settings.
- *
- * @module
- */
+/** Rewrites the names of `Security` fields in messages as the matching command-line flags or settings. */
 
 import { settingOf } from "../security/from_config.ts";
 

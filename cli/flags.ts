@@ -1,8 +1,6 @@
 /**
  * Parses command-line flags from a table of definitions, into typed values or a {@linkcode UsageError}.
  * Tables also list Dask's unsupported flags, so that those are refused with a reason.
- *
- * @module
  */
 
 import { parseArgs } from "@std/cli/parse-args";

@@ -1,8 +1,4 @@
-/**
- * `--host` and `--interface`: where a role listens.
- *
- * @module
- */
+/** `--host` and `--interface`: where a role listens. */
 
 import { listenAddress, parseAddress, splitAddress, withBrackets } from "../comm/core/address.ts";
 import { interfaceAddress } from "../comm/core/network_interfaces.ts";

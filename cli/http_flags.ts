@@ -1,8 +1,4 @@
-/**
- * Flags for the dashboard and the health probe, shared by the scheduler and workers.
- *
- * @module
- */
+/** Flags for the dashboard and the health probe, shared by the scheduler and workers. */
 
 import { checkHttpOptions, type HttpOptions } from "../comm/http/options.ts";
 import type { Flags, ParsedFlags } from "./flags.ts";

@@ -1,8 +1,4 @@
-/**
- * The `dask journal FILE` command. It needs no scheduler, and does not stop one that has the file open.
- *
- * @module
- */
+/** The `dask journal FILE` command. It needs no scheduler, and does not stop one that has the file open. */
 
 import { printable } from "../internal/escape_for_display.ts";
 import { bytesText } from "../internal/units.ts";

@@ -1,8 +1,4 @@
-/**
- * JSON output for `status --json` and dump files.
- *
- * @module
- */
+/** JSON output for `status --json` and dump files. */
 
 /**
  * Serializes a value as ASCII-only JSON, so that names chosen by peers can't inject terminal escape

@@ -1,8 +1,4 @@
-/**
- * The `client.ts logs ADDRESS` command: prints the merged logs of the scheduler and its workers.
- *
- * @module
- */
+/** The `client.ts logs ADDRESS` command: prints the merged logs of the scheduler and its workers. */
 
 import { printableLines } from "../internal/escape_for_display.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";

@@ -1,8 +1,4 @@
-/**
- * Redraws a command's output periodically until the user interrupts it (`top`, `status --watch`).
- *
- * @module
- */
+/** Redraws a command's output periodically until the user interrupts it (`top`, `status --watch`). */
 
 import process from "node:process";
 import type { Comm } from "../comm/core/comm.ts";

@@ -1,8 +1,4 @@
-/**
- * `--pid-file`, for supervisors that find a role by its process id.
- *
- * @module
- */
+/** `--pid-file`, for supervisors that find a role by its process id. */
 
 import { messageOf } from "../internal/errors.ts";
 import type { Flags, ParsedFlags } from "./flags.ts";

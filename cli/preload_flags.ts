@@ -1,8 +1,4 @@
-/**
- * The `--preload` flag for modules loaded at start-up, shared by the scheduler and workers.
- *
- * @module
- */
+/** The `--preload` flag for modules loaded at start-up, shared by the scheduler and workers. */
 
 import type { PreloadOptions } from "../runtime/plugins/preload.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";

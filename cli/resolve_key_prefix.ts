@@ -1,8 +1,4 @@
-/**
- * Resolves a key prefix from the command line to a task's full key.
- *
- * @module
- */
+/** Resolves a key prefix from the command line to a task's full key. */
 
 import type { Comm } from "../comm/core/comm.ts";
 import { type Key, MessageError } from "../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * The text of a role's self-contained configuration file: the scheduler's address, the CA, and the role's
  * certificate and key, in Dask's format.
- *
- * @module
  */
 
 import type { TlsRole } from "../security/roles.ts";

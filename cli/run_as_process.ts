@@ -1,8 +1,4 @@
-/**
- * Runs a role as a process: handles signals, sets the exit code, and prints errors as one line.
- *
- * @module
- */
+/** Runs a role as a process: handles signals, sets the exit code, and prints errors as one line. */
 
 import process from "node:process";
 import { isatty } from "node:tty";

@@ -1,8 +1,4 @@
-/**
- * The command line of the scheduler.
- *
- * @module
- */
+/** The command line of the scheduler. */
 
 import { parseAddress } from "../comm/core/address.ts";
 import { checkOptions } from "../internal/options/options.ts";

@@ -1,8 +1,4 @@
-/**
- * Finds the scheduler's address from the ADDRESS argument, `--scheduler-file`, or the configuration.
- *
- * @module
- */
+/** Finds the scheduler's address from the ADDRESS argument, `--scheduler-file`, or the configuration. */
 
 import type { SchedulerLocationOptions } from "../comm/core/scheduler_discovery.ts";
 import type { Config } from "../runtime/config/config.ts";

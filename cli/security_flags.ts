@@ -1,8 +1,4 @@
-/**
- * The TLS flags, which scheduler and worker share.
- *
- * @module
- */
+/** The TLS flags, which scheduler and worker share. */
 
 import { withConfigured } from "../comm/core/options_from_config.ts";
 import type { Config } from "../runtime/config/config.ts";

@@ -1,8 +1,4 @@
-/**
- * The `client.ts status ADDRESS` command: summarizes a cluster on one screen.
- *
- * @module
- */
+/** The `client.ts status ADDRESS` command: summarizes a cluster on one screen. */
 
 import { printable } from "../internal/escape_for_display.ts";
 import { bytesText, durationText } from "../internal/units.ts";

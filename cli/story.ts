@@ -1,8 +1,4 @@
-/**
- * The `client.ts story KEY ADDRESS` command: shows a task's transitions and its current state.
- *
- * @module
- */
+/** The `client.ts story KEY ADDRESS` command: shows a task's transitions and its current state. */
 
 import type { Comm } from "../comm/core/comm.ts";
 import { printable } from "../internal/escape_for_display.ts";

@@ -1,8 +1,4 @@
-/**
- * Shared parts of the client's subcommands: common flags, argument parsing, and finding the scheduler.
- *
- * @module
- */
+/** Shared parts of the client's subcommands: common flags, argument parsing, and finding the scheduler. */
 
 import { DEFAULT_PORT, formatAddress, parseAddress } from "../comm/core/address.ts";
 import type { CommOptions } from "../comm/core/connection_options.ts";

@@ -1,8 +1,4 @@
-/**
- * Tables for a terminal.
- *
- * @module
- */
+/** Tables for a terminal. */
 
 import { printable } from "../internal/escape_for_display.ts";
 

@@ -1,8 +1,4 @@
-/**
- * The `client.ts top ADDRESS` command: a live view of the cluster's load, like Unix `top`.
- *
- * @module
- */
+/** The `client.ts top ADDRESS` command: a live view of the cluster's load, like Unix `top`. */
 
 import { metricsFrom, type PerformanceMetrics } from "../client/performance_metrics.ts";
 import type { Comm } from "../comm/core/comm.ts";

@@ -1,8 +1,4 @@
-/**
- * The command line of workers.
- *
- * @module
- */
+/** The command line of workers. */
 
 import { withoutPort } from "../comm/core/address.ts";
 import { RESOURCES } from "../protocol/messages/types/name_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Labels workers by name and address in the output of the client's subcommands.
- *
- * @module
- */
+/** Labels workers by name and address in the output of the client's subcommands. */
 
 import type { Comm } from "../comm/core/comm.ts";
 import { printable } from "../internal/escape_for_display.ts";

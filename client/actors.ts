@@ -1,8 +1,6 @@
 /**
  * Actors: stateful objects that live on a worker, and whose methods are called remotely. Source:
  * https://distributed.dask.org/en/stable/actors.html
- *
- * @module
  */
 
 import { CommClosed, isConnectionFailure } from "../comm/core/errors.ts";
@@ -191,7 +189,6 @@ export class RemoteActor implements ActorCaller {
     return keyOfFuture(this.#future);
   }
 
-  /** See {@linkcode ActorCaller.addressToSend}. */
   addressToSend(): ActorAddress {
     const { key } = this;
     if (isReleased(this.#future)) throw wrongArgument(`Cannot send actor "${key}": it was disposed of`);

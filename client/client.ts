@@ -5,8 +5,6 @@
  *
  * After adding a method, list it in `tests/api/options_test.ts` if it takes options, and run
  * `deno task docs parity`.
- *
- * @module
  */
 
 import process from "node:process";

@@ -1,8 +1,6 @@
 /**
  * Benchmarks of task submission: building the graph message from functions and arguments, and handling the
  * scheduler's reports.
- *
- * @module
  */
 
 import { listen } from "../comm/core/listen.ts";

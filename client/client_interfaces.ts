@@ -2,8 +2,6 @@
  * `ClusterView`, `Coordinator` and `ClusterControl`: three nested subsets of the methods of `Client`, for
  * code that needs only a part of a client. `Client` defines and documents all the methods. This module
  * derives the subsets from it, and makes every client an `instanceof` them.
- *
- * @module
  */
 
 import { Client } from "./client.ts";

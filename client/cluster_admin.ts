@@ -1,8 +1,4 @@
-/**
- * Administers a cluster from a client: waiting for, retiring and restarting workers, and plugins.
- *
- * @module
- */
+/** Administers a cluster from a client: waiting for, retiring and restarting workers, and plugins. */
 
 import { messageOf, outOfRange, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { oneOf, type Validator } from "../internal/options/validators.ts";

@@ -1,7 +1,5 @@
 /**
  * Read-only queries about a cluster: which workers hold results, what runs where, and the history of a task.
- *
- * @module
  */
 
 import { formatHostPort, parseAddress } from "../comm/core/address.ts";

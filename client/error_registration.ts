@@ -3,8 +3,6 @@
  * tasks. Import this module for its side effect. The code that decodes errors can't import most of these
  * classes itself, because it is in a lower layer. Classes that a client may not import register themselves in
  * their own modules.
- *
- * @module
  */
 
 import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "../comm/core/errors.ts";

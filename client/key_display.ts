@@ -1,8 +1,6 @@
 /**
  * Converts keys from their wire form to the form that user code sees. Python's tuple and number keys are
  * shown in Python's syntax: `('x', 0)`.
- *
- * @module
  */
 
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";

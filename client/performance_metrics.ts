@@ -1,8 +1,4 @@
-/**
- * The public types of `Client.performanceMetrics`, and their conversion from the scheduler's reply.
- *
- * @module
- */
+/** The public types of `Client.performanceMetrics`, and their conversion from the scheduler's reply. */
 
 import { sum } from "../internal/sum.ts";
 import type { DurationCounts, PerformanceInfo } from "../protocol/messages/types/performance_metrics.ts";

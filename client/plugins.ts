@@ -1,8 +1,6 @@
 /**
  * Plugins that a client installs on workers and nannies. A plugin is sent as a factory function and its
  * arguments.
- *
- * @module
  */
 
 import { TIMER_MAX_MS } from "../internal/async/clock.ts";
@@ -196,7 +194,6 @@ export function killWorker(options: KillWorkerOptions = {}): ClusterPlugin {
  */
 const NO_PLUGINS = "supports only Python plugins";
 
-/** See `Client.registerPlugin`. */
 export async function registerPlugin(
   session: Session,
   plugin: ClusterPlugin,
@@ -212,7 +209,6 @@ export async function registerPlugin(
   check(name, "set up", await session.ask(operation, request, wait, operation.op));
 }
 
-/** See `Client.unregisterPlugin`. */
 export async function unregisterPlugin(
   session: Session,
   plugin: Pick<ClusterPlugin, "kind" | "name">,

@@ -1,8 +1,4 @@
-/**
- * The public type of `Client.profile`, and its conversion from the wire format.
- *
- * @module
- */
+/** The public type of `Client.profile`, and its conversion from the wire format. */
 
 import type { Profile as WireProfile } from "../protocol/messages/types/profile.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Replicates and rebalances results across workers (`Client.replicate` and `Client.rebalance` in
  * distributed/client.py).
- *
- * @module
  */
 
 import type { Deadline } from "../internal/async/deadline.ts";
@@ -44,7 +42,6 @@ const NOT_THERE =
 const REBALANCE_OPTIONS: Validators<RebalanceOptions> = { ...WAIT_OPTIONS, workers: PLACES };
 const REPLICATE_OPTIONS: Validators<ReplicateOptions> = { ...REBALANCE_OPTIONS, n: whole(1, 2 ** 32) };
 
-/** See `Client.replicate`. */
 export async function replicate(
   session: Session,
   states: readonly KeyState[],
@@ -59,7 +56,6 @@ export async function replicate(
   check(await inParts(states.map(({ key }) => key), ask), "copied");
 }
 
-/** See `Client.rebalance`. */
 export async function rebalance(
   session: Session,
   states: readonly KeyState[] | null,

@@ -1,8 +1,4 @@
-/**
- * Calls functions on workers, outside the task system (`Client.run` in distributed/client.py).
- *
- * @module
- */
+/** Calls functions on workers, outside the task system (`Client.run` in distributed/client.py). */
 
 import type { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Submits tasks, and scatters and gathers values, with one fixed set of task options.
- *
- * @module
- */
+/** Submits tasks, and scatters and gathers values, with one fixed set of task options. */
 
 import { wrongArgument } from "../internal/errors.ts";
 import { FUNCTION, RECORD, text, type Validator } from "../internal/options/validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Clients inside of tasks (`worker_client` in distributed/worker_client.py).
- *
- * @module
- */
+/** Clients inside of tasks (`worker_client` in distributed/worker_client.py). */
 
 import { formatAddress, normalizeAddress, parseAddress } from "../comm/core/address.ts";
 import type { Comm } from "../comm/core/comm.ts";

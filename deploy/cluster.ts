@@ -1,8 +1,4 @@
-/**
- * The base class of all clusters. Source: `distributed/deploy/cluster.py`.
- *
- * @module
- */
+/** The base class of all clusters. Source: `distributed/deploy/cluster.py`. */
 
 import { Client, offerDashboardLink, onceClosed } from "../client/client.ts";
 import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";

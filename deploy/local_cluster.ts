@@ -1,8 +1,6 @@
 /**
  * A cluster on one machine. Source: `distributed/deploy/local.py`. In Dask, workers are processes by default;
  * here they share the calling process, and each has its own threads.
- *
- * @module
  */
 
 import { checkOptions } from "../internal/options/options.ts";

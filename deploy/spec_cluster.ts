@@ -1,8 +1,6 @@
 /**
  * A cluster whose scheduler and workers are started by user-supplied functions. Source:
  * `distributed/deploy/spec.py`.
- *
- * @module
  */
 
 import { CONFIG, type ConfigOption } from "../runtime/config/config.ts";

@@ -1,8 +1,4 @@
-/**
- * Clusters on machines that are reached by SSH. Source: `distributed/deploy/ssh.py`.
- *
- * @module
- */
+/** Clusters on machines that are reached by SSH. Source: `distributed/deploy/ssh.py`. */
 
 import { addressHost } from "../comm/core/address.ts";
 import { AddressError } from "../comm/core/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Assertions for invariants that hold whatever a peer or a user does. A failure is a bug in this package.
- *
- * @module
- */
+/** Assertions for invariants that hold whatever a peer or a user does. A failure is a bug in this package. */
 
 /** An invariant was violated. Do not catch this error in order to continue. */
 export class AssertionError extends Error {

@@ -1,8 +1,6 @@
 /**
  * Reads a `Blob` synchronously. A Blob has only asynchronous methods, but `submit` serializes its arguments
  * before it returns. So a helper thread reads the Blob into shared memory, while this thread waits.
- *
- * @module
  */
 
 import { Worker } from "node:worker_threads";

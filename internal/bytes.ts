@@ -1,8 +1,4 @@
-/**
- * Hexadecimal and base64 encoding. Node 24 lacks `Uint8Array.prototype.toHex` and the related methods.
- *
- * @module
- */
+/** Hexadecimal and base64 encoding. Node 24 lacks `Uint8Array.prototype.toHex` and the related methods. */
 
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 

@@ -1,8 +1,4 @@
-/**
- * A fast `charCodeAt` for loops that run once per task.
- *
- * @module
- */
+/** A fast `charCodeAt` for loops that run once per task. */
 
 const { charCodeAt } = String.prototype;
 

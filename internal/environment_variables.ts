@@ -1,8 +1,4 @@
-/**
- * Validates environment variables for child processes.
- *
- * @module
- */
+/** Validates environment variables for child processes. */
 
 import { wrongArgument } from "./errors.ts";
 

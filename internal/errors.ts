@@ -1,8 +1,4 @@
-/**
- * The base error classes of this package. Match on `code` or the class; messages may change.
- *
- * @module
- */
+/** The base error classes of this package. Match on `code` or the class; messages may change. */
 
 import { printableLines } from "./escape_for_display.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Escapes untrusted strings for display. Names, addresses, keys and reasons from peers end up in terminals,
  * logs and errors, where they must not inject escape sequences, forge lines or hide text.
- *
- * @module
  */
 
 /**

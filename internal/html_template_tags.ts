@@ -1,8 +1,6 @@
 /**
  * Template tags for HTML and SVG. Peers choose the names of workers and tasks, so all interpolated strings
  * are escaped.
- *
- * @module
  */
 
 import { printable } from "./escape_for_display.ts";

@@ -1,8 +1,4 @@
-/**
- * An injectable source of unguessable ids and random numbers. A simulation derives them from its seed.
- *
- * @module
- */
+/** An injectable source of unguessable ids and random numbers. A simulation derives them from its seed. */
 
 import { Buffer } from "node:buffer";
 

@@ -1,8 +1,4 @@
-/**
- * Customizes how objects are printed by `console.log` and `Deno.inspect`.
- *
- * @module
- */
+/** Customizes how objects are printed by `console.log` and `Deno.inspect`. */
 
 /** The custom-inspect symbols of Deno, and of Node and Bun. */
 const METHODS = [Symbol.for("Deno.customInspect"), Symbol.for("nodejs.util.inspect.custom")];

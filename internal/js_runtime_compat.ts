@@ -2,8 +2,6 @@
  * Abstracts what differs between Deno, Node and Bun for a client: files, permissions, environment, output,
  * threads and TCP. APIs that all three have, such as `node:tls` and `node:crypto`, are used directly.
  * Schedulers and workers require Deno, and use its API directly.
- *
- * @module
  */
 
 import * as modules from "node:module"; // Bun has a part of it

@@ -1,8 +1,4 @@
-/**
- * Adapts `node:net` sockets to Deno's pull-based connection interface, for Node and Bun.
- *
- * @module
- */
+/** Adapts `node:net` sockets to Deno's pull-based connection interface, for Node and Bun. */
 
 import { connect, type Socket } from "node:net";
 

@@ -1,8 +1,4 @@
-/**
- * Seeded pseudo-random numbers: a seed gives the same sequence on every machine.
- *
- * @module
- */
+/** Seeded pseudo-random numbers: a seed gives the same sequence on every machine. */
 
 /** A generator of pseudo-random numbers (mulberry32). */
 export class Random {

@@ -1,8 +1,4 @@
-/**
- * Quoting for commands that a shell will read.
- *
- * @module
- */
+/** Quoting for commands that a shell will read. */
 
 /** Quotes a word for a POSIX shell, unless it needs no quotes. */
 export function shellWord(word: string): string {

@@ -1,8 +1,4 @@
-/**
- * Shortens and sanitizes the names of user functions and classes, for use in keys, errors and messages.
- *
- * @module
- */
+/** Shortens and sanitizes the names of user functions and classes, for use in keys, errors and messages. */
 
 /** Maximum length of a name. Dask truncates function names too (`dask.utils.funcname`). */
 const LENGTH_MAX = 50;

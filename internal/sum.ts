@@ -1,8 +1,4 @@
-/**
- * Sums a number over the items of an array.
- *
- * @module
- */
+/** Sums a number over the items of an array. */
 
 /** Returns the sum of `amount(item)` over all items. */
 export function sum<Item>(items: readonly Item[], amount: (item: Item) => number): number {

@@ -1,8 +1,4 @@
-/**
- * Estimates how fast work is being completed, and how long the rest will take.
- *
- * @module
- */
+/** Estimates how fast work is being completed, and how long the rest will take. */
 
 /** Seconds of history that the rate is based on, so that it follows changes such as new workers. */
 const WINDOW_SECONDS = 30;

@@ -1,8 +1,4 @@
-/**
- * Parses and formats byte sizes and durations, such as `"4 GiB"` and `"30s"`, as Dask does.
- *
- * @module
- */
+/** Parses and formats byte sizes and durations, such as `"4 GiB"` and `"30s"`, as Dask does. */
 
 import { outOfRange } from "./errors.ts";
 const BYTES: Readonly<Record<string, number>> = {

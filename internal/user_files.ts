@@ -4,8 +4,6 @@
  *
  * Roles read these files again to notice changes. A pipe delivers its content only once, so the content is
  * kept for the life of the process, and is handed to the threads and processes that would read the same path.
- *
- * @module
  */
 
 import { fromBase64, toBase64 } from "./bytes.ts";

@@ -1,8 +1,4 @@
-/**
- * The versions of this package and of the JavaScript runtime.
- *
- * @module
- */
+/** The versions of this package and of the JavaScript runtime. */
 
 import process from "node:process";
 import denoJson from "../deno.json" with { type: "json" };

@@ -1,8 +1,6 @@
 /**
  * The adaptive scaling loop: polls the scheduler, and starts or closes workers as `launcher/state/` decides.
  * Source: `distributed/deploy/adaptive.py`.
- *
- * @module
  */
 
 import type { Config } from "../runtime/config/config.ts";

@@ -1,8 +1,6 @@
 /**
  * Starts, scales and stops a scheduler and its workers. Used by the clusters of `deploy/`, and by a client
  * that connects without an address. Source: `distributed/deploy/spec.py`.
- *
- * @module
  */
 
 import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
@@ -31,7 +29,6 @@ export class ClusterRoles {
   readonly security: Security | undefined;
   /** Configuration of the cluster and its clients. */
   readonly config: Config;
-  /** See `Cluster.finished`. */
   readonly finished: Promise<void>;
   readonly #finish = Promise.withResolvers<void>();
   readonly #plan: ClusterPlan;
@@ -130,7 +127,6 @@ export class ClusterRoles {
     return running;
   }
 
-  /** See `Cluster.scale`. */
   async scale(nWorkers: number, options: DeadlineOptions): Promise<void> {
     this.checkOpen("scale");
     using deadline = new Deadline(
@@ -149,7 +145,6 @@ export class ClusterRoles {
     await mine;
   }
 
-  /** See `Cluster.adapt`. */
   adapt(options: AdaptOptions): Adaptive {
     this.checkOpen("adapt");
     if (this.#plan.worker === undefined) throw this.#cannotGrow();

@@ -1,8 +1,6 @@
 /**
  * A cluster on this machine: for a LocalCluster, and for a client without an address. Source:
  * `distributed/deploy/local.py`.
- *
- * @module
  */
 
 import type { Config } from "../runtime/config/config.ts";

@@ -1,8 +1,6 @@
 /**
  * A cluster on this machine for a client on Node or Bun. Schedulers and workers need Deno, so they run in
  * child processes, started like the roles of an `SSHCluster`.
- *
- * @module
  */
 
 import { availableParallelism } from "node:os";

@@ -5,8 +5,6 @@
  *
  * It periodically compares the cluster's list of workers with the scheduler's. Polling needs no persistent
  * connection and keeps working after the scheduler was unreachable; a few seconds of delay don't matter here.
- *
- * @module
  */
 
 import type { Config } from "../runtime/config/config.ts";

@@ -1,8 +1,4 @@
-/**
- * Tracks one worker of a cluster, from the decision to start it until it has closed.
- *
- * @module
- */
+/** Tracks one worker of a cluster, from the decision to start it until it has closed. */
 
 import { getLogger } from "../runtime/config/logging.ts";
 import { DistributedError, messageOf, wrongArgument } from "../internal/errors.ts";

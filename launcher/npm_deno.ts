@@ -1,8 +1,4 @@
-/**
- * Finds the Deno that npm has installed beside this package, for programs on Node and Bun.
- *
- * @module
- */
+/** Finds the Deno that npm has installed beside this package, for programs on Node and Bun. */
 
 import { createRequire } from "node:module";
 import { DistributedError, messageOf } from "../internal/errors.ts";

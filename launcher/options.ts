@@ -1,8 +1,4 @@
-/**
- * Options of `LocalCluster`: their types, validators and defaults.
- *
- * @module
- */
+/** Options of `LocalCluster`: their types, validators and defaults. */
 
 import { wrongArgument } from "../internal/errors.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";

@@ -1,8 +1,6 @@
 /**
  * Entry point of a scheduler or worker that a cluster starts on a remote machine. It exits when the cluster's
  * process does. With `--allow-run`, the worker runs in its own process under a nanny.
- *
- * @module
  */
 
 import { announceConfig } from "../runtime/config/load.ts";

@@ -1,7 +1,5 @@
 /**
  * The messages between a cluster and a remote scheduler or worker process: start-up instructions and replies.
- *
- * @module
  */
 
 import { withConfigured } from "../comm/core/options_from_config.ts";

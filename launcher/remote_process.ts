@@ -1,8 +1,6 @@
 /**
  * Starts and controls a scheduler or worker on another machine, or in a Deno process of a program on Node or
  * Bun. It exits at the latest when this process does.
- *
- * @module
  */
 
 import { stripVTControlCharacters } from "node:util";

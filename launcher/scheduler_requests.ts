@@ -1,8 +1,4 @@
-/**
- * The requests that a cluster sends to its scheduler, local or remote.
- *
- * @module
- */
+/** The requests that a cluster sends to its scheduler, local or remote. */
 
 import { commOptions } from "../comm/core/options_from_config.ts";
 import type { Platform } from "../comm/core/injected_dependencies.ts";

@@ -1,8 +1,4 @@
-/**
- * Raises the log level of a cluster's processes, unless levels are configured.
- *
- * @module
- */
+/** Raises the log level of a cluster's processes, unless levels are configured. */
 
 import type { Config } from "../runtime/config/config.ts";
 import { type LogLevel, TASK_LOG } from "../runtime/config/logging.ts";

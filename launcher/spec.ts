@@ -1,8 +1,6 @@
 /**
  * Types that describe a cluster: its scheduler and workers, and how each is started. Source:
  * `distributed/deploy/spec.py`.
- *
- * @module
  */
 
 import type { Platform } from "../comm/core/injected_dependencies.ts";

@@ -1,8 +1,4 @@
-/**
- * Builds `ssh` command lines.
- *
- * @module
- */
+/** Builds `ssh` command lines. */
 
 import { isLoopback } from "../comm/core/host_resolution.ts";
 import { DistributedError } from "../internal/errors.ts";

@@ -6,8 +6,6 @@
  * code can't run for long without passing one. The length argument of `new Array(n)` is a stop point too.
  * Without it, V8 would not interrupt a loop that allocates arrays of constant length, even if the heap is
  * full.
- *
- * @module
  */
 
 import { StopPoint, type StopPoints } from "./messages/types/cancellation_points.ts";

@@ -1,8 +1,6 @@
 /**
  * Lists local files for the request `list_files`. Workers and the client use the same code, so that their
  * listings can be compared.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

@@ -1,8 +1,6 @@
 /**
  * The interface between a task's client and the thread that runs the task. The worker proxies the client's
  * connections, so tasks never see the worker's TLS keys.
- *
- * @module
  */
 
 import type { SocketAddress } from "../internal/node_socket_adapter.ts";

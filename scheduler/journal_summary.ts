@@ -1,8 +1,6 @@
 /**
  * Describes a journal file for `dask journal`. The description has names and counts, but no values, arguments
  * or hashes of session secrets.
- *
- * @module
  */
 
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";

@@ -1,8 +1,4 @@
-/**
- * The public `Scheduler`; the implementation is its shell (`scheduler_server.ts`).
- *
- * @module
- */
+/** The public `Scheduler`; the implementation is its shell (`scheduler_server.ts`). */
 
 import { configOf } from "../runtime/config/load.ts";
 import { showAs } from "../internal/inspect.ts";

@@ -1,8 +1,6 @@
 /**
  * The file to which a scheduler writes its address and identity as JSON (`Scheduler.start`,
  * `--scheduler-file`).
- *
- * @module
  */
 
 import { messageOf } from "../internal/errors.ts";

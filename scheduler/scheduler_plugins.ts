@@ -1,8 +1,4 @@
-/**
- * Runs the scheduler's own plugins: those from the `plugins` option and from preload modules.
- *
- * @module
- */
+/** Runs the scheduler's own plugins: those from the `plugins` option and from preload modules. */
 
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";

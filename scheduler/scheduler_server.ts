@@ -2,8 +2,6 @@
  * The scheduler's shell: it wires the components of a scheduler together, starts them and closes them. All
  * state and decisions are in `scheduler/state/`. `driver/` runs the state machine, `streams/` serves the
  * streams of clients and workers, and `handlers/` answers requests.
- *
- * @module
  */
 
 import { resolve } from "node:path";
@@ -431,7 +429,6 @@ export class SchedulerShell {
     return describeConnections(this.#server.comms(), this.#pool.openComms);
   }
 
-  /** See `Scheduler.retireWorkers`. */
   async retireWorkers(
     options: RetireOptions,
     signal?: AbortSignal,
@@ -443,12 +440,10 @@ export class SchedulerShell {
     return workers;
   }
 
-  /** See `Scheduler.reloadSecurity`. */
   reloadSecurity(security?: Security): Promise<void> {
     return this.#credentials.reload(security);
   }
 
-  /** See `Scheduler.close`. */
   close(): Promise<void> {
     return this.#closing ??= this.#close(this.#journal !== undefined);
   }

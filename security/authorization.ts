@@ -1,8 +1,6 @@
 /**
  * Maps a peer's certificate to a role and an access level, by the rules in the `authorization` option. Does
  * no I/O.
- *
- * @module
  */
 
 import type { ClientAccess, Grant } from "../protocol/messages/types/access_grant.ts";

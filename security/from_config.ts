@@ -1,8 +1,4 @@
-/**
- * Converts Dask's settings (`distributed.comm.tls.…`) to the fields of a `Security` record.
- *
- * @module
- */
+/** Converts Dask's settings (`distributed.comm.tls.…`) to the fields of a `Security` record. */
 
 import { type Config, shown } from "../runtime/config/config.ts";
 import { SecurityError } from "./material/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Requirements on a peer that are checked before the first byte is read or written.
- *
- * @module
- */
+/** Requirements on a peer that are checked before the first byte is read or written. */
 
 import type { TlsInfo } from "./tls_session_info.ts";
 import { cipherAllowed } from "./ciphers/ciphers.ts";

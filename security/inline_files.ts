@@ -1,8 +1,4 @@
-/**
- * Makes a `Security` record self-contained, so that it can be sent to a role that runs elsewhere.
- *
- * @module
- */
+/** Makes a `Security` record self-contained, so that it can be sent to a role that runs elsewhere. */
 
 import { decodeTextFile } from "../internal/user_files.ts";
 import { isPemText, readBytes, readPems } from "./material/pem.ts";

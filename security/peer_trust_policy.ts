@@ -1,8 +1,6 @@
 /**
  * Decides which peers a role accepts after the TLS layer has verified them, by revocation and authorization,
  * for both new and open connections. A `Trust` is immutable: a reload creates a new one.
- *
- * @module
  */
 
 import type { Grant } from "../protocol/messages/types/access_grant.ts";

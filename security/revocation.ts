@@ -1,8 +1,6 @@
 /**
  * Certificate revocation: revocation lists (CRLs; RFC 5280, 5) and the `tlsRevoked` option. Deno's TLS layer
  * accepts CRLs but ignores them, so they are enforced here.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

@@ -1,8 +1,4 @@
-/**
- * The roles that can have a TLS certificate.
- *
- * @module
- */
+/** The roles that can have a TLS certificate. */
 
 /**
  * The role in which a process connects, which determines the certificate that it presents. Without

@@ -1,8 +1,4 @@
-/**
- * Certificates and TLS options of a role, as in Dask's `Security` (`distributed/security.py`).
- *
- * @module
- */
+/** Certificates and TLS options of a role, as in Dask's `Security` (`distributed/security.py`). */
 
 import { type Authorization, checkAuthorization } from "./authorization.ts";
 import { parseCiphers } from "./ciphers/ciphers.ts";

@@ -3,8 +3,6 @@
  *
  * It matters which side refused: "we refused the peer's certificate" and "the peer refused ours" have
  * different remedies. A received TLS alert is the peer's refusal; any other error is ours.
- *
- * @module
  */
 
 import { codeOf, DistributedError } from "../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Types that describe a TLS session and the peer's certificate.
- *
- * @module
- */
+/** Types that describe a TLS session and the peer's certificate. */
 
 import type { Grant } from "../protocol/messages/types/access_grant.ts";
 

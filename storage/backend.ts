@@ -1,8 +1,4 @@
-/**
- * The operations that each kind of storage implements, and their errors.
- *
- * @module
- */
+/** The operations that each kind of storage implements, and their errors. */
 
 import { DistributedError } from "../internal/errors.ts";
 import type { Pattern } from "./pattern.ts";

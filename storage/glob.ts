@@ -1,8 +1,4 @@
-/**
- * Finds the files that a path, folder or glob pattern names.
- *
- * @module
- */
+/** Finds the files that a path, folder or glob pattern names. */
 
 import { resolve, sep } from "node:path";
 import { StorageError } from "./backend.ts";

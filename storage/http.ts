@@ -1,8 +1,4 @@
-/**
- * Files on web servers. They can be read, but not listed or written.
- *
- * @module
- */
+/** Files on web servers. They can be read, but not listed or written. */
 
 import { wrongArgument } from "../internal/errors.ts";
 import { type Backend, displayUrl, type FileInfo, StorageError } from "./backend.ts";

@@ -1,8 +1,4 @@
-/**
- * Files on this machine's file systems.
- *
- * @module
- */
+/** Files on this machine's file systems. */
 
 import type { Stats } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";

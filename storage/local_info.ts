@@ -1,8 +1,4 @@
-/**
- * Facts about local paths that may not exist.
- *
- * @module
- */
+/** Facts about local paths that may not exist. */
 
 import type { Stats } from "node:fs";
 import { realpath } from "node:fs/promises";

@@ -1,8 +1,4 @@
-/**
- * Searches local folders for the files that match a glob.
- *
- * @module
- */
+/** Searches local folders for the files that match a glob. */
 
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";

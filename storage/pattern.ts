@@ -1,8 +1,4 @@
-/**
- * Matches a glob against a path, one name at a time, so that a search enters only folders that can match.
- *
- * @module
- */
+/** Matches a glob against a path, one name at a time, so that a search enters only folders that can match. */
 
 /** The characters that make a name a glob. */
 export const WILDCARD = /[*?[{]/;

@@ -1,8 +1,4 @@
-/**
- * HTTP requests with retries and a time limit, and ranged reads that resume, for web servers and S3.
- *
- * @module
- */
+/** HTTP requests with retries and a time limit, and ranged reads that resume, for web servers and S3. */
 
 import { systemClock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";

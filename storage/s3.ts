@@ -1,8 +1,6 @@
 /**
  * Objects in S3 and compatible stores. Credentials come only from this process's environment; without them,
  * requests are anonymous. No metadata service is asked.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

@@ -1,8 +1,4 @@
-/**
- * Reads and writes files by local path or URL. The backends of URLs are loaded on first use.
- *
- * @module
- */
+/** Reads and writes files by local path or URL. The backends of URLs are loaded on first use. */
 
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,8 +1,6 @@
 /**
  * Advances virtual time: as fast as possible while user code waits for the cluster, and not at all otherwise.
  * So real time spent between two waits does not affect the simulation.
- *
- * @module
  */
 
 import type { ExternalIo } from "./external_io.ts";

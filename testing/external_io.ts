@@ -1,8 +1,6 @@
 /**
  * Tracks tasks that wait for external I/O, such as files or the real network. Virtual time pauses meanwhile,
  * up to a limit.
- *
- * @module
  */
 
 import { clearTimeout, setTimeout } from "node:timers";

@@ -1,8 +1,4 @@
-/**
- * Injects planned faults into a test cluster, and undoes them after their duration.
- *
- * @module
- */
+/** Injects planned faults into a test cluster, and undoes them after their duration. */
 
 import type { Way } from "./network_conditions.ts";
 import type { Engine } from "./test_cluster_internals.ts";

@@ -1,8 +1,4 @@
-/**
- * Faults to inject into a test cluster: an explicit list, or random ones.
- *
- * @module
- */
+/** Faults to inject into a test cluster: an explicit list, or random ones. */
 
 import { timeoutMs } from "../internal/async/deadline.ts";
 import {

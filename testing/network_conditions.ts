@@ -1,8 +1,4 @@
-/**
- * Network conditions of a test cluster: messages are never lost, but routes can be slow or partitioned.
- *
- * @module
- */
+/** Network conditions of a test cluster: messages are never lost, but routes can be slow or partitioned. */
 
 import { isRecord } from "../protocol/messages/types/field_validators.ts";
 import { briefly, isBatch } from "./world/trace_format.ts";

@@ -1,8 +1,6 @@
 /**
  * Runs a program on many test clusters with different faults, and shrinks a failure to a minimal set of
  * faults.
- *
- * @module
  */
 
 import { DistributedError, keepErrorClasses } from "../internal/errors.ts";

@@ -1,7 +1,5 @@
 /**
  * The executor of a simulated worker: calls task functions for real in this thread, and charges virtual time.
- *
- * @module
  */
 
 import { isPromiseLike } from "../internal/async/promise_like.ts";

@@ -1,7 +1,5 @@
 /**
  * One execution of a task in a simulated cluster, including what `currentTask` and `workerClient` give it.
- *
- * @module
  */
 
 import { type Client, clientOf } from "../client/client.ts";

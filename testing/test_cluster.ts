@@ -1,8 +1,4 @@
-/**
- * `TestCluster`: a deterministic in-memory cluster on virtual time, for tests.
- *
- * @module
- */
+/** `TestCluster`: a deterministic in-memory cluster on virtual time, for tests. */
 
 import type { Client } from "../client/client.ts";
 import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";

@@ -1,8 +1,6 @@
 /**
  * The internals of a test cluster: runs the real scheduler, workers and clients in one virtual world, each
  * with a simulated clock, network and executor.
- *
- * @module
  */
 
 import { type Client, clientOf, onceClosed } from "../client/client.ts";

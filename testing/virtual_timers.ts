@@ -1,8 +1,6 @@
 /**
  * Virtual timers and clocks for user code and tasks in a simulated cluster. While such a cluster exists, the
  * time globals are patched: code running inside it gets virtual time, and all other code gets real time.
- *
- * @module
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";

@@ -5,8 +5,6 @@
  * memory force garbage collection.
  *
  * Run with `deno task test arch`.
- *
- * @module
  */
 
 import { findings, misdescribed, type Rules, type SourceFile, wideText } from "./suites/arch_rules.ts";

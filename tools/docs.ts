@@ -1,8 +1,4 @@
-/**
- * Entry point of `deno task docs NAME`, which regenerates a part of the documentation.
- *
- * @module
- */
+/** Entry point of `deno task docs NAME`, which regenerates a part of the documentation. */
 
 import { dispatch, program } from "./common/subcommands.ts";
 

@@ -9,8 +9,6 @@
  * - Its module docstring, so that documentation is not sent to peers.
  * - A line `from prelude import …`. It declares, for readers and for ruff, the names that the TypeScript side
  *   provides: constants (`pythonConstants`), and the definitions of programs that it puts in front.
- *
- * @module
  */
 
 import { basename, dirname } from "node:path/posix";

@@ -3,8 +3,6 @@
  * process, then to running schedulers and workers over TCP and TLS. Reports the code coverage.
  *
  * `deno task fuzz [--seed N] [--inputs N] [--live N] [--files]`
- *
- * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";

@@ -1,8 +1,6 @@
 /**
  * Installs the `dask` command of this clone: `deno task install [--name NAME]`. The command runs the clone's
  * files, so the clone must stay where it is. It goes where `deno install -g` puts commands.
- *
- * @module
  */
 
 import { fileURLToPath } from "node:url";

@@ -4,8 +4,6 @@
  *
  * `deno task mutate [--count N | --all] [--seed N] [--folder FOLDER] [--least PERCENT] [--jobs N]
  * [--longest MS]`
- *
- * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";

@@ -1,8 +1,6 @@
 /**
  * The `dask` command of the npm package (`dist/bin/dask.js`). Node runs it, and it runs `dask.js` with the
  * package's Deno. Like any program of Node, it has all permissions.
- *
- * @module
  */
 
 import { spawn } from "node:child_process";

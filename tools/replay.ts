@@ -1,8 +1,4 @@
-/**
- * Replays a recording that a scheduler wrote with `--record`: `deno task replay FILE`.
- *
- * @module
- */
+/** Replays a recording that a scheduler wrote with `--record`: `deno task replay FILE`. */
 
 import { replay, ReplayError } from "./replay/replay.ts";
 import { printLine } from "./common/run.ts";

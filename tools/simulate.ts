@@ -1,8 +1,4 @@
-/**
- * Entry point of `deno task simulate [clusters|programs]`: randomized runs that a seed repeats.
- *
- * @module
- */
+/** Entry point of `deno task simulate [clusters|programs]`: randomized runs that a seed repeats. */
 
 import { dispatch, program, runSubcommand } from "./common/subcommands.ts";
 

@@ -1,8 +1,4 @@
-/**
- * Entry point of `deno task soak [workers|scheduler]`: faults in a cluster of real processes.
- *
- * @module
- */
+/** Entry point of `deno task soak [workers|scheduler]`: faults in a cluster of real processes. */
 
 import { dispatch, program, runSubcommand } from "./common/subcommands.ts";
 

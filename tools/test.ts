@@ -1,8 +1,6 @@
 /**
  * Entry point of `deno task test [NAME...]`. Without a name, it runs the static checks and the suite `unit`.
  * `deno task test --help` lists the checks and suites; `test_suites.ts` defines the suites.
- *
- * @module
  */
 
 import { delimiter, dirname } from "node:path";

@@ -2,8 +2,6 @@
  * The worker's HTTP endpoints: health checks, status page and metrics. They are served before the worker
  * finds its scheduler and while it reconnects, so that probes can distinguish a waiting worker from a hung
  * one.
- *
- * @module
  */
 
 import { parseAddress } from "../comm/core/address.ts";

@@ -1,8 +1,4 @@
-/**
- * The worker's RPC handlers, for requests from other workers, clients and the scheduler.
- *
- * @module
- */
+/** The worker's RPC handlers, for requests from other workers, clients and the scheduler. */
 
 import { recentLines } from "../runtime/config/logging.ts";
 import { assert } from "../internal/assert.ts";

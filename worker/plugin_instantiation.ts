@@ -1,8 +1,6 @@
 /**
  * Instantiates plugins sent by clients, which arrive as a factory function with its arguments
  * (`client/plugins.ts`). Used by workers and nannies.
- *
- * @module
  */
 
 import type { Logger } from "../runtime/config/logging.ts";

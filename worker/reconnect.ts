@@ -1,8 +1,6 @@
 /**
  * Reconnects a worker that has lost its scheduler: the worker drops all tasks and results, and registers
  * again as a new worker. Each registration gets a new `WorkerShell`.
- *
- * @module
  */
 
 import { startWithRetries } from "../comm/core/startup_retry.ts";

@@ -1,8 +1,6 @@
 /**
  * Worker start-up: validates the options, finds the scheduler, opens the listener, starts the executor, and
  * registers. If a step fails, everything created before it is closed.
- *
- * @module
  */
 
 import { systemPlatform } from "../comm/core/injected_dependencies.ts";

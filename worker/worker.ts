@@ -1,7 +1,5 @@
 /**
  * The public `Worker` class. The implementation is in `worker/reconnect.ts` and `worker/worker_server.ts`.
- *
- * @module
  */
 
 import { wrongArgument } from "../internal/errors.ts";

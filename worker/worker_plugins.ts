@@ -1,8 +1,4 @@
-/**
- * Manages a worker's plugins: those from its options, and those sent by clients.
- *
- * @module
- */
+/** Manages a worker's plugins: those from its options, and those sent by clients. */
 
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";

@@ -2,8 +2,6 @@
  * The worker's I/O shell for one registration. It ties together the peer listener, the scheduler stream, the
  * executor and heartbeats, and shuts them down in order. `worker/startup.ts` creates its resources, and
  * `worker/state/` makes all decisions about tasks.
- *
- * @module
  */
 
 import type { Comm, Listener } from "../comm/core/comm.ts";
@@ -325,7 +323,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#heartbeats = this.#newHeartbeats();
   }
 
-  /** See {@linkcode DespiteRestarts}. */
   readonly despiteRestarts: DespiteRestarts = (attempt, signal) => {
     if (!this.#hasJournal) return attempt();
     return repeatUntilAnswered(attempt, AbortSignal.any([signal, this.#scope.signal]), this.#platform.clock);
@@ -367,7 +364,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     return describeConnections(this.#server.comms(), [this.#stream.comm, ...this.#pool.openComms]);
   }
 
-  /** See {@linkcode ServedWorker.heldThreads}. */
   heldThreads(): Record<string, number> | undefined {
     const held = this.#state.heldThreads(this.driver.now());
     for (const _key in held) return held;
@@ -393,7 +389,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     };
   }
 
-  /** See {@linkcode ServedWorker.dask}. */
   get dask(): DaskWorker {
     const [platform, pool, store, driver] = [this.#platform, this.#pool, this.#store, this.driver];
     return { address: this.address, platform, pool, store, driver };
@@ -407,7 +402,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     await Promise.all(workers.map((worker) => worker.close()));
   }
 
-  /** See {@linkcode ServedWorker.security}. */
   security(): SecurityFacts | undefined {
     return this.#credentials.facts();
   }
@@ -422,17 +416,14 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     return this.close();
   }
 
-  /** See {@linkcode ServedWorker.run}. */
   run(request: Run, signal: AbortSignal): Promise<RunReply> {
     return this.#runThreads.run(request, signal);
   }
 
-  /** See {@linkcode ServedWorker.readablePaths}. */
   get readablePaths(): readonly string[] | undefined {
     return this.#executor.readablePaths;
   }
 
-  /** See {@linkcode ServedWorker.callActor}. */
   callActor(request: ActorExecute, signal: AbortSignal): AsyncIterable<ActorReplies> {
     return this.#actors.call(request.actor, request.calls, signal, request.result_bytes);
   }

@@ -1,8 +1,4 @@
-/**
- * Lists the variables and properties to which a node of a syntax tree assigns.
- *
- * @module
- */
+/** Lists the variables and properties to which a node of a syntax tree assigns. */
 
 import { resolveVariables } from "./free_variables.ts";
 import { asNode, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.ts";

@@ -1,8 +1,4 @@
-/**
- * Helpers for reading and traversing the ESTree syntax trees that acorn produces.
- *
- * @module
- */
+/** Helpers for reading and traversing the ESTree syntax trees that acorn produces. */
 
 /** A node from acorn; its fields are checked when they are read. */
 export interface SyntaxNode {

@@ -1,7 +1,5 @@
 /**
  * Finds the names that a function uses without declaring them, by scope analysis of an ESTree syntax tree.
- *
- * @module
  */
 
 import { asNode, childrenOf, nodesOf, type SyntaxNode } from "./ast_helpers.ts";

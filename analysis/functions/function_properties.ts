@@ -1,8 +1,6 @@
 /**
  * Finds properties that a function or class reads on itself (such as `fn.cache`) but does not define in its
  * source. A copy rebuilt from the source on a worker would lack them.
- *
- * @module
  */
 
 import { findDependencies } from "./free_variables.ts";

@@ -1,8 +1,6 @@
 /**
  * Finds what a function does with the values of its outer variables: which parts it may change, and which
  * members it reads.
- *
- * @module
  */
 
 import { writesOf } from "./assignment_targets.ts";

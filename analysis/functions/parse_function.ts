@@ -1,8 +1,4 @@
-/**
- * Parses the source of a function, as returned by `Function.prototype.toString`.
- *
- * @module
- */
+/** Parses the source of a function, as returned by `Function.prototype.toString`. */
 
 import { parse, parseExpressionAt } from "acorn";
 import { asNode, type SyntaxNode } from "./ast_helpers.ts";

@@ -19,8 +19,6 @@
  *
  * Only `buffer` shows whether a typed array is in shared memory. So a function gets views of a stored result
  * only if it can't read that property: it does not name it, and all its computed keys are numeric.
- *
- * @module
  */
 
 import { findDependencies, type NameUse, resolveVariables } from "./free_variables.ts";

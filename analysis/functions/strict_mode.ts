@@ -1,8 +1,4 @@
-/**
- * Finds code that silently behaves differently in strict mode, in which workers evaluate all functions.
- *
- * @module
- */
+/** Finds code that silently behaves differently in strict mode, in which workers evaluate all functions. */
 
 import { namesInPattern, outerNamesOf } from "./free_variables.ts";
 import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.ts";

@@ -1,8 +1,6 @@
 /**
  * Adjacency lists in compressed sparse row form, for a graph whose tasks are numbered from 0. No object is
  * allocated per task, as there can be millions.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

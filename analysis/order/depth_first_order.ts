@@ -4,8 +4,6 @@
  *
  * The walk is depth-first: the next goal is a dependent of the newest result, preceded by its missing inputs.
  * A ready task that frees a result runs at once.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

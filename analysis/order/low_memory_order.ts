@@ -1,8 +1,6 @@
 /**
  * Chooses the execution order of a graph: submission order, unless another order keeps far fewer results in
  * memory.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * Columns in the names of folders, such as `year=2024/`, as Hive, Spark, pyarrow and DuckDB write them.
- *
- * @module
- */
+/** Columns in the names of folders, such as `year=2024/`, as Hive, Spark, pyarrow and DuckDB write them. */
 
 import type { FileInfo } from "../../storage/storage.ts";
 import { BadValue, nameSearch } from "./common/columns.ts";

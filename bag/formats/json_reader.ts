@@ -1,8 +1,4 @@
-/**
- * Reads files that are one JSON array. It is parsed in runs of elements, which end at its own commas.
- *
- * @module
- */
+/** Reads files that are one JSON array. It is parsed in runs of elements, which end at its own commas. */
 
 import { messageOf } from "../../internal/errors.ts";
 import { concatenate, type FileInfo, type Storage } from "../../storage/storage.ts";

@@ -1,8 +1,4 @@
-/**
- * Reads the formats that have one record per line: text and NDJSON.
- *
- * @module
- */
+/** Reads the formats that have one record per line: text and NDJSON. */
 
 import { messageOf } from "../../internal/errors.ts";
 import { displayUrl, type Storage } from "../../storage/storage.ts";

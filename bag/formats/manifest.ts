@@ -1,8 +1,6 @@
 /**
  * The hidden file that says what a writer has put into a folder, or into one file. `docs/files.md` has its
  * format. Every later release must read it.
- *
- * @module
  */
 
 import type { FileInfo, Storage } from "../../storage/storage.ts";

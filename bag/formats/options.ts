@@ -1,8 +1,4 @@
-/**
- * Checks the arguments of readers and writers. The client calls this, so it loads no format.
- *
- * @module
- */
+/** Checks the arguments of readers and writers. The client calls this, so it loads no format. */
 
 import { isAbsolute } from "node:path";
 import { wrongArgument } from "../../internal/errors.ts";

@@ -5,8 +5,6 @@
  * was. At the end, the manifest is marked as incomplete, the files are moved, and the manifest lists them.
  * Moving an object in S3 copies it. So if there is no earlier output to keep, tasks write directly into such
  * a folder, and its manifest is incomplete from the start.
- *
- * @module
  */
 
 import { wrongArgument } from "../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Plans and reads the splits of a source. Each format's library is loaded on first use.
- *
- * @module
- */
+/** Plans and reads the splits of a source. Each format's library is loaded on first use. */
 
 import { NoRangesError } from "../../storage/backend.ts";
 import { displayUrl, type FileInfo, Storage } from "../../storage/storage.ts";

@@ -1,8 +1,6 @@
 /**
  * Finds the files of a source, and what their folders say about them: manifests of Bags, and the logs of
  * table formats.
- *
- * @module
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";

@@ -1,8 +1,4 @@
-/**
- * Writes text, NDJSON and CSV, as UTF-8 with LF line ends.
- *
- * @module
- */
+/** Writes text, NDJSON and CSV, as UTF-8 with LF line ends. */
 
 import { needsEscape } from "./common/formulas.ts";
 import { BadRowError, type Batches, type Encoding, Table, toJson, typeName } from "./common/writer.ts";

@@ -1,8 +1,6 @@
 /**
  * Writes the rows of one partition as files such as `part-00003.csv`. `output_folder.ts` makes the files of
  * all partitions the content of a folder.
- *
- * @module
  */
 
 import { wrongArgument } from "../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * The ends of passes that reduce a Bag to one value: the result of a partition, and the merge of results.
- *
- * @module
- */
+/** The ends of passes that reduce a Bag to one value: the result of a partition, and the merge of results. */
 
 import { isPromiseLike } from "../../internal/async/promise_like.ts";
 import { wrongArgument } from "../../internal/errors.ts";

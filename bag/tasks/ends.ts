@@ -1,8 +1,4 @@
-/**
- * The ends of passes: they consume the rows, and make the task's result.
- *
- * @module
- */
+/** The ends of passes: they consume the rows, and make the task's result. */
 
 import { aggregate, copierOf } from "./aggregates.ts";
 import { hashOf, KeyIndex } from "./keys.ts";

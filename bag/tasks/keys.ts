@@ -2,8 +2,6 @@
  * Equality and hashes of the keys of `groupBy`, `reduceBy`, `distinct` and `join`. Primitives are equal as in
  * a `Map`. Arrays, plain objects, dates and byte arrays are equal if their contents are, because a key has no
  * identity once it is copied to another worker.
- *
- * @module
  */
 
 import { wrongArgument } from "../../internal/errors.ts";

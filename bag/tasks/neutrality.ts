@@ -6,8 +6,6 @@
  * A task that folds rows can only raise a suspicion, because its totals may never be combined. The task that
  * combines them decides. Trials use copies of totals, because the user's functions may modify their
  * arguments. A field that a repeated call does not reproduce, such as a time, is no evidence.
- *
- * @module
  */
 
 import { isPromiseLike } from "../../internal/async/promise_like.ts";

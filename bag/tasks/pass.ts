@@ -2,8 +2,6 @@
  * The contract between a Bag and its tasks. A *pass* is what one task does with one partition: it gets rows
  * from a start, streams them through steps, and consumes them in an end. The tasks of all partitions share
  * the pass, which is sent as the values of a closure, and differ in their {@linkcode PassInput}.
- *
- * @module
  */
 
 import type { Destination } from "../formats/common/format.ts";
@@ -40,7 +38,6 @@ export interface Planned {
   readonly packs: readonly Pack[];
   /** About how many bytes the rows have. */
   readonly size: number;
-  /** See `Sink.order`. */
   readonly order: readonly string[] | undefined;
 }
 

@@ -1,8 +1,4 @@
-/**
- * What the parts of one running pass share.
- *
- * @module
- */
+/** What the parts of one running pass share. */
 
 import { currentTask } from "../../worker/executor/current_task.ts";
 import type { PassInput, Piece, Skipped } from "./pass.ts";

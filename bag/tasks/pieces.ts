@@ -2,8 +2,6 @@
  * The form in which rows wait between tasks. A *piece* is a byte array of *chunks*. Each chunk has the number
  * of the partition that it goes to, its length, and a serialized batch of rows. So the middle stages of a
  * shuffle move rows without decoding them, and the last one decodes a batch at a time.
- *
- * @module
  */
 
 import { taskMemory } from "../../runtime/memory/task_memory.ts";

@@ -1,8 +1,6 @@
 /**
  * Writes all partitions into one file. Each stages its rows in the form of a piece, and one task streams
  * those through the format's encoder.
- *
- * @module
  */
 
 import { Storage } from "../../storage/storage.ts";

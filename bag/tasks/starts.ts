@@ -1,8 +1,4 @@
-/**
- * The starts of passes: they make batches of rows from a file, from pieces, or from the end of a shuffle.
- *
- * @module
- */
+/** The starts of passes: they make batches of rows from a file, from pieces, or from the end of a shuffle. */
 
 import type { Split } from "../formats/common/format.ts";
 import { checkTotal } from "./aggregates.ts";

@@ -1,8 +1,6 @@
 /**
  * The steps of passes. Each turns batches of rows into batches of rows, and calls the user's function for one
  * row at a time, in order. Only a function that returns a promise is awaited.
- *
- * @module
  */
 
 import { isPromiseLike } from "../../internal/async/promise_like.ts";

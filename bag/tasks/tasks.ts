@@ -2,8 +2,6 @@
  * The functions of a Bag's tasks. A worker imports this module from its own copy of the package
  * (`docs/wire.md`, "Function bodies"). Each function gets what a group of tasks shares, and then the argument
  * of one task. File formats and their libraries are loaded on first use.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

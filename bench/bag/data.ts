@@ -1,8 +1,6 @@
 /**
  * Generates the sales that the benchmarks of Bags read. Amounts are multiples of 0.25, so sums are exact in
  * any order.
- *
- * @module
  */
 
 /** A row of the files. */

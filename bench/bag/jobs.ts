@@ -1,8 +1,6 @@
 /**
  * The jobs of `deno task bench bag`, as `jobs.py` has them for the other systems. Each returns sums of
  * amounts by city, or for the join by region.
- *
- * @module
  */
 
 import { from, readCsv, readNdjson, readParquet } from "../../bag.ts";

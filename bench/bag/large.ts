@@ -3,8 +3,6 @@
  * nannies enforce the memory limit. The data and the spill files are in a temporary folder. Needs Linux.
  *
  * `deno task bench bag-large [--size 4GB] [--job groupBy|join] [--memory-limit 500MiB] [--no-kill]`
- *
- * @module
  */
 
 import { assertEquals } from "@std/assert";

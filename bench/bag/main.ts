@@ -4,8 +4,6 @@
  * `docs/performance.md`.
  *
  * `deno task bench bag [--rounds N] [--rows N] [--only JOB] [--no-peers] [--no-write]`
- *
- * @module
  */
 
 import { assertEquals } from "@std/assert";

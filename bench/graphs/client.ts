@@ -3,8 +3,6 @@
  * duration and result of each graph as a line of JSON.
  *
  * `client.ts ADDRESS CA CERT KEY`; the three paths are empty for `tcp://`.
- *
- * @module
  */
 
 import { type Delayed, delayed } from "../../mod.ts";

@@ -1,8 +1,6 @@
 /**
  * Runs graphs alternately on clusters of this package and of Dask, checks the results, and tabulates the
  * times.
- *
- * @module
  */
 
 import { equal } from "@std/assert";

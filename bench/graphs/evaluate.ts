@@ -1,8 +1,4 @@
-/**
- * Computes the expected result of a benchmark graph locally.
- *
- * @module
- */
+/** Computes the expected result of a benchmark graph locally. */
 
 import { assert } from "@std/assert";
 import { functions } from "./functions.ts";

@@ -1,8 +1,4 @@
-/**
- * The task functions of the benchmark graphs. They run on workers, so each uses only its own arguments.
- *
- * @module
- */
+/** The task functions of the benchmark graphs. They run on workers, so each uses only its own arguments. */
 
 type Person = readonly [name: number, age: number];
 type Sums = Readonly<Record<number, readonly [sum: number, count: number]>>;

@@ -2,8 +2,6 @@
  * Defines the graphs that are measured with this package and with Python's Dask. Their shapes follow the
  * benchmarks of rsds (Beránek, Böhm: Runtime vs Scheduler, arXiv 2010.11105). A graph refers to functions by
  * name; `functions.ts` and `graph_functions.py` implement them idiomatically, with equal results.
- *
- * @module
  */
 
 /** A reference to the result of one or several tasks, by their index in the graph. */

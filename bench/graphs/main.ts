@@ -4,8 +4,6 @@
  *
  * `deno task bench graphs [NAME…] [--rounds N] [--protocol tls|tcp] [--json FILE]`; the names are those of
  * `graph.ts`.
- *
- * @module
  */
 
 import { choiceFrom, UsageError, wholeNumber } from "../../cli/flags.ts";

@@ -1,8 +1,4 @@
-/**
- * Controls a cluster and a client process that runs graphs on request.
- *
- * @module
- */
+/** Controls a cluster and a client process that runs graphs on request. */
 
 import { CAN_SEE_CPU, untilIdle } from "../../tests/support/cpu.ts";
 import { TestProcess } from "../../tests/support/processes.ts";

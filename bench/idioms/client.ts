@@ -1,8 +1,6 @@
 /**
  * Runs one usage pattern (idiom) after a smaller warm-up round, and prints its duration in seconds.
  * `client.py` is the equivalent for Python.
- *
- * @module
  */
 
 import {

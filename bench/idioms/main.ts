@@ -3,8 +3,6 @@
  * spilling. Prints a table, and writes it to `docs/performance.md`.
  *
  * `deno task bench idioms [--rounds N] [--only NAME] [--no-write]`
- *
- * @module
  */
 
 import { wholeNumber } from "../../cli/flags.ts";

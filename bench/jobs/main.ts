@@ -4,8 +4,6 @@
  * to `docs/performance.md`. Installs Node, piscina and sharp into the user's cache.
  *
  * `deno task bench jobs [--rounds N] [--no-write]`
- *
- * @module
  */
 
 import { assertEquals } from "@std/assert";

@@ -1,8 +1,6 @@
 /**
  * Runs one job of `main.ts` on a local cluster with a thread per core, and prints its seconds and results.
  * Arguments: the function's name, and a JSON file with its inputs.
- *
- * @module
  */
 
 import { Estimate, price } from "../../examples/sweep/option.ts";

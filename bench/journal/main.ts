@@ -3,8 +3,6 @@
  * mutual TLS. `docs/performance.md` describes the method.
  *
  * `deno task bench journal [--clusters N] [--tasks N] [--folder DIR] [--no-write]`
- *
- * @module
  */
 
 import { join } from "node:path";

@@ -1,8 +1,6 @@
 /**
  * Measures what a journal costs. A cluster with a journal and one without alternately run the same workloads,
  * so that other load on the machine affects both.
- *
- * @module
  */
 
 import { join } from "node:path";

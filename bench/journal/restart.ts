@@ -1,8 +1,4 @@
-/**
- * Measures a restart: kills a scheduler that has many pending tasks, and starts another on its journal.
- *
- * @module
- */
+/** Measures a restart: kills a scheduler that has many pending tasks, and starts another on its journal. */
 
 import { join } from "node:path";
 import { Client, type Future } from "../../mod.ts";

@@ -1,8 +1,6 @@
 /**
  * Runs the steps that `main.ts` lists, and prints their durations in seconds as JSON. `client.py` is the
  * equivalent for Python.
- *
- * @module
  */
 
 import { asCompleted } from "../../mod.ts";

@@ -3,8 +3,6 @@
  * cluster.
  *
  * `deno task bench network [--rounds N] [--ms N] [--cluster-ms N]`
- *
- * @module
  */
 
 import { wholeNumber } from "../../cli/flags.ts";

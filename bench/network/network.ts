@@ -1,8 +1,6 @@
 /**
  * Emulates several machines with network latency between them, on one Linux host. Needs `unshare`, `nsenter`,
  * `ip`, and permission to create namespaces.
- *
- * @module
  */
 
 import { TestProcess } from "../../tests/support/processes.ts";

@@ -1,8 +1,6 @@
 /**
  * Measures this package in the same way as the other systems: `ours.ts ADDRESS CA CERT KEY`. The three paths
  * are empty for `tcp://`.
- *
- * @module
  */
 
 import { connectByArguments } from "../connect.ts";

@@ -1,8 +1,6 @@
 /**
  * A cluster in virtual time for judging placement. The state machines of the scheduler and the workers are
  * the real ones. Threads, the network and the scheduler's CPU are modelled, and results exist only as sizes.
- *
- * @module
  */
 
 import { Heap } from "../../internal/collections/heap.ts";

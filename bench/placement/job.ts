@@ -1,8 +1,6 @@
 /**
  * The client side of a placement scenario: builds graphs, submits them to a {@linkcode ModelCluster}, and
  * measures the outcome.
- *
- * @module
  */
 
 import { Random } from "../../internal/random.ts";

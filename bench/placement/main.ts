@@ -6,8 +6,6 @@
  * `deno task bench placement [BEFORE] [--only TEXT] [--seeds N]`. With a git revision `BEFORE`, it also runs
  * the scenarios on that revision, and prints the ratios. It then exits with 1 if a geometric mean is more
  * than 5 % worse, or a figure more than 25 %.
- *
- * @module
  */
 
 import { wholeNumber } from "../../cli/flags.ts";

@@ -1,8 +1,4 @@
-/**
- * The workloads by which placement is judged. Durations are in seconds, and sizes in bytes.
- *
- * @module
- */
+/** The workloads by which placement is judged. Durations are in seconds, and sizes in bytes. */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { Job, type Scenario } from "./job.ts";

@@ -1,8 +1,6 @@
 /**
  * Wraps the functions of tasks that use a cache. The client never reads the cache: the wrapper does that on
  * the worker (`worker/executor/guest/cache/cached_function.ts`).
- *
- * @module
  */
 
 import type { CachedBody, GraphRow } from "../../protocol/messages/types/cached_tasks.ts";

@@ -1,8 +1,6 @@
 /**
  * Keeps the Futures that a cached graph takes. A skipped task may have to run after all, but the scheduler
  * forgets a released scattered value as soon as the tasks that take it have finished.
- *
- * @module
  */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

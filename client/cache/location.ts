@@ -1,8 +1,4 @@
-/**
- * Checks and resolves the location of a cache.
- *
- * @module
- */
+/** Checks and resolves the location of a cache. */
 
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,8 +1,4 @@
-/**
- * Warns if the workers don't share a local cache folder. Each then finds only its own results.
- *
- * @module
- */
+/** Warns if the workers don't share a local cache folder. Each then finds only its own results. */
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Asker, compareFiles, workerNames } from "../files/shared_files.ts";

@@ -1,8 +1,4 @@
-/**
- * SVG charts for the performance report, without scripts: the task stream, and memory over time.
- *
- * @module
- */
+/** SVG charts for the performance report, without scripts: the task stream, and memory over time. */
 
 import { type Markup, printableMarkup as markup } from "../../internal/html_template_tags.ts";
 import { bytesText } from "../../internal/units.ts";

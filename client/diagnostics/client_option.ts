@@ -1,8 +1,4 @@
-/**
- * The `client` option of the diagnostic functions, which are not methods of a client.
- *
- * @module
- */
+/** The `client` option of the diagnostic functions, which are not methods of a client. */
 
 import type { Validator } from "../../internal/options/validators.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";

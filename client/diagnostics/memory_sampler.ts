@@ -1,8 +1,6 @@
 /**
  * Samples the cluster's memory use during sections of a program
  * (`distributed/diagnostics/memory_sampler.py`).
- *
- * @module
  */
 
 import { timeoutMs } from "../../internal/async/deadline.ts";

@@ -1,8 +1,6 @@
 /**
  * Records how a section of a program used the cluster, and writes an HTML report (`performance_report` in
  * `distributed/client.py`).
- *
- * @module
  */
 
 import { dirname } from "node:path";

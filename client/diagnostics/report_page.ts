@@ -1,8 +1,4 @@
-/**
- * Renders the HTML of a performance report: one file that needs neither a network nor scripts.
- *
- * @module
- */
+/** Renders the HTML of a performance report: one file that needs neither a network nor scripts. */
 
 import { Markup, printableMarkup as markup } from "../../internal/html_template_tags.ts";
 import { sum } from "../../internal/sum.ts";

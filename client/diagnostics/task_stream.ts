@@ -1,8 +1,6 @@
 /**
  * Records which tasks ran during a section of a program (`get_task_stream` in
  * `distributed/diagnostics/task_stream.py`).
- *
- * @module
  */
 
 import { checkOptions, type Validators } from "../../internal/options/options.ts";

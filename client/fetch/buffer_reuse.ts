@@ -2,8 +2,6 @@
  * Reuses the buffer for copies of large scattered values. Fresh memory costs several times as much as the
  * copy itself, because each page must be mapped and zeroed. The last buffer is held weakly, so it can still
  * be garbage collected.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

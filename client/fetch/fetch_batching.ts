@@ -1,8 +1,6 @@
 /**
  * Coalesces fetches of results that user code requests one by one, as in `Promise.all(futures.map((future) =>
  * future.result()))`.
- *
- * @module
  */
 
 import { CommTimeoutError } from "../../comm/core/errors.ts";

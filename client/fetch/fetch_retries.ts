@@ -1,8 +1,6 @@
 /**
  * Retry limits and back-off for results that can't be fetched, although the scheduler names workers that hold
  * them.
- *
- * @module
  */
 
 import { CommClosed } from "../../comm/core/errors.ts";

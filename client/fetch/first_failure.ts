@@ -1,8 +1,4 @@
-/**
- * Notices the first failure among the tasks that `gather` waits for.
- *
- * @module
- */
+/** Notices the first failure among the tasks that `gather` waits for. */
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";

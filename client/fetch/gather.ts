@@ -1,8 +1,4 @@
-/**
- * Replaces Futures by their results (`Client.gather` in distributed/client.py).
- *
- * @module
- */
+/** Replaces Futures by their results (`Client.gather` in distributed/client.py). */
 
 import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";

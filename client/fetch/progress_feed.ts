@@ -1,8 +1,4 @@
-/**
- * Streams the progress of tasks from the scheduler's `feed`, whose counts include all dependencies.
- *
- * @module
- */
+/** Streams the progress of tasks from the scheduler's `feed`, whose counts include all dependencies. */
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * Fetches results from the workers that hold them, with one request per worker for all of its keys. Results
  * go through the scheduler if a worker is unreachable, and small ones also if latency is high.
- *
- * @module
  */
 
 import type { Platform } from "../../comm/core/injected_dependencies.ts";

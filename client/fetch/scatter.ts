@@ -1,8 +1,6 @@
 /**
  * Stores values on workers (`Client.scatter` in distributed/client.py): directly, or through the scheduler if
  * no worker is reachable. A high-latency client also sends small values and broadcasts through the scheduler.
- *
- * @module
  */
 
 import { CommClosed, isConnectionFailure } from "../../comm/core/errors.ts";

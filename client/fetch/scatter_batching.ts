@@ -1,8 +1,6 @@
 /**
  * Batches values that user code scatters one by one, as in `Promise.all(values.map((value) =>
  * client.scatter(value)))`. A request costs far more than a small value.
- *
- * @module
  */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

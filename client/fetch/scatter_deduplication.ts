@@ -1,8 +1,4 @@
-/**
- * Lets concurrent calls that scatter an equal value share one upload.
- *
- * @module
- */
+/** Lets concurrent calls that scatter an equal value share one upload. */
 
 import { onAbort } from "../../internal/async/abort.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";

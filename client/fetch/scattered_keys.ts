@@ -2,8 +2,6 @@
  * Chooses keys for values that are scattered to Dask's Python scheduler. That scheduler frees and stores
  * values over different connections, so a late release could delete a value that was stored again under the
  * same key. A value that the client has released therefore gets a new key.
- *
- * @module
  */
 
 import type { Ids } from "../../internal/ids.ts";

@@ -1,8 +1,6 @@
 /**
  * Gets the values of tasks: waits for the tasks, fetches their results with `result_fetcher.ts`, and starts
  * over if a result is lost.
- *
- * @module
  */
 
 import { CommClosed } from "../../comm/core/errors.ts";
@@ -46,7 +44,6 @@ export class TaskValues {
     this.#fetcher = fetcher;
   }
 
-  /** See `Session.fetch`. */
   async fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
     using deadline = this.#host.deadline(wait, describeTasks(states));
     const fetched: Fetched = new Map();

@@ -1,8 +1,6 @@
 /**
  * Limits the concurrent uploads to each worker. An upload's timeout must not run while it is queued behind
  * thousands of others in this client.
- *
- * @module
  */
 
 import { CommAuthError } from "../../comm/core/errors.ts";

@@ -4,8 +4,6 @@
  *
  * The client polls the scheduler, and only for requests that take seconds. Notifying clients of every dropped
  * replica would cost a message each, and Dask's scheduler does not do it.
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";

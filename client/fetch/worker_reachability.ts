@@ -2,8 +2,6 @@
  * Tracks whether a client has high latency to its cluster, and whether it can reach workers.
  * `result_fetcher.ts`, `scatter.ts` and `../actors.ts` use this to choose between a direct request and one
  * through the scheduler.
- *
- * @module
  */
 
 import { CommTimeoutError } from "../../comm/core/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * Finds out whether workers, and the program, see the same local files. Workers answer outside their task
  * threads, so a busy one does not hold up the check.
- *
- * @module
  */
 
 import type { DeadlineOptions } from "../../internal/async/deadline.ts";

@@ -2,8 +2,6 @@
  * Removes from a class's source what runs when the class is defined: its `extends` clause and its static
  * initializers. These have already run in the program, and what they used may be gone. The worker defines the
  * bare class, and then gives it the parent and the static fields that it has in the program.
- *
- * @module
  */
 
 import { writesOf } from "../../analysis/functions/assignment_targets.ts";

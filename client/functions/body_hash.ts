@@ -1,8 +1,4 @@
-/**
- * The content hash that identifies a serialized function.
- *
- * @module
- */
+/** The content hash that identifies a serialized function. */
 
 import { createHash } from "node:crypto";
 import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * Finds where the value of an outer variable comes from, so that workers can import what comes from a
  * package. The function's file shows that, also for modules whose exports can't be read synchronously.
- *
- * @module
  */
 
 import { isModuleNamespaceObject } from "node:util/types";

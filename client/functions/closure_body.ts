@@ -4,8 +4,6 @@
  * The values are part of the function's body, so a `map` sends them once, and they are part of each task's
  * key. Functions and packages among them become links to bodies of their own. Futures and actors become links
  * to one more argument of each task, so that the scheduler sees them as dependencies.
- *
- * @module
  */
 
 import { wrongArgument } from "../../internal/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * Resolves the bare specifiers and packages in a function's `import()` calls as the program does, because a
  * worker need not have the program's import map or packages.
- *
- * @module
  */
 
 import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";

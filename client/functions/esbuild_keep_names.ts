@@ -1,8 +1,6 @@
 /**
  * Removes esbuild's `keepNames` helper from a function's source. esbuild, and tools built on it such as tsx,
  * wrap functions in calls of a module-level helper: `__name(() => 1, "one")`.
- *
- * @module
  */
 
 import { asNode, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";

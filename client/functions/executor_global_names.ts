@@ -3,8 +3,6 @@
  *
  * Some are left out on purpose: names that the thread itself uses (`postMessage`, `close`, `require`), and
  * names that are more likely a variable that was not passed (`name`, `location`, `escape`).
- *
- * @module
  */
 
 const NAMES = `

@@ -4,8 +4,6 @@
  * A function matches if it is the very object that a module exports: equal source alone proves nothing, since
  * two closures of one factory have the same. `submit` is synchronous, so the exports are read with `require`,
  * which returns the module that `import` has already evaluated.
- *
- * @module
  */
 
 import Module, { createRequire } from "node:module";

@@ -4,8 +4,6 @@
  *
  * Unlike a task's function, one that other code uses as a value must also keep its properties, and a class
  * must stay a class.
- *
- * @module
  */
 
 import { declaredStatics } from "../../analysis/functions/function_properties.ts";

@@ -1,8 +1,4 @@
-/**
- * The errors for functions that can't be sent to a worker.
- *
- * @module
- */
+/** The errors for functions that can't be sent to a worker. */
 
 import { DISTRIBUTED } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";

@@ -1,8 +1,6 @@
 /**
  * Serializes task functions. `function_plans.ts` decides between source and module, and `closure_body.ts`
  * adds the values of outer variables.
- *
- * @module
  */
 
 import { taskClasses } from "../../protocol/values/clone/value_types.ts";

@@ -1,8 +1,6 @@
 /**
  * Builds the function of a fused task (a chain of tasks that runs as one). Its serialized form contains the
  * serialized functions of all steps of the chain (`docs/wire.md`).
- *
- * @module
  */
 
 import { shortName } from "../../internal/short_names.ts";

@@ -1,8 +1,4 @@
-/**
- * Finds state of a class's instances that is not in their own properties, and so would not be sent.
- *
- * @module
- */
+/** Finds state of a class's instances that is not in their own properties, and so would not be sent. */
 
 import { asNode, keyOf, nodesIn, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
 import { parseFunction } from "../../analysis/functions/parse_function.ts";

@@ -1,8 +1,6 @@
 /**
  * Handles identifiers that compilers, bundlers and test tools inject into a function. The author never wrote
  * them, and can neither pass nor declare them.
- *
- * @module
  */
 
 import { IS_BUNDLED } from "../../runtime/modules/package_files.ts";

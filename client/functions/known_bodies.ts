@@ -1,8 +1,4 @@
-/**
- * What is known about particular function objects, apart from their source.
- *
- * @module
- */
+/** What is known about particular function objects, apart from their source. */
 
 import { type ErrorClass, isErrorClass } from "../../protocol/values/errors/error_builder.ts";
 import type { AnyFunction, NamedFunctionBody } from "./source_body.ts";

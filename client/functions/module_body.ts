@@ -1,8 +1,4 @@
-/**
- * Serializes a function as a reference to the export of a module.
- *
- * @module
- */
+/** Serializes a function as a reference to the export of a module. */
 
 import { shortName } from "../../internal/short_names.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";

@@ -1,8 +1,4 @@
-/**
- * Reads the outer variables of a function, and checks that a task can use copies of them.
- *
- * @module
- */
+/** Reads the outer variables of a function, and checks that a task can use copies of them. */
 
 import { isModuleNamespaceObject } from "node:util/types";
 import { isChangeOf } from "../../analysis/functions/outer_uses.ts";

@@ -1,8 +1,4 @@
-/**
- * Hashes a function without the folder of its modules, so that copies of a project share a cache.
- *
- * @module
- */
+/** Hashes a function without the folder of its modules, so that copies of a project share a cache. */
 
 import { posix } from "node:path";
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";

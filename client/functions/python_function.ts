@@ -1,8 +1,4 @@
-/**
- * Functions for Python workers, given as an importable name or as source code.
- *
- * @module
- */
+/** Functions for Python workers, given as an importable name or as source code. */
 
 import { shortName } from "../../internal/short_names.ts";
 import { PyGlobal, PyObject } from "../../protocol/pickle/decode.ts";

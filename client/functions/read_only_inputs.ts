@@ -1,8 +1,4 @@
-/**
- * Marks functions that promise not to mutate their inputs, so that their tasks can share one copy.
- *
- * @module
- */
+/** Marks functions that promise not to mutate their inputs, so that their tasks can share one copy. */
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";

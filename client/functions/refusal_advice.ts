@@ -2,8 +2,6 @@
  * Completes the refusal of a function with the code to write instead. The first advice should work without
  * another refusal, so it depends on how the function's file declares the names that the function uses. Names
  * are matched without regard to scope, which can affect only the advice.
- *
- * @module
  */
 
 import { parse } from "acorn";

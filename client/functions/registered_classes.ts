@@ -4,8 +4,6 @@
  * A value holds only the name of its class, so decoding never runs code that a peer has sent. The classes
  * themselves are sent in the body of each function. So a worker has them before it decodes the arguments, and
  * a task's key changes with their code.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

@@ -1,8 +1,4 @@
-/**
- * Task functions that workers import from a module, so that no function source is sent.
- *
- * @module
- */
+/** Task functions that workers import from a module, so that no function source is sent. */
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Records what is imported in Deno's REPL, which has no file to read the imports from.
- *
- * @module
- */
+/** Records what is imported in Deno's REPL, which has no file to read the imports from. */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { setImportHooks } from "../../runtime/modules/import_hooks.ts";

@@ -1,8 +1,6 @@
 /**
  * Decides from the program's files whether a name such as `parseFloat`, or `DEBUG` in `typeof DEBUG`, means a
  * global or a variable of the enclosing scope. The function's own source can't show that.
- *
- * @module
  */
 
 import process from "node:process";

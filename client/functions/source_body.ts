@@ -1,8 +1,4 @@
-/**
- * Serializes a function or class as its source. The values of its outer variables are not part of that.
- *
- * @module
- */
+/** Serializes a function or class as its source. The values of its outer variables are not part of that. */
 
 import { programUrl } from "../../runtime/modules/local_files.ts";
 import { shortName } from "../../internal/short_names.ts";

@@ -1,8 +1,6 @@
 /**
  * Checks that the source of a function can be evaluated on a worker, and finds what the worker needs to know
  * about it.
- *
- * @module
  */
 
 import { findOuterAssignment, findSelfAssignment } from "../../analysis/functions/assignment_targets.ts";

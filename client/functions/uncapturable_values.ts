@@ -1,8 +1,6 @@
 /**
  * Values that could be serialized, but are not sent unless the program passes them itself: secrets, and
  * objects whose copy would behave differently.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

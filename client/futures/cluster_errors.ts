@@ -1,8 +1,4 @@
-/**
- * Task errors that the cluster raises, as opposed to errors that the task's own code throws.
- *
- * @module
- */
+/** Task errors that the cluster raises, as opposed to errors that the task's own code throws. */
 
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { TaskError } from "./errors.ts";

@@ -1,8 +1,4 @@
-/**
- * The registry of user-defined error classes, for rebuilding task errors on the client.
- *
- * @module
- */
+/** The registry of user-defined error classes, for rebuilding task errors on the client. */
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { checkArgument } from "../../internal/options/options.ts";

@@ -1,8 +1,4 @@
-/**
- * The errors that Futures and other client calls reject with.
- *
- * @module
- */
+/** The errors that Futures and other client calls reject with. */
 
 import { CommClosed } from "../../comm/core/errors.ts";
 import { DistributedError } from "../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Handles on results that live on the cluster.
- *
- * @module
- */
+/** Handles on results that live on the cluster. */
 
 import { findFuturesBy } from "../functions/known_bodies.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";

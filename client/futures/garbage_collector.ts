@@ -1,8 +1,4 @@
-/**
- * Triggers garbage collection in the client process, on Deno, Node and Bun.
- *
- * @module
- */
+/** Triggers garbage collection in the client process, on Deno, Node and Bun. */
 
 import { systemClock } from "../../internal/async/clock.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Triggers garbage collection to free the results of Futures that user code has dropped. JavaScript does not
  * know that a Future stands for memory on a worker, and a program that only waits never collects garbage.
- *
- * @module
  */
 
 import { sum } from "../../internal/sum.ts";

@@ -1,8 +1,6 @@
 /**
  * Decides how many results a stream prefetches. Some are requested before their tasks end, so the window is
  * based on the sizes of earlier results.
- *
- * @module
  */
 
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";

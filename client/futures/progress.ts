@@ -1,8 +1,6 @@
 /**
  * Task progress, as bars in a terminal or as counts for custom displays
  * (`distributed/diagnostics/progressbar.py`).
- *
- * @module
  */
 
 import { isatty } from "node:tty";

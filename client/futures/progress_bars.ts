@@ -1,8 +1,4 @@
-/**
- * Draws task progress: bars that are redrawn in place in a terminal, and plain lines elsewhere.
- *
- * @module
- */
+/** Draws task progress: bars that are redrawn in place in a terminal, and plain lines elsewhere. */
 
 import type { Clock } from "../../internal/async/clock.ts";
 import { printable } from "../../internal/escape_for_display.ts";

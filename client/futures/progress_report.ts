@@ -1,8 +1,4 @@
-/**
- * The task counts in a progress report.
- *
- * @module
- */
+/** The task counts in a progress report. */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";

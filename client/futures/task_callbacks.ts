@@ -1,8 +1,4 @@
-/**
- * One-shot callbacks for task events: a task's end, or a change of its result.
- *
- * @module
- */
+/** One-shot callbacks for task events: a task's end, or a change of its result. */
 
 import type { KeyState } from "../state/key_state.ts";
 

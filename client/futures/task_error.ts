@@ -1,8 +1,4 @@
-/**
- * Rebuilds the errors of failed tasks as `Error` objects on the client.
- *
- * @module
- */
+/** Rebuilds the errors of failed tasks as `Error` objects on the client. */
 
 import { DISTRIBUTED, DistributedError } from "../../internal/errors.ts";
 import { isRecord, type Key } from "../../protocol/messages/types/field_validators.ts";

@@ -4,8 +4,6 @@
  *
  * A task stops being tracked when it finishes, when the program waits for it or for a dependent, and when the
  * program cancels or releases it. The marks are fields of `KeyState`, so that a task costs no allocation.
- *
- * @module
  */
 
 import type { KeyState, Siblings } from "../state/key_state.ts";

@@ -1,8 +1,6 @@
 /**
  * Logs task failures that user code never observed. One bug can fail thousands of tasks, so only the first
  * few of each kind are logged, and the rest are counted.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,4 @@
-/**
- * Waits for many Futures: for all, for the first, or for each in order of completion.
- *
- * @module
- */
+/** Waits for many Futures: for all, for the first, or for each in order of completion. */
 
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";

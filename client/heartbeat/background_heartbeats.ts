@@ -1,8 +1,6 @@
 /**
  * Keeps a client's heartbeats going while user code blocks the event loop: a background thread sends them
  * over its own connection.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,4 @@
-/**
- * Manages the single heartbeat thread that all clients of a process share. It exits with the last client.
- *
- * @module
- */
+/** Manages the single heartbeat thread that all clients of a process share. It exits with the last client. */
 
 import { packageModule } from "../../runtime/modules/package_files.ts";
 import { runtime, type Thread } from "../../internal/js_runtime_compat.ts";

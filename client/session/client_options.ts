@@ -1,8 +1,4 @@
-/**
- * The options of `Client.connect`, and their validators.
- *
- * @module
- */
+/** The options of `Client.connect`, and their validators. */
 
 import { CONFIG, type ConfigOption } from "../../runtime/config/config.ts";
 import { BOOLEAN, PATH, RECORD, TIMEOUT, type Validator } from "../../internal/options/validators.ts";

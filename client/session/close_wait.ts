@@ -1,8 +1,6 @@
 /**
  * The wait of `close` for unfinished tasks. It says what it waits for, and gives up if the tasks can never
  * run.
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";

@@ -1,8 +1,4 @@
-/**
- * The options and the idempotence that `close` has on clients and clusters.
- *
- * @module
- */
+/** The options and the idempotence that `close` has on clients and clusters. */
 
 import { DistributedError } from "../../internal/errors.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";

@@ -1,7 +1,5 @@
 /**
  * Connects a client to its scheduler and registers it for the first time. `reconnect.ts` handles reconnects.
- *
- * @module
  */
 
 import { CONNECT_TIMEOUT } from "../../comm/core/connect.ts";

@@ -2,8 +2,6 @@
  * The driver of a client's state machine: it feeds in stimuli, sends the resulting messages, and notifies
  * waiting callers. One timer serves all deadlines of the machine. Each call handles its own timeouts and
  * back-off (`docs/architecture.md`, "Timers").
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";
@@ -92,7 +90,6 @@ export class Driver {
     return this.#state.keyRefs();
   }
 
-  /** See {@linkcode ClientState.discards}. */
   get discards(): number {
     return this.#state.discards;
   }

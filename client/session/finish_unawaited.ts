@@ -1,8 +1,4 @@
-/**
- * Lets the unawaited tasks of a closing client run to their end, and reports their failures.
- *
- * @module
- */
+/** Lets the unawaited tasks of a closing client run to their end, and reports their failures. */
 
 import { inParts } from "../../comm/rpc/split_requests.ts";
 import { StringSet } from "../../internal/collections/string_map.ts";

@@ -4,8 +4,6 @@
  * Usually that is in the next microtask. But a loop that contains an `await` would then send one message per
  * task. So if flushes follow each other closely, the next one is delayed by some microtasks, for as long as
  * user code keeps submitting.
- *
- * @module
  */
 
 /**

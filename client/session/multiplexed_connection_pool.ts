@@ -2,8 +2,6 @@
  * The connection pool of a client with high latency to its scheduler. In a burst of concurrent calls, such as
  * queue puts, each call would normally open its own connection, or wait a round trip until one is free. This
  * pool multiplexes such calls as channels of one connection instead.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

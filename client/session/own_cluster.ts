@@ -1,8 +1,4 @@
-/**
- * Closes a cluster that this program started without losing the tasks that nobody waits for.
- *
- * @module
- */
+/** Closes a cluster that this program started without losing the tasks that nobody waits for. */
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { UnfinishedTasks } from "../../protocol/messages/requests/closing.ts";

@@ -1,8 +1,4 @@
-/**
- * Reconnects a client whose connection to the scheduler broke, and resumes its registration.
- *
- * @module
- */
+/** Reconnects a client whose connection to the scheduler broke, and resumes its registration. */
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";

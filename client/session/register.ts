@@ -1,8 +1,4 @@
-/**
- * Registration of a client with a scheduler.
- *
- * @module
- */
+/** Registration of a client with a scheduler. */
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { isPython } from "../../comm/core/handshake.ts";

@@ -1,8 +1,6 @@
 /**
  * Repeats the requests whose connection breaks, if the scheduler has a journal. Such a scheduler handles a
  * request with an id only once, even across a restart.
- *
- * @module
  */
 
 import { CommAuthError, isConnectionFailure } from "../../comm/core/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * A client's connection to its scheduler: the message stream in both directions, heartbeats, and the graceful
  * close.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -2,8 +2,6 @@
  * The implementation of a client: the requests, waits and Futures of one registration. `reconnect.ts` keeps
  * the connection to the scheduler alive, `driver.ts` drives the state machine, and `client/state/` is that
  * machine.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
@@ -288,7 +286,6 @@ export class Session implements FutureOwner {
     return state;
   }
 
-  /** See `SubmitHost.useCache`. */
   useCache(folder: string): void {
     this.refuseOnDask('does not support the option "cache": use this package\'s scheduler');
     this.cacheFolders.add(folder);
@@ -433,7 +430,6 @@ export class Session implements FutureOwner {
     void ahead.then(() => this.#ahead === ahead && (this.#ahead = undefined));
   }
 
-  /** See `SharedHost.sayDurably`. */
   async sayDurably(message: SendMessage["message"]): Promise<void> {
     this.say(message);
     if (!this.isJournaled) return;

@@ -1,8 +1,4 @@
-/**
- * Dispatches the scheduler's topic events to the client's subscribers, and logs the scheduler's warnings.
- *
- * @module
- */
+/** Dispatches the scheduler's topic events to the client's subscribers, and logs the scheduler's warnings. */
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { DistributedError } from "../../internal/errors.ts";

@@ -1,7 +1,5 @@
 /**
  * Tracks whether user code is using a client, and warns if an idle, unclosed client keeps the process alive.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

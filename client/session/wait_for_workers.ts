@@ -1,8 +1,4 @@
-/**
- * Waits for running workers, and warns if a cluster has no TypeScript workers.
- *
- * @module
- */
+/** Waits for running workers, and warns if a cluster has no TypeScript workers. */
 
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,4 @@
-/**
- * Named datasets that clients publish for each other (`distributed/publish.py`).
- *
- * @module
- */
+/** Named datasets that clients publish for each other (`distributed/publish.py`). */
 
 import { Deadline } from "../../internal/async/deadline.ts";
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Events that all clients of a cluster share (`distributed/event.py`).
- *
- * @module
- */
+/** Events that all clients of a cluster share (`distributed/event.py`). */
 
 import { checkOptions } from "../../internal/options/options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

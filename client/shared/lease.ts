@@ -1,8 +1,4 @@
-/**
- * Leases of locks and semaphores: their renewal, and how the holder learns that a lease may be lost.
- *
- * @module
- */
+/** Leases of locks and semaphores: their renewal, and how the holder learns that a lease may be lost. */
 
 import { DistributedError } from "../../internal/errors.ts";
 import { giveBack, type SharedHost } from "./requests.ts";

@@ -1,8 +1,4 @@
-/**
- * Metadata that clients store on the scheduler (`Client.set_metadata` in distributed/client.py).
- *
- * @module
- */
+/** Metadata that clients store on the scheduler (`Client.set_metadata` in distributed/client.py). */
 
 import { checkOptions } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";

@@ -1,8 +1,4 @@
-/**
- * Sets of locks that are acquired together (`distributed/multi_lock.py`).
- *
- * @module
- */
+/** Sets of locks that are acquired together (`distributed/multi_lock.py`). */
 
 import { outOfRange } from "../../internal/errors.ts";
 import { whole } from "../../internal/options/validators.ts";

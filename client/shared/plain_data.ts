@@ -1,8 +1,4 @@
-/**
- * Validates and copies the plain data that clients share through the scheduler.
- *
- * @module
- */
+/** Validates and copies the plain data that clients share through the scheduler. */
 
 import { MARK } from "../../protocol/msgpack/canonical_keys.ts";
 import { STRING_BYTES_MAX } from "../../protocol/framing/message.ts";

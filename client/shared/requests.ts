@@ -1,8 +1,4 @@
-/**
- * The session interface and the request helpers that locks, events, variables and queues share.
- *
- * @module
- */
+/** The session interface and the request helpers that locks, events, variables and queues share. */
 
 import { isConnectionFailure } from "../../comm/core/errors.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";

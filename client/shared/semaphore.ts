@@ -1,8 +1,6 @@
 /**
  * Locks and semaphores that all clients of a cluster share (`distributed/semaphore.py`,
  * `distributed/lock.py`).
- *
- * @module
  */
 
 import type { Config } from "../../runtime/config/config.ts";

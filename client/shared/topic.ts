@@ -1,8 +1,6 @@
 /**
  * Publish and subscribe by topic, for all clients of a cluster (`Client.log_event` and
  * `Client.subscribe_topic` in distributed/client.py).
- *
- * @module
  */
 
 import { DistributedError } from "../../internal/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * Variables and queues that all clients of a cluster share (`distributed/variable.py`,
  * `distributed/queues.py`).
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,6 @@
 /**
  * Tracks this client's cancellations that the scheduler has not confirmed yet. Until it does, the client does
  * not know which dependents they affect.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

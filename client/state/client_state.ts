@@ -3,8 +3,6 @@
  * out; no I/O, no clock.
  *
  * Mirrors `FutureState` and the `_handle_*` methods of distributed/client.py.
- *
- * @module
  */
 
 import { assert, assertTask, unreachable } from "../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * Deep equality for task annotations.
- *
- * @module
- */
+/** Deep equality for task annotations. */
 
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 

@@ -1,8 +1,4 @@
-/**
- * The effects of the client's state machine.
- *
- * @module
- */
+/** The effects of the client's state machine. */
 
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { KeyState } from "./key_state.ts";

@@ -1,8 +1,4 @@
-/**
- * Reference counts of the serialized functions that the scheduler stores for a client.
- *
- * @module
- */
+/** Reference counts of the serialized functions that the scheduler stores for a client. */
 
 import { assert } from "../../internal/assert.ts";
 import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * The client's state of one key: mutable records for the state machine, and a read-only view for all other
  * code.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

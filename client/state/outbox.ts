@@ -4,8 +4,6 @@
  *
  * Messages that request keys, or must not be handled twice, get a sequence number. The scheduler acknowledges
  * a number before it sends any report that results from that message (`docs/wire.md`).
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

@@ -3,8 +3,6 @@
  *
  * Messages with sequence numbers are acknowledged by number (`docs/wire.md`). The others are idempotent: they
  * release something, or request a report.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * The stimuli of the client's state machine: reports from the scheduler, and actions of user code and of the
  * session. All are plain data.
- *
- * @module
  */
 
 import type {
@@ -54,7 +52,6 @@ export interface Desire {
   readonly op: "desire";
   /** The requested key. */
   readonly key: Key;
-  /** See {@linkcode Submit.canceller}. */
   readonly canceller?: object | undefined;
   /**
    * Whether the key belongs to a value that is still being uploaded over another connection. If true, the key

@@ -1,8 +1,4 @@
-/**
- * Checks the invariants of the client's state machine.
- *
- * @module
- */
+/** Checks the invariants of the client's state machine. */
 
 import { assert } from "../../internal/assert.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Extracts the Futures from a task's arguments, and records their paths.
- *
- * @module
- */
+/** Extracts the Futures from a task's arguments, and records their paths. */
 
 import { wrongArgument } from "../../internal/errors.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Lists and clears caches. Both run as a task, because only the workers may be able to reach the folder.
- *
- * @module
- */
+/** Lists and clears caches. Both run as a task, because only the workers may be able to reach the folder. */
 
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { STRING } from "../../internal/options/validators.ts";

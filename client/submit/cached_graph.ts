@@ -1,8 +1,6 @@
 /**
  * Prepares a graph that uses a cache. Its tasks share one wrapper, which has the shape of the graph, so that
  * each task can find out on its worker whether it may be skipped.
- *
- * @module
  */
 
 import { CACHED_GRAPH } from "../../protocol/messages/types/cached_tasks.ts";
@@ -80,7 +78,6 @@ class Rows {
   readonly #functions = new Map<string, number>();
   /** Tasks with a key that the user chose. They may share the task of a caller that is not pure. */
   readonly #named = new Set<Handle>();
-  /** See {@linkcode KeyState.isPureUnstated}. */
   readonly #unstated = new Set<Handle>();
   readonly #host: NodeHost;
 

@@ -2,8 +2,6 @@
  * Implements the task option `signal`. An abort cancels the pending Futures that were submitted with the
  * signal, and their dependents. The client finds these itself: the scheduler would cancel by key, and so also
  * affect other callers on this client that submitted the same task.
- *
- * @module
  */
 
 import { onAbort } from "../../internal/async/abort.ts";

@@ -1,8 +1,4 @@
-/**
- * Names the outer variables of a function, for programs that can't read them automatically.
- *
- * @module
- */
+/** Names the outer variables of a function, for programs that can't read them automatically. */
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { checkArgument } from "../../internal/options/options.ts";

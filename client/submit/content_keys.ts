@@ -5,8 +5,6 @@
  * module, whose folder does not count. A result has no content key if anything in its history is not hashed:
  * an impure task, an actor, a key that the user chose, a module of unknown version, or a Future that was
  * looked up by name.
- *
- * @module
  */
 
 import { wrongArgument } from "../../internal/errors.ts";

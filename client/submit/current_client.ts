@@ -1,8 +1,4 @@
-/**
- * Tracks the default client, as in Dask (`Client.current`).
- *
- * @module
- */
+/** Tracks the default client, as in Dask (`Client.current`). */
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { DistributedError } from "../../internal/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * Translates client messages for Dask's Python scheduler, which takes pickled expressions instead of graphs
  * (`distributed/client.py`, `_graph_to_futures`).
- *
- * @module
  */
 
 import type { Ids } from "../../internal/ids.ts";

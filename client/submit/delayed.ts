@@ -1,8 +1,6 @@
 /**
  * Lazy tasks (`dask.delayed`). They refer to each other, so that user code can build a graph first, and then
  * submit it as a whole.
- *
- * @module
  */
 
 import { wrongArgument } from "../../internal/errors.ts";

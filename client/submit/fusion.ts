@@ -1,8 +1,4 @@
-/**
- * Fuses each linear chain in a graph into one task (`fuse_linear_task_spec` in `dask/_task_spec.py`).
- *
- * @module
- */
+/** Fuses each linear chain in a graph into one task (`fuse_linear_task_spec` in `dask/_task_spec.py`). */
 
 import { isDeepStrictEqual } from "node:util";
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,6 @@
 /**
  * Submits a graph of delayed tasks within one event-loop turn, so that the scheduler receives and orders it
  * as a whole.
- *
- * @module
  */
 
 import { wrongArgument } from "../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Analyses a graph of delayed tasks for fusion: which results are used, and by how many tasks.
- *
- * @module
- */
+/** Analyses a graph of delayed tasks for fusion: which results are used, and by how many tasks. */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";

@@ -1,8 +1,6 @@
 /**
  * Copies payloads for in-process connections, which pass bytes by reference (`comm/core/inproc.ts`). User
  * code may mutate the arguments that it passed and the results that it received, so both are copied.
- *
- * @module
  */
 
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

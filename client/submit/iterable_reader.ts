@@ -1,8 +1,6 @@
 /**
  * Reads elements from a user's iterable or stream, in a way that can be stopped even if the next element
  * never arrives.
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";

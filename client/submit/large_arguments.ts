@@ -2,8 +2,6 @@
  * Warns about large arguments that should be scattered instead. Dask warns about a large graph
  * (`distributed/client.py`, `_graph_to_futures`); here a graph is everything that user code submits before
  * its next `await`.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,4 @@
-/**
- * Checks the options `rate`, `concurrency` and `limitName`, and converts them to a graph's annotation.
- *
- * @module
- */
+/** Checks the options `rate`, `concurrency` and `limitName`, and converts them to a graph's annotation. */
 
 import { wrongArgument } from "../../internal/errors.ts";
 import type { Validators } from "../../internal/options/options.ts";

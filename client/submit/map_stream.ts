@@ -1,8 +1,4 @@
-/**
- * `map` over async iterables: each task is submitted as soon as its arguments arrive.
- *
- * @module
- */
+/** `map` over async iterables: each task is submitted as soon as its arguments arrive. */
 
 import { onAbort } from "../../internal/async/abort.ts";
 import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";

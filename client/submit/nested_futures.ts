@@ -1,8 +1,6 @@
 /**
  * Finds and replaces Futures in nested data. Nothing here is recursive, because data can be nested deeper
  * than the call stack allows.
- *
- * @module
  */
 
 import { wrongArgument } from "../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Serializes the arguments of a task, after its inputs were replaced by placeholders.
- *
- * @module
- */
+/** Serializes the arguments of a task, after its inputs were replaced by placeholders. */
 
 import { isBorrowed, isolated } from "../../protocol/framing/payload_copies.ts";
 import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";

@@ -1,8 +1,6 @@
 /**
  * Mirrors the tasks that Dask's Python scheduler keeps for a client: the keys that the client holds, and
  * their dependencies.
- *
- * @module
  */
 
 import { StringMap } from "../../internal/collections/string_map.ts";

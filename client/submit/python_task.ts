@@ -1,8 +1,4 @@
-/**
- * Builds tasks for Python workers, in the format of Dask's clients (`dask/_task_spec.py`).
- *
- * @module
- */
+/** Builds tasks for Python workers, in the format of Dask's clients (`dask/_task_spec.py`). */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";

@@ -1,8 +1,6 @@
 /**
  * Implements `Client.mapStream`: maps a function over a source with backpressure, so that only a limited
  * number of elements is in flight.
- *
- * @module
  */
 
 import { onAbort } from "../../internal/async/abort.ts";

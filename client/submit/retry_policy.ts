@@ -1,8 +1,4 @@
-/**
- * Retry policies for failed tasks: the public type, its validation, and its wire form.
- *
- * @module
- */
+/** Retry policies for failed tasks: the public type, its validation, and its wire form. */
 
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";

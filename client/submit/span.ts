@@ -1,8 +1,4 @@
-/**
- * Spans, which group related tasks under a name (`distributed/spans.py`).
- *
- * @module
- */
+/** Spans, which group related tasks under a name (`distributed/spans.py`). */
 
 import { text, type Validator } from "../../internal/options/validators.ts";
 import { checkArgument } from "../../internal/options/options.ts";

@@ -1,8 +1,4 @@
-/**
- * Submits tasks: functions and arguments in, Futures out.
- *
- * @module
- */
+/** Submits tasks: functions and arguments in, Futures out. */
 
 import { FUNCTION } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions } from "../../internal/options/options.ts";
@@ -57,9 +53,7 @@ interface PreparedTask {
   readonly nbytes: number;
   /** This client's states of the task's inputs. */
   readonly inputs: readonly KeyState[];
-  /** See {@linkcode KeyState.contentKey}. */
   readonly contentKey: Key | undefined;
-  /** See {@linkcode KeyState.definition}. */
   readonly definition: string | undefined;
   /** The function that is sent in place of the task's own, if the task uses a cache. */
   readonly wrapper?: FunctionBody;

@@ -1,8 +1,4 @@
-/**
- * Checks users' task options, and converts them to annotations of a graph.
- *
- * @module
- */
+/** Checks users' task options, and converts them to annotations of a graph. */
 
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";

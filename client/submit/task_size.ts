@@ -1,8 +1,6 @@
 /**
  * Checks the size of a single task against the scheduler's message limits. Graphs can be split, but a task
  * can't.
- *
- * @module
  */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

@@ -5,8 +5,6 @@
  * sent, so it is the same in every process. The order of properties, of entries in a `Map` and of elements in
  * a `Set` matters, because a function can observe it. A view of memory is hashed with its whole buffer. A
  * Future is hashed by its key.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

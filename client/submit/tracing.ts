@@ -1,8 +1,6 @@
 /**
  * Tracing spans for task submission. Tasks that are submitted in one event-loop turn under the same parent
  * span are sent together, and share one span.
- *
- * @module
  */
 
 import type { GraphAnnotations } from "../../protocol/messages/streams/client_to_scheduler.ts";

@@ -1,8 +1,4 @@
-/**
- * Type-level helpers that substitute Futures for values, and results for Futures.
- *
- * @module
- */
+/** Type-level helpers that substitute Futures for values, and results for Futures. */
 
 import type { Future } from "../futures/future.ts";
 

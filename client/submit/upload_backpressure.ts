@@ -2,8 +2,6 @@
  * Backpressure that keeps a stream from reading its source faster than the scheduler receives the tasks.
  * Without it, a fast source such as a file would fill the connection's send queue, and a connection is closed
  * once 1 GiB is queued for it.
- *
- * @module
  */
 
 /**

@@ -1,8 +1,6 @@
 /**
  * Rows of arguments for `map`: one element of each iterable. Iterables of known length, such as arrays,
  * must be used up. Any other may be longer, because it may be endless.
- *
- * @module
  */
 
 import { wrongArgument } from "../../internal/errors.ts";

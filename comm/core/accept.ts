@@ -1,8 +1,4 @@
-/**
- * The server side of Dask's handshake: turns an accepted byte stream into a {@linkcode Comm}.
- *
- * @module
- */
+/** The server side of Dask's handshake: turns an accepted byte stream into a {@linkcode Comm}. */
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";

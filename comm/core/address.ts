@@ -4,8 +4,6 @@
  *
  * The canonical form identifies peers everywhere (`who_has`, the scheduler's workers): compare addresses as
  * strings, after {@linkcode normalizeAddress}.
- *
- * @module
  */
 
 import { isIPv6 } from "node:net";

@@ -4,8 +4,6 @@
  *
  * A message is anything that `protocol/framing/message.ts` encodes: plain data that may contain `Serialized`
  * payloads. A comm never deserializes these payloads.
- *
- * @module
  */
 
 import type { TlsInfo } from "../../security/tls_session_info.ts";

@@ -3,8 +3,6 @@
  * the cost of both.
  *
  * `deno bench -A comm/core/comm_bench.ts`
- *
- * @module
  */
 
 import { Serialized } from "../../protocol/msgpack/serialized.ts";

@@ -1,8 +1,4 @@
-/**
- * Connects to an address, with retries, and returns a {@linkcode Comm}.
- *
- * @module
- */
+/** Connects to an address, with retries, and returns a {@linkcode Comm}. */
 
 import { parseTimedelta } from "../../internal/units.ts";
 import type { Clock } from "../../internal/async/clock.ts";

@@ -1,8 +1,6 @@
 /**
  * Options that connecting and listening have in common, and the check that encryption is used where it is
  * required.
- *
- * @module
  */
 
 import type { FrameMemory } from "../../protocol/framing/frames.ts";

@@ -1,8 +1,4 @@
-/**
- * Formats the dashboard URL that is shown to users (the setting `distributed.dashboard.link`).
- *
- * @module
- */
+/** Formats the dashboard URL that is shown to users (the setting `distributed.dashboard.link`). */
 
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";

@@ -4,8 +4,6 @@
  *
  * Reading the limit or the number of open descriptors needs `--allow-all`. So the check opens `/dev/null`
  * repeatedly, which takes about 0.1 ms. Without the permission to read that file, there is no reserve.
- *
- * @module
  */
 
 import { codeOf } from "../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * A single connection attempt: opens a byte stream, then performs Dask's handshake on it.
- *
- * @module
- */
+/** A single connection attempt: opens a byte stream, then performs Dask's handshake on it. */
 
 import { DistributedError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Connection errors. Match on `code` or the class; messages may change.
- *
- * @module
- */
+/** Connection errors. Match on `code` or the class; messages may change. */
 
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

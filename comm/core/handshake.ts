@@ -2,8 +2,6 @@
  * Builds and parses the handshake, the first message on a connection (`distributed/comm/core.py`,
  * `handshake_info` and `handshake_configuration`). Each side sends its handshake without waiting for the
  * other's.
- *
- * @module
  */
 
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";

@@ -1,8 +1,4 @@
-/**
- * Resolves host names and recognizes loopback addresses. Source: `distributed/comm/addressing.py`.
- *
- * @module
- */
+/** Resolves host names and recognizes loopback addresses. Source: `distributed/comm/addressing.py`. */
 
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";

@@ -1,8 +1,4 @@
-/**
- * The clock, id source and network of a role. They are injected so that the simulator can replace them.
- *
- * @module
- */
+/** The clock, id source and network of a role. They are injected so that the simulator can replace them. */
 
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { type Ids, systemIds } from "../../internal/ids.ts";

@@ -5,8 +5,6 @@
  * neither end sees the other's later changes to a message. Bytes and payloads (`Uint8Array`, `Serialized`,
  * `Pickled`) are passed by reference; as on every comm, neither side may modify them. A message arrives as it
  * would from a socket: a `Float` becomes a number, and a value that cannot be encoded is rejected.
- *
- * @module
  */
 
 import process from "node:process";

@@ -1,8 +1,4 @@
-/**
- * Decodes large messages in slices, yielding to the event loop in between so that other peers are served.
- *
- * @module
- */
+/** Decodes large messages in slices, yielding to the event loop in between so that other peers are served. */
 
 import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";

@@ -1,8 +1,4 @@
-/**
- * Listening: each accepted connection becomes a {@linkcode Comm} after TLS and Dask's handshake.
- *
- * @module
- */
+/** Listening: each accepted connection becomes a {@linkcode Comm} after TLS and Dask's handshake. */
 
 import { isIP } from "node:net";
 import { getLogger } from "../../runtime/config/logging.ts";

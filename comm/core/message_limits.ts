@@ -1,8 +1,6 @@
 /**
  * Size limits on a peer's messages. They depend on the peer's rights and on how the connection is used, both
  * of which are known before a message is decoded. Each end announces its limits in the handshake.
- *
- * @module
  */
 
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";

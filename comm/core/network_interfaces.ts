@@ -1,8 +1,6 @@
 /**
  * Inspects this machine's network interfaces and default route, to choose the IP address that is advertised
  * to peers (`get_ip` in `distributed/utils.py`).
- *
- * @module
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";

@@ -1,8 +1,4 @@
-/**
- * Builds connection options from a {@linkcode Security} record and the configuration.
- *
- * @module
- */
+/** Builds connection options from a {@linkcode Security} record and the configuration. */
 
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";

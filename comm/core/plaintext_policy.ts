@@ -2,8 +2,6 @@
  * Keeps unencrypted TCP on the local machine unless the user explicitly requests it: with an option or flag,
  * with the scheme of an address, or with the setting `default-scheme`. (Dask listens on all interfaces by
  * default.)
- *
- * @module
  */
 
 import type { Config } from "../../runtime/config/config.ts";

@@ -1,7 +1,5 @@
 /**
  * Rate-limits log lines that peers can trigger, per host and over all hosts. Suppressed lines are counted.
- *
- * @module
  */
 
 import type { Logger } from "../../runtime/config/logging.ts";

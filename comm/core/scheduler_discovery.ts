@@ -1,8 +1,4 @@
-/**
- * Finds a scheduler that may not be running yet, or may have another address than before.
- *
- * @module
- */
+/** Finds a scheduler that may not be running yet, or may have another address than before. */
 
 import type { Config } from "../../runtime/config/config.ts";
 import type { Logger } from "../../runtime/config/logging.ts";

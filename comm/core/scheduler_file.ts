@@ -1,8 +1,4 @@
-/**
- * Reads the file that a scheduler writes (`--scheduler-file`).
- *
- * @module
- */
+/** Reads the file that a scheduler writes (`--scheduler-file`). */
 
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";

@@ -2,8 +2,6 @@
  * Makes a role open all connections to its scheduler at the same IP address as its scheduler stream. This
  * avoids DNS lookups: even while the stream is healthy, the scheduler's host name may temporarily fail to
  * resolve, or may resolve to another scheduler.
- *
- * @module
  */
 
 import { isIP } from "node:net";

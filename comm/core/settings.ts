@@ -1,8 +1,4 @@
-/**
- * Settings that all roles read.
- *
- * @module
- */
+/** Settings that all roles read. */
 
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Retries the start-up of a role if the scheduler dies during it.
- *
- * @module
- */
+/** Retries the start-up of a role if the scheduler dies during it. */
 
 import type { Logger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";

@@ -4,8 +4,6 @@
  * A failed read or write drops the connection, because it is unknown how much was transferred. A message that
  * is correctly framed but cannot be decoded does not: `read` rejects with the reason, and the next message
  * can still be read.
- *
- * @module
  */
 
 import { FairQueue } from "../../internal/async/fair_queue.ts";
@@ -67,15 +65,11 @@ export interface StreamCommOptions {
   readonly localAddress: Address;
   /** Address of the peer. */
   readonly peerAddress: Address;
-  /** See {@linkcode Comm.peerIp}. */
   readonly peerIp?: string | undefined;
   /** Compression that this side offers. */
   readonly compression: string | null;
-  /** See {@linkcode CommOptions}. */
   readonly silenceTimeout?: number | undefined;
-  /** See {@linkcode CommOptions}. */
   readonly shardBytes?: number | undefined;
-  /** See {@linkcode CommOptions}. */
   readonly memory?: FrameMemory | undefined;
   /** Overrides fields of this side's handshake message. */
   readonly handshake?: Partial<HandshakeInfo> | undefined;

@@ -1,8 +1,6 @@
 /**
  * TCP probes, which check whether a process or its machine is still reachable. The peer's operating system
  * answers them, so they succeed even while the process is busy.
- *
- * @module
  */
 
 import { systemClock } from "../../internal/async/clock.ts";

@@ -7,8 +7,6 @@
  * begins with a random token. The token is not in a cookie, because browsers send cookies to all ports of a
  * host. It is never logged or sent to the scheduler, and the listener's `Referrer-Policy` keeps it out of
  * `Referer` headers.
- *
- * @module
  */
 
 import { DistributedError, messageOf } from "../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Turns repeated requests for updates into a response of server-sent events.
- *
- * @module
- */
+/** Turns repeated requests for updates into a response of server-sent events. */
 
 /** A batch of server-sent events. */
 export interface Updates {

@@ -1,8 +1,4 @@
-/**
- * Helpers for the server-rendered info pages: plain HTML tables without scripts.
- *
- * @module
- */
+/** Helpers for the server-rendered info pages: plain HTML tables without scripts. */
 
 import { type Content, Markup, markup } from "../../internal/html_template_tags.ts";
 import type { Routes } from "./listener.ts";

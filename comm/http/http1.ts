@@ -2,8 +2,6 @@
  * A minimal HTTP/1.1 server over this package's byte streams, so that HTTP clients pass the same certificate
  * checks as all other peers. It supports only what browsers and scrapers need: sequential requests with small
  * bodies.
- *
- * @module
  */
 
 import type { ByteStream } from "../transport/byte_stream.ts";

@@ -1,8 +1,6 @@
 /**
  * An HTTP listener of a role, with routing and access checks. As on all other connections, TLS clients need a
  * certificate from the cluster's CA. Only the port for health probes accepts unauthenticated clients.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

@@ -1,8 +1,4 @@
-/**
- * Options for a role's HTTP services: the dashboard and the health probes.
- *
- * @module
- */
+/** Options for a role's HTTP services: the dashboard and the health probes. */
 
 import { parseAddress } from "../core/address.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * Prometheus metrics that all roles have: process statistics, event-loop lag, and certificates. The process
  * metrics have the same names as in Prometheus' own client libraries.
- *
- * @module
  */
 
 import { cpuUsage } from "node:process";

@@ -1,8 +1,6 @@
 /**
  * Writes metrics in the Prometheus text format. The JavaScript client libraries are avoided because they read
  * the environment and keep global registries, while the format itself takes only a few lines.
- *
- * @module
  */
 
 /** One labelled value of a metric. */

@@ -1,8 +1,4 @@
-/**
- * Reads the setting for the prefix of Prometheus metric names.
- *
- * @module
- */
+/** Reads the setting for the prefix of Prometheus metric names. */
 
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";

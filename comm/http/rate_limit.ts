@@ -1,8 +1,4 @@
-/**
- * Rate-limits HTTP requests, so that a client that floods a role slows only itself, and not the cluster.
- *
- * @module
- */
+/** Rate-limits HTTP requests, so that a client that floods a role slows only itself, and not the cluster. */
 
 import type { Clock } from "../../internal/async/clock.ts";
 

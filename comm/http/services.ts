@@ -1,8 +1,6 @@
 /**
  * The HTTP services of a role: a dashboard for clients with a certificate, and a health endpoint for probes
  * without one. Each has its own port, and is off by default.
- *
- * @module
  */
 
 import type { CommOptions } from "../core/connection_options.ts";

@@ -1,8 +1,6 @@
 /**
  * The bearer token that lets a monitoring system read metrics without a certificate. It is kept in a file,
  * because other users of the machine can see command lines.
- *
- * @module
  */
 
 import { timingSafeEqual } from "node:crypto";

@@ -1,8 +1,4 @@
-/**
- * Checks for each request whether the peer may use the operation.
- *
- * @module
- */
+/** Checks for each request whether the peer may use the operation. */
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Access, mayUse, whyDenied } from "../../protocol/messages/types/operation_table.ts";

@@ -5,8 +5,6 @@
  *
  * There is one throttle per operation and peer, so that releasing a lock never queues behind attempts to
  * acquire it. A throttle's "width" is its concurrency limit.
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";

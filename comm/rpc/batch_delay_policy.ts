@@ -1,7 +1,5 @@
 /**
  * Lets non-urgent stream messages linger briefly, so that they share a batch instead of each waking the peer.
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";

@@ -7,8 +7,6 @@
  * urgent, such as the release of a key, therefore linger briefly so that they can share a batch.
  *
  * While a peer is slow, messages are queued in encoded form, so that their bytes can be counted.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,6 @@
 /**
  * Cancels a waiting request without closing its connection (`cancel-request` in `docs/wire.md`).
  * Dask's protocol has no such message, so with Python peers an abort closes the connection.
- *
- * @module
  */
 
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Describes a role's open connections for diagnostics: the peer of each, and how it is secured.
- *
- * @module
- */
+/** Describes a role's open connections for diagnostics: the peer of each, and how it is secured. */
 
 import type { LinkFacts } from "../../protocol/messages/types/cluster_info.ts";
 import type { Comm } from "../core/comm.ts";

@@ -1,8 +1,4 @@
-/**
- * Classifies why a stream ended: a lost connection, or an invalid message from the peer.
- *
- * @module
- */
+/** Classifies why a stream ended: a lost connection, or an invalid message from the peer. */
 
 import { CommAuthError, CommClosed } from "../core/errors.ts";
 import { FrameError } from "../../protocol/framing/frames.ts";

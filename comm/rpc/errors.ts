@@ -1,8 +1,4 @@
-/**
- * The error for a request whose remote handler failed.
- *
- * @module
- */
+/** The error for a request whose remote handler failed. */
 
 import { DistributedError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * Describes why results could not be fetched from a worker. The message names both ends, because it is
  * forwarded to the clients that wait for the results.
- *
- * @module
  */
 
 import { CommAuthError, CommTimeoutError } from "../core/errors.ts";

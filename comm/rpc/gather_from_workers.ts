@@ -1,8 +1,6 @@
 /**
  * Collects results from the workers that hold them. Source: `gather_from_workers` in
  * `distributed/utils_comm.py`, and `get_data_from_worker` in `distributed/worker.py`.
- *
- * @module
  */
 
 import { CommTimeoutError } from "../core/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * Sends a role's last message when it closes, with a timeout so that an unresponsive peer cannot delay
  * shutdown.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,6 @@
 /**
  * The reading half of a stream: lists of maps with an `op`, no replies. Source: `handle_stream` in
  * `distributed/core.py`.
- *
- * @module
  */
 
 import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/field_validators.ts";

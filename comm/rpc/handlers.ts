@@ -1,8 +1,6 @@
 /**
  * Types for request handlers, derived from an operation table so that a missing handler or a wrong reply type
  * is a compile error.
- *
- * @module
  */
 
 import type { Comm } from "../core/comm.ts";

@@ -1,8 +1,6 @@
 /**
  * Sends keep-alive messages while a request is being handled, so that the caller can treat a silent
  * connection as dead (`liveness.ts`). Python peers get none.
- *
- * @module
  */
 
 import type { Comm } from "../core/comm.ts";

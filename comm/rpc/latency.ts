@@ -1,8 +1,6 @@
 /**
  * Estimates the network latency between a client and its cluster. At high latency, round trips dominate all
  * other costs, so the client uses more connections.
- *
- * @module
  */
 
 /**

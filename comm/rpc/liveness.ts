@@ -4,8 +4,6 @@
  *
  * A silent peer is probed in two stages: first with a TCP connection, which its operating system accepts even
  * if the process is busy, then with a handshake, which the process itself must answer.
- *
- * @module
  */
 
 import type { Comm } from "../core/comm.ts";

@@ -2,8 +2,6 @@
  * Enforces a minimum transfer rate on requests for results. `liveness.ts` detects dead peers; this module
  * detects live peers that never reply, or only trickle bytes. Waiting for them is pointless, because other
  * workers may have the result, or can recompute it.
- *
- * @module
  */
 
 import type { Comm } from "../core/comm.ts";

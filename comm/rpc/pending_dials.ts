@@ -1,8 +1,4 @@
-/**
- * Tracks a connection pool's dials in progress, by peer.
- *
- * @module
- */
+/** Tracks a connection pool's dials in progress, by peer. */
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

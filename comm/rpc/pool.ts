@@ -4,8 +4,6 @@
  * A comm carries one request at a time; concurrent requests to one peer use several comms
  * (`adaptive_concurrency.ts` decides how many). An idle comm keeps a read pending, so that a disconnect is
  * noticed immediately rather than at the next request.
- *
- * @module
  */
 
 import { onAbort } from "../../internal/async/abort.ts";

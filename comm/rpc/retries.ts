@@ -1,8 +1,6 @@
 /**
  * Retries requests after a connection failure, as configured in `distributed.comm.retry` (`retry` in
  * `distributed/utils_comm.py`).
- *
- * @module
  */
 
 import { CommAuthError, isConnectionFailure } from "../core/errors.ts";

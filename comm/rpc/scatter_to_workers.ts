@@ -1,8 +1,4 @@
-/**
- * Stores values on workers. Source: `scatter_to_workers` in `distributed/utils_comm.py`.
- *
- * @module
- */
+/** Stores values on workers. Source: `scatter_to_workers` in `distributed/utils_comm.py`. */
 
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";

@@ -1,8 +1,6 @@
 /**
  * The calling side of RPC over one comm: sends a map with an `op`, and reads the reply, which can be any
  * value. Source: `send_recv` in `distributed/core.py`.
- *
- * @module
  */
 
 import { orAborted } from "../../internal/async/deadline.ts";

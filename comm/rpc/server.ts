@@ -4,8 +4,6 @@
  *
  * Operation tables define the operations and their rules. The handler of a stream keeps the comm until the
  * stream ends, usually with a {@linkcode BatchedSend} and {@linkcode handleStream}.
- *
- * @module
  */
 
 import { getLogger, type Logger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,4 @@
-/**
- * Multiplexes all comms to a peer as channels over one shared connection, if the peer supports channels.
- *
- * @module
- */
+/** Multiplexes all comms to a peer as channels over one shared connection, if the peer supports channels. */
 
 import type { Channels, Comm } from "../core/comm.ts";
 import type { ConnectOptions } from "../core/connect.ts";

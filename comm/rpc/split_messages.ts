@@ -1,8 +1,4 @@
-/**
- * Splits stream messages that exceed the peer's size limits.
- *
- * @module
- */
+/** Splits stream messages that exceed the peer's size limits. */
 
 import type { StreamTable } from "../../protocol/messages/types/operation_table.ts";
 import { splitMessage } from "../../protocol/messages/streams/split_message.ts";

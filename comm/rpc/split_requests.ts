@@ -1,8 +1,4 @@
-/**
- * Splits a bulk request when the request or its reply is too large for one message.
- *
- * @module
- */
+/** Splits a bulk request when the request or its reply is too large for one message. */
 
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import { RpcError } from "./errors.ts";

@@ -3,8 +3,6 @@
  *
  * Invariant: a stream is ready for use when a transport returns it. If it has `tls`, both certificates were
  * verified and the policy (`security/handshake_policy.ts`) passed before the first byte was read or written.
- *
- * @module
  */
 
 import type { TlsInfo } from "../../security/tls_session_info.ts";

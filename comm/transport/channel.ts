@@ -1,8 +1,6 @@
 /**
  * A channel: one of the byte streams that are multiplexed over a connection (`multiplexer.ts`), with
  * credit-based flow control.
- *
- * @module
  */
 
 import { Fifo } from "../../internal/collections/fifo.ts";

@@ -1,8 +1,6 @@
 /**
  * Multiplexes many byte streams ("channels") over one connection. Opening a channel needs no handshake and no
  * round trip.
- *
- * @module
  */
 
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";

@@ -1,8 +1,4 @@
-/**
- * The transport for `tcp://`: dials and accepts unencrypted TCP connections as byte streams.
- *
- * @module
- */
+/** The transport for `tcp://`: dials and accepts unencrypted TCP connections as byte streams. */
 
 import { type ByteStream, LISTEN_BACKLOG, type SocketAddress } from "./byte_stream.ts";
 import { systemClock } from "../../internal/async/clock.ts";

@@ -1,8 +1,6 @@
 /**
  * A write queue that yields slices for a socket that accepts one write per event-loop turn. Large writes are
  * split, so that this side encrypts one slice while the peer decrypts another. Small writes are coalesced.
- *
- * @module
  */
 
 import { Fifo } from "../../internal/collections/fifo.ts";

@@ -1,8 +1,6 @@
 /**
  * Multiplexes many callbacks onto one listener of an `AbortSignal`. User code may pass one signal to 100,000
  * calls, and Deno scans all listeners of a signal whenever one is added or removed.
- *
- * @module
  */
 
 /** The single event listener of a signal. Calls all registered callbacks. */

@@ -1,8 +1,6 @@
 /**
  * Structured concurrency: a group that owns background promises, so that they can be aborted and awaited
  * together.
- *
- * @module
  */
 
 /** Options of a {@linkcode AsyncTaskGroup}. */

@@ -1,7 +1,5 @@
 /**
  * An injectable clock, so that schedulers, workers and clients can be tested and simulated in virtual time.
- *
- * @module
  */
 
 import { onAbort } from "./abort.ts";

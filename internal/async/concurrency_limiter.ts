@@ -1,8 +1,4 @@
-/**
- * A weighted first-in, first-out semaphore that limits concurrency within one process.
- *
- * @module
- */
+/** A weighted first-in, first-out semaphore that limits concurrency within one process. */
 
 import { onAbort } from "./abort.ts";
 import { Fifo } from "../collections/fifo.ts";

@@ -1,8 +1,6 @@
 /**
  * Combines the caller's `AbortSignal` and a time-out into one signal. Public methods create the deadline
  * once; internal code passes only the signal.
- *
- * @module
  */
 
 import { onAbort } from "./abort.ts";

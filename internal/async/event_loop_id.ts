@@ -1,8 +1,6 @@
 /**
  * Identifies the current event loop. A scheduler, worker or client that shares a peer's event loop is blocked
  * whenever that peer is, so the peer's silence is no sign of a failure.
- *
- * @module
  */
 
 /** Unique id of this thread's event loop. */

@@ -8,8 +8,6 @@
  *
  * Deno fires timers without polling sockets. So the process counts as idle only if a probe timer fires on
  * time.
- *
- * @module
  */
 
 import { setImmediate } from "node:timers";

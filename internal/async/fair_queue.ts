@@ -3,8 +3,6 @@
  * lists all tasks), and a peer can send requests on many connections at once. So at most one expensive
  * request is handled per event-loop turn. Then sockets are polled, and the peer that has used the least time
  * goes next.
- *
- * @module
  */
 
 import { setImmediate } from "node:timers";

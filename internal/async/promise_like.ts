@@ -1,8 +1,4 @@
-/**
- * Detects promises and other thenables returned by user code.
- *
- * @module
- */
+/** Detects promises and other thenables returned by user code. */
 
 /** Whether a value is a thenable, including promises of other realms and libraries. */
 export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {

@@ -1,8 +1,6 @@
 /**
  * Attributes uncaught errors in timer callbacks to the task or plugin that set the timer. By the time Deno
  * reports such an error, its async context is gone, and listeners of `AbortSignal.timeout` run without any.
- *
- * @module
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";

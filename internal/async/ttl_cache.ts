@@ -1,8 +1,4 @@
-/**
- * A cache for one asynchronous result, with a time to live.
- *
- * @module
- */
+/** A cache for one asynchronous result, with a time to live. */
 
 import type { Clock } from "./clock.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Compact sets for the relations between tasks, workers and clients. Small sets are immutable, and can be
  * shared.
- *
- * @module
  */
 
 /** Maximum size of a set that is stored as a plain array. */

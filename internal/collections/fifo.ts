@@ -1,8 +1,6 @@
 /**
  * A first-in, first-out queue. `Array.shift` takes linear time once an array has some tens of thousands of
  * items.
- *
- * @module
  */
 
 /** A queue with amortized constant-time `push` and `shift`. */

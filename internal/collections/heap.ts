@@ -1,8 +1,4 @@
-/**
- * An indexed binary heap: a priority queue that supports removal of any item.
- *
- * @module
- */
+/** An indexed binary heap: a priority queue that supports removal of any item. */
 
 /**
  * An item of a {@linkcode Heap}. The heap keeps the position in the item, so an item can be in only one heap.

@@ -1,8 +1,4 @@
-/**
- * A histogram of durations with power-of-two buckets.
- *
- * @module
- */
+/** A histogram of durations with power-of-two buckets. */
 
 /**
  * Number of buckets. The first ends at 1 µs, each further bound is twice the previous, and the last is

@@ -1,7 +1,5 @@
 /**
  * An intrusive insertion-ordered set of tasks: each task stores its own position, so no hash table is needed.
- *
- * @module
  */
 
 import { assert } from "../assert.ts";

@@ -9,8 +9,6 @@
  *
  * The hash function here is fast but not collision-resistant, and peers choose the keys. Colliding keys go to
  * a `StringMap`, so no look-up takes more than a few probes.
- *
- * @module
  */
 
 import { codeAt } from "../char_code_at.ts";

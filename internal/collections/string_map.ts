@@ -5,8 +5,6 @@
  * the number itself. A peer can choose 20,000 such strings that all collide, and keep a `Map` busy for
  * seconds, even by look-ups in an empty one. These classes store such strings with a prefix. Shorter numbers
  * are too few to matter.
- *
- * @module
  */
 
 /**

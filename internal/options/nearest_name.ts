@@ -1,8 +1,4 @@
-/**
- * "Did you mean" suggestions: finds the known name that is closest to a misspelled one.
- *
- * @module
- */
+/** "Did you mean" suggestions: finds the known name that is closest to a misspelled one. */
 
 /** Minimum length at which a name is matched as a prefix of a known name. */
 const PREFIX_MIN = 4;

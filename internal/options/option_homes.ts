@@ -1,8 +1,4 @@
-/**
- * Where the options belong that programs often give to another call, for error messages.
- *
- * @module
- */
+/** Where the options belong that programs often give to another call, for error messages. */
 
 /** Options of tasks, apart from `timeout` and `signal`, which most calls have. */
 export const OF_TASKS: readonly string[] = (

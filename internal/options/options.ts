@@ -1,8 +1,6 @@
 /**
  * Validates the options and arguments of the public API. An unknown option or an invalid value makes the call
  * throw, and is never ignored.
- *
- * @module
  */
 
 import { outOfRange, wrongArgument } from "../errors.ts";

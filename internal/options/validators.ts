@@ -1,8 +1,4 @@
-/**
- * Validators for the options and arguments of the public API. `options.ts` applies them.
- *
- * @module
- */
+/** Validators for the options and arguments of the public API. `options.ts` applies them. */
 
 import { timeoutMs } from "../async/deadline.ts";
 

@@ -1,8 +1,4 @@
-/**
- * The `signal` and `timeout` options of all public methods that wait.
- *
- * @module
- */
+/** The `signal` and `timeout` options of all public methods that wait. */
 
 import { SIGNAL, TIMEOUT } from "./validators.ts";
 import type { Validators } from "./options.ts";

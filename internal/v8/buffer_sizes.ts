@@ -1,8 +1,4 @@
-/**
- * Matches values to reusable buffers. Results of one function often have similar, but not equal, sizes.
- *
- * @module
- */
+/** Matches values to reusable buffers. Results of one function often have similar, but not equal, sizes. */
 
 /** Maximum unused space in a reused buffer, as a fraction of the value's size. */
 const SLACK = 1 / 8;

@@ -7,8 +7,6 @@
  *
  * `list.at(i)` converts nothing. It is fast only at call sites that see at most four element kinds, so use it
  * only on arrays that pass {@linkcode mayBeFloatList}.
- *
- * @module
  */
 
 /** Minimum array length at which checking for floats is worth its cost. */

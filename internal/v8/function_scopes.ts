@@ -4,8 +4,6 @@
  * This relies on two things that are not documented: the form of the internal property `[[Scopes]]`, and
  * that Deno, which carries out a command inside `post`, delivers the reply through `process.nextTick`. So a
  * canary is read before the first function, and each reading is verified. If either fails, nothing is read.
- *
- * @module
  */
 
 import type { Session } from "node:inspector";

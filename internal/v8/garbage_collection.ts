@@ -7,8 +7,6 @@
  * A synchronous GC blocks a thread that holds 100,000 results for 250 ms. V8 can also collect incrementally,
  * but starts doing so only after much allocation. So this module allocates a large buffer and releases it at
  * once. Nothing writes to the buffer, so it takes no physical memory.
- *
- * @module
  */
 
 import { getHeapStatistics, setFlagsFromString } from "node:v8";

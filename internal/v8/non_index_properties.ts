@@ -2,8 +2,6 @@
  * Finds non-index properties on arrays and typed arrays. The standard ways to list properties convert each
  * index to a string, which takes a second for four million elements. V8 can skip the indices, and Node's
  * `inspect` uses that.
- *
- * @module
  */
 
 import process from "node:process";

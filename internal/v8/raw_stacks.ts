@@ -1,8 +1,6 @@
 /**
  * Captures stack traces as V8 call sites. Those have each module's full URL, and are ten times faster to get
  * than a formatted trace.
- *
- * @module
  */
 
 /** A frame of a stack, as V8 gives it. */

@@ -1,8 +1,6 @@
 /**
  * Allocates shared memory for immutable values. V8 does not count it towards its garbage collection
  * thresholds, so whoever drops it reports that to `runtime/memory/ledger.ts`.
- *
- * @module
  */
 
 import { bestFit, newSize } from "./buffer_sizes.ts";

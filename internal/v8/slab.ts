@@ -1,8 +1,6 @@
 /**
  * A slab allocator for small byte arrays. Deno allocates each `ArrayBuffer` separately, however small, and
  * the garbage collector has to free it. That takes fifteen times as long as creating a view.
- *
- * @module
  */
 
 import { assert } from "../assert.ts";

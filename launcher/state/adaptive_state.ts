@@ -1,7 +1,5 @@
 /**
  * Decides when an adaptive cluster starts and closes workers. Source: `distributed/deploy/adaptive_core.py`.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

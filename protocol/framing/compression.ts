@@ -1,8 +1,6 @@
 /**
  * Frame compression: negotiates the algorithm for a connection, compresses the frames that shrink enough, and
  * decompresses received frames.
- *
- * @module
  */
 
 import { lz4CompressToScratch, lz4Decompress } from "./lz4.ts";

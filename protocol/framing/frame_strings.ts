@@ -1,8 +1,6 @@
 /**
  * Stores small MessagePack frames as strings, one character per byte, to save memory. A typed array has 100
  * bytes more overhead, and keeps its whole buffer alive.
- *
- * @module
  */
 
 import { codeAt } from "../../internal/char_code_at.ts";

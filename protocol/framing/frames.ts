@@ -7,8 +7,6 @@
  * | 8 | 8 | number `n` of frames |
  * | 16 | 8·n | length of each frame |
  * | 16 + 8·n | | the frames |
- *
- * @module
  */
 
 import { Slab } from "../../internal/v8/slab.ts";

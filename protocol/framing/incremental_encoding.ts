@@ -1,8 +1,6 @@
 /**
  * Encodes large responses in slices, yielding between them so that the event loop isn't blocked. A response
  * can list every task of the cluster.
- *
- * @module
  */
 
 import { encodePart } from "./message.ts";

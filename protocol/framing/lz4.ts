@@ -1,8 +1,4 @@
-/**
- * LZ4 compression in the format of Python's `lz4.block`: a 32-bit little-endian size, then one block.
- *
- * @module
- */
+/** LZ4 compression in the format of Python's `lz4.block`: a 32-bit little-endian size, then one block. */
 
 import { SerializationError } from "../msgpack/serialized.ts";
 

@@ -2,8 +2,6 @@
  * Converts a message to frames and back. The first frame is the MessagePack body; the others hold payloads
  * (serialized values), which are not deserialized here (`distributed/protocol/core.py`, `dumps` and `loads`
  * with `deserialize=False`).
- *
- * @module
  */
 
 import { Slab } from "../../internal/v8/slab.ts";

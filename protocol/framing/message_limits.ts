@@ -1,8 +1,6 @@
 /**
  * Limits on the size of one message. Each end of a connection announces its limits to the other
  * (`comm/core/message_limits.ts`).
- *
- * @module
  */
 
 import { DistributedError } from "../../internal/errors.ts";

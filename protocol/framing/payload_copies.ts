@@ -1,8 +1,6 @@
 /**
  * Defensive copies of payloads. A payload aliases the large buffers of its value, so it must be copied if
  * user code may still modify them.
- *
- * @module
  */
 
 import { Serialized } from "../msgpack/serialized.ts";

@@ -1,8 +1,4 @@
-/**
- * Splits large payload frames into shards and compresses them for sending; reverses both on receipt.
- *
- * @module
- */
+/** Splits large payload frames into shards and compresses them for sending; reverses both on receipt. */
 
 import { fillsBuffer } from "../../internal/v8/buffer_sizes.ts";
 import { COMPRESS_MIN_BYTES, type Compression, decompress, maybeCompress } from "./compression.ts";

@@ -8,8 +8,6 @@
  * converts canonical forms back to the original keys.
  *
  * Journals store keys in their canonical form, so it must not change.
- *
- * @module
  */
 
 import { fromHex, toHex } from "../../internal/bytes.ts";

@@ -1,8 +1,6 @@
 /**
  * Heuristics for whether to try the columnar format (`protocol/values/columns/format.ts`). It suits values
  * that contain a *table*: a long array of records, dates or lines of text.
- *
- * @module
  */
 
 import { LONG_STRING_LENGTH } from "./long_strings.ts";

@@ -3,8 +3,6 @@
  * written without field names, and without the values that equal those of the previous message of the same
  * form. The layout is: byte 0xc1 (unused in MessagePack), the number of the form, a 16-bit mask of the
  * repeated fields, then the values.
- *
- * @module
  */
 
 /** The tag that starts a compact form. */

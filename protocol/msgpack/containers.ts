@@ -1,8 +1,6 @@
 /**
  * Helpers of the MessagePack decoder: partly decoded arrays and maps, special map keys, and defenses against
  * hash flooding.
- *
- * @module
  */
 
 import { isLongNumber } from "../../internal/collections/string_map.ts";

@@ -10,8 +10,6 @@
  * | other map | `Map` |
  * | Dask's `__Set__`, `__Enum__` | `Set`, {@linkcode EnumMember} |
  * | extension | refused: Dask writes none. `string_table.ts` uses two of their tags |
- *
- * @module
  */
 
 import { canonicalKey } from "./canonical_keys.ts";
@@ -240,7 +238,6 @@ export class Decoder implements ValueReader {
     return isMap ? this.#mapOrPart(count, begun) : this.#arrayOrPart(count, begun);
   }
 
-  /** See {@linkcode DecodeLimits.isLossless}. */
   #losslessScalar(tag: number): unknown {
     const value = this.#value();
     if (tag === 0xcb && Number.isInteger(value)) return new Float(value as number);

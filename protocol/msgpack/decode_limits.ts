@@ -1,8 +1,4 @@
-/**
- * Limits that bound the time and memory spent on decoding untrusted MessagePack.
- *
- * @module
- */
+/** Limits that bound the time and memory spent on decoding untrusted MessagePack. */
 
 import { DEPTH_MAX } from "./encode.ts";
 import type { CompactForms } from "./compact_forms.ts";

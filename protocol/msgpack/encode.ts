@@ -1,7 +1,5 @@
 /**
  * Writes MessagePack as Dask does (`use_bin_type`, 64-bit integers, sets and enumerations as marked maps).
- *
- * @module
  */
 
 import { MARK_CODE, rawKey } from "./canonical_keys.ts";

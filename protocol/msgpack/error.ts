@@ -1,8 +1,4 @@
-/**
- * The error class of the MessagePack encoder and decoder.
- *
- * @module
- */
+/** The error class of the MessagePack encoder and decoder. */
 
 /** Bytes are not MessagePack in Dask's dialect, or a value can't be written in it. */
 export class MsgpackError extends Error {

@@ -1,8 +1,4 @@
-/**
- * Finds where a MessagePack value ends, without decoding it.
- *
- * @module
- */
+/** Finds where a MessagePack value ends, without decoding it. */
 
 /** For tags from 0xc0 on: bytes of the number or length after the tag; -1 if Dask does not use the tag. */
 // deno-fmt-ignore

@@ -3,8 +3,6 @@
  * expression. A `Map` keyed by the strings would be slow: V8 hashes every character, or from 16,384
  * characters on only the length. So strings are looked up by a *signature*, a hash of a few sampled
  * characters. A string whose signature collides with an earlier string is written in full each time.
- *
- * @module
  */
 
 import { codeAt } from "../../internal/char_code_at.ts";

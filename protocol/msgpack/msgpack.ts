@@ -1,8 +1,4 @@
-/**
- * Encodes and decodes MessagePack in Dask's dialect.
- *
- * @module
- */
+/** Encodes and decodes MessagePack in Dask's dialect. */
 
 export { decodeMsgpack, Decoder, type PayloadSource } from "./decode.ts";
 export { encodeMsgpack, Encoder } from "./encode.ts";

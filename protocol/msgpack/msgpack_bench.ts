@@ -1,8 +1,4 @@
-/**
- * Benchmarks of the most frequent messages between a scheduler and a worker, in batches of 100.
- *
- * @module
- */
+/** Benchmarks of the most frequent messages between a scheduler and a worker, in batches of 100. */
 
 import { encodeFrames, FrameReader } from "../framing/frames.ts";
 import { decodeMessage, encodeMessage } from "../framing/message.ts";

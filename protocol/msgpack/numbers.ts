@@ -1,8 +1,6 @@
 /**
  * Encodes and decodes numbers in MessagePack, with a fast path for arrays of numbers. The `write` functions
  * return the position after the number.
- *
- * @module
  */
 
 /** Maximum bytes of an encoded number. Callers reserve this much before writing one. */

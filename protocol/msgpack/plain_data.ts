@@ -1,8 +1,4 @@
-/**
- * Predicates for *plain data*: values that round-trip through MessagePack without loss.
- *
- * @module
- */
+/** Predicates for *plain data*: values that round-trip through MessagePack without loss. */
 
 import { hasOnlyIndices } from "../../internal/v8/non_index_properties.ts";
 

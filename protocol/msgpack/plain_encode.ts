@@ -1,8 +1,6 @@
 /**
  * Encodes plain data (values that round-trip without loss) as MessagePack, and detects values that aren't
  * plain.
- *
- * @module
  */
 
 import { Slab } from "../../internal/v8/slab.ts";

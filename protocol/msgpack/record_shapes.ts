@@ -5,8 +5,6 @@
  *
  * In V8, `record[name]` becomes a hash lookup once that place in the code has seen two names. So each shape
  * gets its own generated functions, with a separate property access for each field.
- *
- * @module
  */
 
 import { areSameNames, isIndex, isMarker } from "./plain_data.ts";

@@ -1,8 +1,6 @@
 /**
  * Wrapper types for values in messages, mainly *payloads*: serialized values that a message carries without
  * decoding them.
- *
- * @module
  */
 
 import { DistributedError } from "../../internal/errors.ts";

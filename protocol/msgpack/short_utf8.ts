@@ -1,8 +1,6 @@
 /**
  * Encodes and decodes short UTF-8 strings in a loop, which is faster than calling `TextEncoder` or
  * `TextDecoder`.
- *
- * @module
  */
 
 import { codeAt } from "../../internal/char_code_at.ts";

@@ -1,8 +1,6 @@
 /**
  * A payload whose frames are not yet contiguous in memory. A value with many small buffers has them all in
  * its first frame. Writing that frame slice by slice to its destination saves a copy of the whole value.
- *
- * @module
  */
 
 import { Serialized, type SerializedHeader } from "./serialized.ts";
@@ -34,7 +32,6 @@ export function joinSlices(frame: SlicedFrame, allocate: (bytes: number) => Uint
 
 /** Like {@linkcode Serialized}, but the frames refer to the buffers of the value, which must not change. */
 export class SlicedPayload {
-  /** See {@linkcode Serialized.header}. */
   readonly header: SerializedHeader;
   /** The frames, in order. */
   readonly frames: readonly (Uint8Array | SlicedFrame)[];

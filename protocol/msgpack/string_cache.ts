@@ -2,8 +2,6 @@
  * A cache that interns decoded strings, looked up by their bytes. Field names, short addresses and function
  * hashes recur constantly; a cache hit allocates nothing, and V8 already knows the string's hash. Task keys
  * are not cached: there are so many that a lookup costs more than creating the string.
- *
- * @module
  */
 
 import { codeAt } from "../../internal/char_code_at.ts";

@@ -2,8 +2,6 @@
  * A per-batch string table for repeated strings, such as task keys, which occur three or more times in a
  * graph. Between peers that support compact forms, the first occurrence gets a number, and later ones are
  * written as that number. The receiver then allocates the string only once.
- *
- * @module
  */
 
 import { codeAt } from "../../internal/char_code_at.ts";

@@ -1,8 +1,6 @@
 /**
  * Fast, strict UTF-8 decoding. Deno's `TextDecoder` is up to 10 times slower with `fatal: true`, and
  * allocates a buffer for each string in shared memory, which is where task inputs are.
- *
- * @module
  */
 
 const lenient = new TextDecoder("utf-8", { ignoreBOM: true });

@@ -4,8 +4,6 @@
  * V8 turns an object into a dictionary when it gets its 20th field by `record[name] = value`, unless the
  * hidden class already exists. A dictionary takes 5 times the memory and is 100 times slower to spread, and
  * code that has seen one stays slow for all other rows. So a template object creates the hidden class first.
- *
- * @module
  */
 
 import { sum } from "../../internal/sum.ts";

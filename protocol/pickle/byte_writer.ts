@@ -1,8 +1,4 @@
-/**
- * The low-level pickle writer: opcodes and scalar values.
- *
- * @module
- */
+/** The low-level pickle writer: opcodes and scalar values. */
 
 import { codeAt } from "../../internal/char_code_at.ts";
 import { joinBytes } from "../framing/payload_shards.ts";

@@ -10,8 +10,6 @@
  * | dict, set, frozenset | `Map`, `Set` |
  * | class or function | {@linkcode PyGlobal} |
  * | anything else | {@linkcode PyObject} |
- *
- * @module
  */
 
 import { toHex } from "../../internal/bytes.ts";

@@ -1,8 +1,6 @@
 /**
  * Writes pickles of protocol 4, which all supported versions of Python read: names, plain values and
  * exceptions.
- *
- * @module
  */
 
 import { SHAPE_NAME_LENGTH_MAX, SHAPE_NAMES_MAX } from "../msgpack/plain_data.ts";

@@ -1,8 +1,4 @@
-/**
- * Builds pickles that define a function from Python source when they are loaded (see `decode.ts`).
- *
- * @module
- */
+/** Builds pickles that define a function from Python source when they are loaded (see `decode.ts`). */
 
 import { PyGlobal, PyObject } from "./decode.ts";
 

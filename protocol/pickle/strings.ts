@@ -1,8 +1,6 @@
 /**
  * Encodes and decodes strings as pickles do. Strings in JavaScript and Python can contain lone surrogates,
  * which UTF-8 forbids; Python writes each as three bytes (`surrogatepass`).
- *
- * @module
  */
 
 import { joinBytes } from "../framing/payload_shards.ts";

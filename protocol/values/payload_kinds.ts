@@ -1,8 +1,6 @@
 /**
  * Identifies common single-frame payloads by a small number, their *kind*, from which the header is derived.
  * For a small value, encoding, copying and storing a full header costs more than the value itself.
- *
- * @module
  */
 
 import { Slab } from "../../internal/v8/slab.ts";

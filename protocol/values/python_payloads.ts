@@ -1,8 +1,6 @@
 /**
  * Creates payloads that Python can read, from values or from payloads in this package's formats
  * (`serialize.ts`).
- *
- * @module
  */
 
 import { messageOf } from "../../internal/errors.ts";

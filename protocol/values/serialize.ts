@@ -5,8 +5,6 @@
  *
  * These formats are stored data. Existing bytes must keep their meaning: see `PAYLOAD_VERSION` in
  * `scheduler/journal/sqlite_format.ts`, and `ENCODING` in `runtime/cache/entry_format.ts`.
- *
- * @module
  */
 
 import { nameOn } from "../../internal/v8/non_index_properties.ts";

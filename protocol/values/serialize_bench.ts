@@ -1,8 +1,4 @@
-/**
- * Benchmarks of values: small arguments, which every task has, and large results.
- *
- * @module
- */
+/** Benchmarks of values: small arguments, which every task has, and large results. */
 
 import { encodeFrames, FrameReader } from "../framing/frames.ts";
 import { lz4CompressToScratch, lz4Decompress } from "../framing/lz4.ts";

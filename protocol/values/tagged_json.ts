@@ -4,8 +4,6 @@
  *
  * JSON has no bytes and no numbers such as `Infinity`. Such a value becomes an object with one key, its tag,
  * which begins with `$`. So does an object that has such a key itself.
- *
- * @module
  */
 
 import { EnumMember, Float, Pickled, Serialized } from "../msgpack/serialized.ts";

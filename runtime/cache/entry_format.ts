@@ -1,8 +1,6 @@
 /**
  * The file format of a cache entry, which `docs/cache.md` specifies. This is stored data: the files in
  * `tests/cache/testdata/` must stay readable for as long as their versions are the current ones.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

@@ -1,8 +1,4 @@
-/**
- * The `Config` class: layered settings under Dask's names, with typed getters.
- *
- * @module
- */
+/** The `Config` class: layered settings under Dask's names, with typed getters. */
 
 import { instanceOf, PATH, RECORD, STRING, type Validator } from "../../internal/options/validators.ts";
 import { checkArgument, described } from "../../internal/options/options.ts";

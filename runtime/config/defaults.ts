@@ -1,8 +1,6 @@
 /**
  * Dask's settings (`distributed/distributed.yaml`): the supported ones with their defaults, and the names of
  * the unsupported ones, so that setting those gives a warning.
- *
- * @module
  */
 
 import type { ConfigValue } from "./python_literal.ts";

@@ -1,8 +1,6 @@
 /**
  * Settings that Dask has renamed (`dask/config.py`, `deprecations`). The old names still work, with a
  * warning.
- *
- * @module
  */
 
 import { getLogger, logOnce } from "./logging.ts";

@@ -1,8 +1,6 @@
 /**
  * Expands keys with dots into nested sections, so that a file can name a setting as the manual does:
  * `distributed.admin.log-format: json`.
- *
- * @module
  */
 
 import { DEFAULTS, FREE_SECTIONS } from "./defaults.ts";

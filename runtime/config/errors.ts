@@ -1,8 +1,4 @@
-/**
- * The error class for invalid configuration.
- *
- * @module
- */
+/** The error class for invalid configuration. */
 
 import { DistributedError } from "../../internal/errors.ts";
 

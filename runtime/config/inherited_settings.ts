@@ -1,7 +1,5 @@
 /**
  * Reads the settings that a Python process passes to the roles that it launches (`dask.config.serialize`).
- *
- * @module
  */
 
 import { builtIn, UNUSED } from "./defaults.ts";

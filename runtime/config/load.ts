@@ -1,8 +1,6 @@
 /**
  * Loads and reloads the configuration in Dask's order of precedence, lowest first: files in Dask's standard
  * locations, the file named by `--config`, environment variables, then flags and options.
- *
- * @module
  */
 
 import { checkStrictKeys, ineffectiveSettings } from "./unknown_settings.ts";

@@ -1,8 +1,6 @@
 /**
  * Logging to stderr in Dask's format, and to OpenTelemetry if enabled: `2026-07-01 12:00:00,123 -
  * distributed.scheduler - INFO -   Scheduler at:   tls://10.0.0.7:8786`.
- *
- * @module
  */
 
 import { printable, printableLines } from "../../internal/escape_for_display.ts";

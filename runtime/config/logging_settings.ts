@@ -1,8 +1,6 @@
 /**
  * Applies the configured log levels, log format and number of retained lines. Levels are in the section
  * `distributed.logging` or the top-level `logging`, as in `distributed/config.py`.
- *
- * @module
  */
 
 import type { Config } from "./config.ts";

@@ -1,8 +1,6 @@
 /**
  * Parses the values of environment variables as Python literals, as Dask does
  * (`dask.config.interpret_value`).
- *
- * @module
  */
 
 /** A value of configuration. */

@@ -1,8 +1,4 @@
-/**
- * Reads one YAML or JSON file of settings, with the same results as Dask's parser, PyYAML.
- *
- * @module
- */
+/** Reads one YAML or JSON file of settings, with the same results as Dask's parser, PyYAML. */
 
 import { parse as parseYaml } from "@std/yaml/parse";
 import { messageOf } from "../../internal/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * A tree of settings, merged as in Dask (`dask.config.update`, `canonical_name`), with the source of each
  * value.
- *
- * @module
  */
 
 import type { ConfigValue } from "./python_literal.ts";

@@ -1,8 +1,6 @@
 /**
  * Reads settings from the same sources as `dask.config`: files in standard locations, and environment
  * variables. Standard sources that permissions don't cover are skipped and reported; there is never a prompt.
- *
- * @module
  */
 
 import { HOME, runtime } from "../../internal/js_runtime_compat.ts";

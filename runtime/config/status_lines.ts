@@ -1,8 +1,6 @@
 /**
  * Lines that stay at the bottom of a terminal and are redrawn in place, such as progress bars. Logs and the
  * output of child processes are printed above them.
- *
- * @module
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";

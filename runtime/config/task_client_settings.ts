@@ -1,8 +1,4 @@
-/**
- * Passes a worker's configuration to the clients that its tasks open.
- *
- * @module
- */
+/** Passes a worker's configuration to the clients that its tasks open. */
 
 import { Config } from "./config.ts";
 import { DEFAULTS } from "./defaults.ts";

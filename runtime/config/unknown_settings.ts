@@ -1,8 +1,6 @@
 /**
  * Detects settings that are unknown or have no effect. They get a warning, or an error where a typo would
  * weaken security.
- *
- * @module
  */
 
 import { nearest } from "../../internal/options/nearest_name.ts";

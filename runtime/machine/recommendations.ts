@@ -4,8 +4,6 @@
  * Dask keeps them in a dict that it pops from the end, so a second recommendation for a task replaces the
  * first and keeps its position. Here the order is kept in a stack and the target state in the task, which
  * avoids allocations.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * The transition log of a state machine: a ring buffer from which the story of a task is read.
- *
- * @module
- */
+/** The transition log of a state machine: a ring buffer from which the story of a task is read. */
 
 import { assert } from "../../internal/assert.ts";
 

@@ -1,8 +1,6 @@
 /**
  * The transition table of a state machine: maps a pair of states to the function that performs the
  * transition.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * The error of a task or value that would get its worker killed for lack of memory.
- *
- * @module
- */
+/** The error of a task or value that would get its worker killed for lack of memory. */
 
 import { marked } from "../../internal/errors.ts";
 import { bytesText } from "../../internal/units.ts";

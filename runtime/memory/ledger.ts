@@ -1,8 +1,6 @@
 /**
  * The memory accounts that the threads of a process share: its limits, the size of its caches, the bytes
  * that were dropped, and the allocations that wait for room.
- *
- * @module
  */
 
 import { cacheBudget, type Limits, STEP_BYTES } from "./policy.ts";
@@ -57,22 +55,18 @@ export class Ledger implements Limits {
     this.capacity = Infinity;
   }
 
-  /** See {@linkcode Limits.limit}. */
   get limit(): number {
     return this.#published[Published.limit] as number;
   }
 
-  /** See {@linkcode Limits.pauseBytes}. */
   get pauseBytes(): number {
     return this.#published[Published.pauseBytes] as number;
   }
 
-  /** See {@linkcode Limits.killBytes}. */
   get killBytes(): number {
     return this.#published[Published.killBytes] as number;
   }
 
-  /** See `MemoryGovernor.capacity`. */
   get capacity(): number {
     return this.#published[Published.capacity] as number;
   }

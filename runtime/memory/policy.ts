@@ -2,8 +2,6 @@
  * The memory policy of a worker process and of its threads, as pure functions of measurements. The thresholds
  * are those of `WorkerMemoryManager` in `distributed/worker_memory.py`. All sizes are in bytes, and all times
  * in milliseconds.
- *
- * @module
  */
 
 const MIB = 2 ** 20;

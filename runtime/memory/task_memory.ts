@@ -1,8 +1,6 @@
 /**
  * Lets this package's own long tasks, those of Bags, consult the memory governor of their thread while they
  * run. Outside a worker's thread there is no limit.
- *
- * @module
  */
 
 import { readAheadBudget } from "./policy.ts";

@@ -2,8 +2,6 @@
  * Registers module hooks for `import` that don't affect `require`. While hooks are registered, Deno parses
  * every required file as JavaScript, even JSON and addons, and can't require an ES module that imports
  * another file.
- *
- * @module
  */
 
 import * as modules from "node:module"; // Bun has no hooks, so a named import would fail there

@@ -1,8 +1,4 @@
-/**
- * Finds and imports modules whose names are known only at run time.
- *
- * @module
- */
+/** Finds and imports modules whose names are known only at run time. */
 
 type Exports = Readonly<Record<string, unknown>>;
 

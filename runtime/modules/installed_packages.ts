@@ -1,8 +1,6 @@
 /**
  * Finds the installed copy of an npm package, and identifies its content. A client describes its packages
  * with this, and a worker compares its own with that description.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";
@@ -23,9 +21,7 @@ export interface PackageFacts {
    * others: optional ones for a platform, and those that differ between the program's copies of the package.
    */
   readonly dependencies?: Readonly<Record<string, string>> | undefined;
-  /** See {@linkcode digestOf}. */
   readonly digest?: string | undefined;
-  /** See {@linkcode Archive}. */
   readonly integrity?: string | undefined;
   /** The registry that the program would ask, if that is not the public one and nothing else is known. */
   readonly registry?: string | undefined;

@@ -1,8 +1,4 @@
-/**
- * Reads local source files without permission prompts, and locates the project of the running program.
- *
- * @module
- */
+/** Reads local source files without permission prompts, and locates the project of the running program. */
 
 import { dirname } from "node:path";
 import process from "node:process";

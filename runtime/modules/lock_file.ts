@@ -1,8 +1,6 @@
 /**
  * Reads `deno.lock`, so that workers can import the same versions of packages and remote modules as the
  * client program.
- *
- * @module
  */
 
 import { foldersAbove, programUrl, projectFileOf, readText } from "./local_files.ts";

@@ -4,8 +4,6 @@
  *
  * Threads and processes are started by module URL, which `deno install` does not see. So each module that
  * starts one also has an `import type {}` of the entry: Deno fetches it, and it costs nothing at run time.
- *
- * @module
  */
 
 import { DistributedError } from "../../internal/errors.ts";

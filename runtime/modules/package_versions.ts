@@ -1,8 +1,6 @@
 /**
  * Resolves a package's version range to the exact version in a `deno.lock`. Clients do this for the imports
  * of local modules, and workers for those of remote modules.
- *
- * @module
  */
 
 const PACKAGE = /^(npm|jsr):\/?((?:@[^/@]+\/)?[^/@]+)(?:@([^/]*))?(\/.*)?$/;

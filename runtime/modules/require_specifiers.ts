@@ -1,8 +1,6 @@
 /**
  * Distinguishes file paths from package names in `require` calls. A client records a version for each
  * required file, and a worker looks that version up, so both must agree on what is a file path.
- *
- * @module
  */
 
 const PATH = /^(?:\.{1,2}(?:[/\\]|$)|[/\\]|[a-z]:[/\\])/i;

@@ -1,8 +1,4 @@
-/**
- * Keeps the source map of a module right when the module is compiled, or text is inserted into it.
- *
- * @module
- */
+/** Keeps the source map of a module right when the module is compiled, or text is inserted into it. */
 
 import { Buffer } from "node:buffer";
 import { messageOf } from "../../internal/errors.ts";

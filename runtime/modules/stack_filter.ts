@@ -1,8 +1,4 @@
-/**
- * Removes this package's frames from stack traces, as they are of no use to the author of a task.
- *
- * @module
- */
+/** Removes this package's frames from stack traces, as they are of no use to the author of a task. */
 
 import { PACKAGE } from "./package_files.ts";
 

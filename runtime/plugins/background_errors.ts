@@ -2,8 +2,6 @@
  * Keeps a role running when a plugin fails in the background: in a timer, an event listener, or a promise
  * that nobody awaits. Plugin code runs in an async context that names the plugin. An uncaught error from any
  * other code still ends the process.
- *
- * @module
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";

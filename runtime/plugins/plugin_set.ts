@@ -1,8 +1,6 @@
 /**
  * Manages the plugins of one scheduler, worker or nanny (a "role"). Errors from a plugin are logged with its
  * name and do not propagate.
- *
- * @module
  */
 
 import type { Logger } from "../config/logging.ts";

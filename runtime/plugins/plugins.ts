@@ -1,8 +1,6 @@
 /**
  * Plugin interfaces: objects with methods that a worker, nanny or scheduler calls. All methods are optional.
  * If one throws, the error is logged and has no other effect. Source: `distributed/diagnostics/plugin.py`.
- *
- * @module
  */
 
 /** Details of a task's transition from one state to another. */

@@ -1,8 +1,6 @@
 /**
  * Preload modules, which a role imports at start-up (`distributed/preloading.py`). Their `daskSetup` and
  * `daskTeardown` functions are called like a plugin's `setup` and `teardown`.
- *
- * @module
  */
 
 import { resolve } from "node:path";

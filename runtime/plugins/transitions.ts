@@ -1,8 +1,4 @@
-/**
- * Forwards task transitions to plugins.
- *
- * @module
- */
+/** Forwards task transitions to plugins. */
 
 import type { StoryEntry } from "../machine/story.ts";
 

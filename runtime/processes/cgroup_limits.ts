@@ -2,8 +2,6 @@
  * Finds the memory and CPU limits of this process's Linux control groups, in cgroup v1 and v2. A limit on any
  * ancestor group applies too. Deno opens `/proc` and `/sys` only under `--allow-all`; without it, no limit is
  * found here, and only those that Deno itself reports apply.
- *
- * @module
  */
 
 /** The limits of a process; `Infinity` where there is none. */

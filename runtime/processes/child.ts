@@ -1,8 +1,6 @@
 /**
  * Runs a module of this package in a child process, and monitors it. The module connects to its parent with
  * {@linkcode Parent.meet} of `parent.ts`.
- *
- * @module
  */
 
 import { TextLineStream } from "@std/streams/text-line-stream";

@@ -1,8 +1,4 @@
-/**
- * Spawns child processes on Deno, also under a restricted `--allow-run`.
- *
- * @module
- */
+/** Spawns child processes on Deno, also under a restricted `--allow-run`. */
 
 import { getLogger, logOnce } from "../config/logging.ts";
 

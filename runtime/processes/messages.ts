@@ -2,8 +2,6 @@
  * The message format between a parent process and its child: one line of JSON per message. The parent writes
  * to the child's stdin, which no other process can read. The child writes to stdout, with a marker before
  * each message to separate it from ordinary output.
- *
- * @module
  */
 
 /** The first line that a child process reads. */

@@ -1,8 +1,6 @@
 /**
  * Kills this process after its parent has exited, even if the main thread hangs and does not notice that
  * stdin has closed.
- *
- * @module
  */
 
 import { moduleUrl } from "../modules/import_module.ts";

@@ -1,8 +1,4 @@
-/**
- * The counterpart of `child.ts`: a child process's channel to its parent.
- *
- * @module
- */
+/** The counterpart of `child.ts`: a child process's channel to its parent. */
 
 import { TextLineStream } from "@std/streams/text-line-stream";
 import { DistributedError } from "../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Computes Deno's permission flags for child processes, which inherit this process's permissions.
- *
- * @module
- */
+/** Computes Deno's permission flags for child processes, which inherit this process's permissions. */
 
 import { DistributedError } from "../../internal/errors.ts";
 

@@ -1,8 +1,4 @@
-/**
- * Starts a program with piped standard streams, on Deno, Node or Bun.
- *
- * @module
- */
+/** Starts a program with piped standard streams, on Deno, Node or Bun. */
 
 import { constants } from "node:os";
 import process from "node:process";

@@ -1,8 +1,4 @@
-/**
- * OpenTelemetry histograms of task durations, by task prefix.
- *
- * @module
- */
+/** OpenTelemetry histograms of task durations, by task prefix. */
 
 import { type Histogram, meter } from "./opentelemetry_api.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Exports log lines to OpenTelemetry. Deno has no API for this; it exports whatever is written to `console`,
  * attached to the active span.
- *
- * @module
  */
 
 import { isRegistered } from "./opentelemetry_api.ts";

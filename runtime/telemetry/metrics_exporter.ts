@@ -1,8 +1,6 @@
 /**
  * Exports a role's `/metrics` to OpenTelemetry under the same names, so that dashboards and alerts work with
  * either.
- *
- * @module
  */
 
 import {

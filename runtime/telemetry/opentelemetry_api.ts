@@ -2,8 +2,6 @@
  * Finds the OpenTelemetry API of this process. Deno registers it globally if `OTEL_DENO=true`, and so does an
  * SDK that user code sets up on Node or Bun. It is looked up in the same global as `npm:@opentelemetry/api`
  * uses, so neither that package nor `--allow-env` is needed.
- *
- * @module
  */
 
 /** Identity of a span, as propagated between processes. */

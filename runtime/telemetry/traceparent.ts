@@ -1,8 +1,6 @@
 /**
  * W3C Trace Context, <https://www.w3.org/TR/trace-context/>: the string that identifies a task's parent span.
  * It travels as the annotation `traceparent`, so that it also passes through Python's scheduler.
- *
- * @module
  */
 
 import type { SpanContext } from "./opentelemetry_api.ts";

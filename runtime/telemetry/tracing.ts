@@ -1,8 +1,6 @@
 /**
  * Creates OpenTelemetry spans for this package's roles. A role checks once, at start-up, whether tracing is
  * enabled; if not, it has no {@linkcode Tracing} and does no tracing work.
- *
- * @module
  */
 
 import {

@@ -1,8 +1,6 @@
 /**
  * Sends a request to many workers or their nannies, and collects the replies (`distributed/scheduler.py`,
  * `broadcast`).
- *
- * @module
  */
 
 import type { PeerLog } from "../../comm/core/rate_limited_log.ts";

@@ -1,8 +1,4 @@
-/**
- * Builds the scheduler's state machine with the standard set of extensions.
- *
- * @module
- */
+/** Builds the scheduler's state machine with the standard set of extensions. */
 
 import { Replication } from "../extensions/replication/replication.ts";
 import type { RebalanceLimits } from "../extensions/replication/rebalance.ts";

@@ -3,8 +3,6 @@
  * messages, answering requests and emitting events. One timer serves all deadlines of the state machine. A
  * timeout or delay that concerns only one request or connection is handled by the code that serves it
  * (`docs/architecture.md`, "Timers").
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * Verifies the hashes of the function bodies that clients send.
- *
- * @module
- */
+/** Verifies the hashes of the function bodies that clients send. */
 
 import { createHash } from "node:crypto";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";

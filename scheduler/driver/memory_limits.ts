@@ -1,8 +1,4 @@
-/**
- * Derives from the size of the heap how much work a scheduler takes.
- *
- * @module
- */
+/** Derives from the size of the heap how much work a scheduler takes. */
 
 import { getHeapStatistics } from "node:v8";
 import { MESSAGE_VALUES_MIN } from "../../comm/core/limits/limits.ts";

@@ -1,8 +1,6 @@
 /**
  * Parses the setting `active-memory-manager.policies`, which names Python classes. This scheduler implements
  * the two policies that ship with Dask: `ReduceReplicas` and `RetireWorker`.
- *
- * @module
  */
 
 import type { Config } from "../../runtime/config/config.ts";

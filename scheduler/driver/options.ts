@@ -1,8 +1,4 @@
-/**
- * Options of a scheduler, and their defaults from the configuration.
- *
- * @module
- */
+/** Options of a scheduler, and their defaults from the configuration. */
 
 import { defaultScheme, listenEndpoint, type Place } from "../../comm/core/plaintext_policy.ts";
 import { blockedHandlers } from "../../comm/core/settings.ts";

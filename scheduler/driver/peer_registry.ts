@@ -1,7 +1,5 @@
 /**
  * The registry of a scheduler's connected workers and clients, and the streams that send messages to them.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -1,8 +1,6 @@
 /**
  * Checks that a registering worker is reachable at its contact address. An unreachable worker would accept
  * tasks, but nobody could fetch their results.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

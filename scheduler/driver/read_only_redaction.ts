@@ -1,8 +1,6 @@
 /**
  * Hides task output and error messages from read-only clients, because both can contain arguments and
  * results.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -1,8 +1,4 @@
-/**
- * Records all stimuli of a scheduler in a file, for `deno task replay`.
- *
- * @module
- */
+/** Records all stimuli of a scheduler in a file, for `deno task replay`. */
 
 import { createHash } from "node:crypto";
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -2,8 +2,6 @@
  * OpenTelemetry spans for the time that a task spends at the scheduler: from the arrival of its graph until
  * it is sent to a worker. They show how long tasks waited for their inputs and for a worker. The state
  * machine is unaware of them: the trace context is an ordinary annotation, rewritten on the way in and out.
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";

@@ -1,8 +1,4 @@
-/**
- * Relays actor calls to the actor's worker, for clients that can't reach that worker directly.
- *
- * @module
- */
+/** Relays actor calls to the actor's worker, for clients that can't reach that worker directly. */
 
 import { isConnectionFailure } from "../../comm/core/errors.ts";
 import { orAborted } from "../../internal/async/deadline.ts";

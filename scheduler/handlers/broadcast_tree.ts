@@ -3,8 +3,6 @@
  *
  * The scheduler plans the tree itself, because a Python worker can lose a value, or die, if it is given one
  * that it is already fetching for `replicate`.
- *
- * @module
  */
 
 import { Fifo } from "../../internal/collections/fifo.ts";

@@ -1,8 +1,4 @@
-/**
- * Writes the state of a cluster into a file (`distributed/cluster_dump.py`).
- *
- * @module
- */
+/** Writes the state of a cluster into a file (`distributed/cluster_dump.py`). */
 
 import { fileURLToPath } from "node:url";
 import { encodeMsgpack } from "../../protocol/msgpack/encode.ts";

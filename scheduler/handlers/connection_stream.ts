@@ -1,8 +1,6 @@
 /**
  * Serves stream messages on a connection without a registration (`distributed/core.py`, `connection_stream`).
  * Each message names the client or worker on whose behalf it is sent, so only administrators may use this.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -1,8 +1,4 @@
-/**
- * Fan-out requests: client requests that the scheduler answers by querying workers or their nannies.
- *
- * @module
- */
+/** Fan-out requests: client requests that the scheduler answers by querying workers or their nannies. */
 
 import { recentLines } from "../../runtime/config/logging.ts";
 import { ownVersions } from "../../internal/versions.ts";

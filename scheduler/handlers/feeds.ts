@@ -1,8 +1,6 @@
 /**
  * Feeds: periodic reports to a client on a dedicated connection, such as for progress bars
  * (`distributed/scheduler.py`, `feed`).
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -1,8 +1,4 @@
-/**
- * Collects results for clients that can't reach the workers (`Scheduler.gather`).
- *
- * @module
- */
+/** Collects results for clients that can't reach the workers (`Scheduler.gather`). */
 
 import { type Platform, systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { PeerLog } from "../../comm/core/rate_limited_log.ts";

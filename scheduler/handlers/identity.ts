@@ -1,8 +1,4 @@
-/**
- * Builds the scheduler's reply to `identity`, with Dask's field names.
- *
- * @module
- */
+/** Builds the scheduler's reply to `identity`, with Dask's field names. */
 
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type {

@@ -1,8 +1,4 @@
-/**
- * Serves read-only observers of the scheduler: progress bars, cluster managers and state dumps.
- *
- * @module
- */
+/** Serves read-only observers of the scheduler: progress bars, cluster managers and state dumps. */
 
 import type { Comm } from "../../comm/core/comm.ts";
 import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";

@@ -1,8 +1,4 @@
-/**
- * Handlers of requests from clients, workers and tools.
- *
- * @module
- */
+/** Handlers of requests from clients, workers and tools. */
 
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";

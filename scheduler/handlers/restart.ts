@@ -4,8 +4,6 @@
  * A Deno worker gets the order on its stream, because its nanny's port may be closed. It then has its nanny
  * replace its process; without one, it drops its tasks and results, and registers again with new threads. As
  * in Dask, a Python worker is restarted by a request to its nanny, and closed if it has none.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

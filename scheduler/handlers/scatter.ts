@@ -1,8 +1,6 @@
 /**
  * Relays scattered values to workers, for clients that are far from the workers or can't reach them
  * (`Scheduler.scatter`).
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";

@@ -1,8 +1,4 @@
-/**
- * Tells workers that the inputs of a shuffle are complete (`distributed/shuffle/_scheduler_plugin.py`).
- *
- * @module
- */
+/** Tells workers that the inputs of a shuffle are complete (`distributed/shuffle/_scheduler_plugin.py`). */
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Address, RawMessage } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Collects call stacks, profiles and hardware benchmarks from workers.
- *
- * @module
- */
+/** Collects call stacks, profiles and hardware benchmarks from workers. */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";

@@ -1,8 +1,6 @@
 /**
  * The dashboard's HTTP routes: static files, the stream of updates, and JSON for detail views. All viewers
  * get the same encoded updates, so ten viewers cost the scheduler hardly more than one.
- *
- * @module
  */
 
 import { recentLines } from "../../runtime/config/logging.ts";

@@ -2,8 +2,6 @@
  * Answers the operation `dashboard`, with which a client requests a path of the dashboard over its own
  * connection (`comm/http/dashboard_proxy.ts`). The access levels and the rate limit are those of the HTTP
  * port.
- *
- * @module
  */
 
 import { accessRefusal, type Routes, text } from "../../comm/http/listener.ts";

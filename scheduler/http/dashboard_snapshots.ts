@@ -2,8 +2,6 @@
  * Takes snapshots of the cluster for the dashboard. A sample for the charts (`moment`) is taken every second,
  * and kept for pages that open later. The tables of workers and tasks (`present`) are collected only while a
  * page is open.
- *
- * @module
  */
 
 import type { Updates } from "../../comm/http/event_stream.ts";

@@ -1,8 +1,6 @@
 /**
  * Plain HTML pages about single workers and tasks, at Dask's paths (`distributed/http/scheduler/info.py`). A
  * page needs the same access level as the operation that returns the same data.
- *
- * @module
  */
 
 import { recentLines } from "../../runtime/config/logging.ts";

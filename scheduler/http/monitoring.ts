@@ -2,8 +2,6 @@
  * The scheduler's HTTP routes for monitoring and automation: health checks, metrics and JSON. Paths and
  * fields are Dask's (`distributed/http/scheduler/`, `distributed/http/health.py`). Only routes under
  * `/api/v1` change state.
- *
- * @module
  */
 
 import { EXPOSITION, exposition } from "../../comm/http/prometheus_format.ts";

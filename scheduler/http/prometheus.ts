@@ -2,8 +2,6 @@
  * A scheduler's metrics for Prometheus. Names, labels and meanings are Dask's where it has them
  * (`distributed/http/scheduler/prometheus/core.py`); `deno task docs metrics` compares them with a running
  * Dask.
- *
- * @module
  */
 
 import { type Metric, metricsWith, samplesBy } from "../../comm/http/prometheus_format.ts";

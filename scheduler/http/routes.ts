@@ -1,8 +1,4 @@
-/**
- * Combines the scheduler's HTTP routes besides the dashboard: the info pages, and monitoring.
- *
- * @module
- */
+/** Combines the scheduler's HTTP routes besides the dashboard: the info pages, and monitoring. */
 
 import type { Routes } from "../../comm/http/listener.ts";
 import { infoRoutes, type InfoScheduler } from "./info_pages.ts";

@@ -1,8 +1,4 @@
-/**
- * The errors of a journal that can't be used.
- *
- * @module
- */
+/** The errors of a journal that can't be used. */
 
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 

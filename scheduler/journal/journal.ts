@@ -1,8 +1,4 @@
-/**
- * A scheduler's open journal: reads its facts at start-up, and commits changes in order.
- *
- * @module
- */
+/** A scheduler's open journal: reads its facts at start-up, and commits changes in order. */
 
 import { messageOf } from "../../internal/errors.ts";
 import type { Fact, FactChange } from "../state/model/journal_facts.ts";

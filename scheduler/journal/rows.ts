@@ -4,8 +4,6 @@
  * `u32le length of the JSON | the fact's value as tagged JSON in UTF-8 | the byte arrays in that value`
  *
  * In the JSON, a byte array is its offset after the JSON and its length.
- *
- * @module
  */
 
 import { messageOf } from "../../internal/errors.ts";

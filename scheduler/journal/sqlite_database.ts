@@ -3,8 +3,6 @@
  *
  * The database uses a rollback file, not a write-ahead log. So every finished commit is in the one file that
  * users copy, whereas SQLite would silently drop the commits in a damaged or missing log.
- *
- * @module
  */
 
 import { dirname } from "node:path";

@@ -5,8 +5,6 @@
  * the rollback file, and what a crash or an earlier release has left. It also copies each deleted page to the
  * rollback file, so a full disk would prevent deletes. Only bytes that SQLite never reads are written here,
  * so a crash during a step does no harm.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

@@ -3,8 +3,6 @@
  *
  * Beside `FILE` are `FILE-lock`, which is empty, and `FILE-journal`, SQLite's rollback file, whose contents
  * matter only during a commit.
- *
- * @module
  */
 
 import { dirname, resolve } from "node:path";

@@ -4,8 +4,6 @@
  * Every release opens the journals of all earlier ones. A release that raises a version converts the old form
  * when it reads a journal, and stores the new version with its first commit, so that older releases refuse
  * the file from then on. It also adds a golden journal (`tests/support/journal/write_golden.ts`).
- *
- * @module
  */
 
 import { crc32 } from "node:zlib";

@@ -1,8 +1,6 @@
 /**
  * Finds the bytes of an SQLite database that have no meaning, and may hold copies of deleted rows. Source:
  * https://www.sqlite.org/fileformat2.html, sections 1.5 to 1.8. The database must be free of damage.
- *
- * @module
  */
 
 /** Bytes of a page. It is SQLite's default, with which all journals are created. */

@@ -1,8 +1,4 @@
-/**
- * A journal in a SQLite file. A thread does the writing, so that a commit never blocks the event loop.
- *
- * @module
- */
+/** A journal in a SQLite file. A thread does the writing, so that a commit never blocks the event loop. */
 
 import { fileURLToPath } from "node:url";
 import { DistributedError } from "../../internal/errors.ts";

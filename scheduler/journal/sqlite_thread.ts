@@ -1,8 +1,6 @@
 /**
  * The entry point of the journal's thread, which `sqlite_store.ts` starts. It answers each request in order,
  * and erases deleted rows in between.
- *
- * @module
  */
 
 import { DistributedError } from "../../internal/errors.ts";

@@ -1,8 +1,6 @@
 /**
  * The storage interface of a scheduler's journal: a table of rows that changes in atomic commits. The store
  * does not interpret the rows.
- *
- * @module
  */
 
 /** One row. No two rows have the same `kind` and `key`. */

@@ -2,8 +2,6 @@
  * Keeps the messages of Python clients in order while their graphs are materialized. A Python worker must
  * first turn a pickled graph into tasks, and the client's later messages wait until then. Other clients are
  * not blocked, unless their graphs depend on Futures of the pending graph.
- *
- * @module
  */
 
 import { CommClosed } from "../../comm/core/errors.ts";

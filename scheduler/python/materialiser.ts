@@ -1,8 +1,6 @@
 /**
  * Materializes the pickled graphs of Python clients: sends them to a Python worker, which returns one row per
  * task (see `graph_reader/`).
- *
- * @module
  */
 
 import { createHash } from "node:crypto";
@@ -57,7 +55,6 @@ interface RawAnswer {
   readonly metadata?: Uint8Array | null;
   readonly exception?: Uint8Array;
   readonly traceback?: Uint8Array | null;
-  /** See {@linkcode FailedGraph.tryWorkers}. */
   readonly try_workers?: readonly unknown[];
 }
 

@@ -1,8 +1,6 @@
 /**
  * Lets other workers read a graph whose modules the first worker lacks. In a cluster with several kinds of
  * workers, a module may be installed only where its tasks run.
- *
- * @module
  */
 
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * Adapts the scheduler's replies and reports to what Python peers expect, so that handlers and streams need
  * not test for a peer's language themselves.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

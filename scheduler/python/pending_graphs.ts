@@ -2,8 +2,6 @@
  * Tracks the graphs of Python clients that are still being materialized. One client's small graph can be
  * ready before another client's earlier, larger graph. If the small graph depends on a Future of the large
  * one, it has to wait for it.
- *
- * @module
  */
 
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";

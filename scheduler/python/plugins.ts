@@ -1,8 +1,6 @@
 /**
  * The Dask plugins that the scheduler knows: the shuffle plugin for Python workers, and scheduler plugins
  * that can be ignored.
- *
- * @module
  */
 
 import { decodePickle, PyGlobal, PyObject } from "../../protocol/pickle/decode.ts";

@@ -1,8 +1,6 @@
 /**
  * Decides when reports to a Python client are delayed to form larger batches. Such a client has a high fixed
  * cost per batch, and with `as_completed` it sends one gather request per batch.
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
@@ -16,7 +14,6 @@ export const PROMPT_BATCHES = 64;
 
 /** Delays `key-in-memory` reports during a long burst, as long as the client submits nothing new. */
 export class ReportBatching implements LingerPolicy<{ readonly op: string }> {
-  /** See {@linkcode LingerPolicy.clock}. */
   readonly clock: Clock;
   /** Number of batches in the current burst that were sent without delay. */
   #batches = 0;

@@ -1,8 +1,6 @@
 /**
  * Checks the package versions of Python peers: refuses releases that are too old, and reports mismatches
  * (`distributed/versions.py`).
- *
- * @module
  */
 
 import type { Versions } from "../../protocol/messages/types/cluster_info.ts";

@@ -1,8 +1,6 @@
 /**
  * The scheduler as a pure state machine: stimuli in, effects out. It mirrors `SchedulerState` and the stimuli
  * of `distributed/scheduler.py`; it knows neither sockets nor clocks.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

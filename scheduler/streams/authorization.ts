@@ -1,8 +1,6 @@
 /**
  * The scheduler's authorization checks that depend on a request's content, such as a worker acting only for
  * itself. Refusals use the error format that the peer expects.
- *
- * @module
  */
 
 import { isWildcard, parseAddress } from "../../comm/core/address.ts";

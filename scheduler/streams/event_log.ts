@@ -1,8 +1,4 @@
-/**
- * Writes the scheduler's events to its log, with the wording of `distributed/scheduler.py`.
- *
- * @module
- */
+/** Writes the scheduler's events to its log, with the wording of `distributed/scheduler.py`. */
 
 import { addressHost } from "../../comm/core/address.ts";
 import { isLoopback } from "../../comm/core/host_resolution.ts";

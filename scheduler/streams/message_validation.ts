@@ -1,8 +1,6 @@
 /**
  * Parses the stream messages of clients and workers, and refuses invalid or forbidden ones, before they reach
  * the state machine.
- *
- * @module
  */
 
 import type { Platform } from "../../comm/core/injected_dependencies.ts";

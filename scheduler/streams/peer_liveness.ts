@@ -1,8 +1,6 @@
 /**
  * Detects workers and clients that vanished without closing their connections (`comm/rpc/liveness.ts`).
  * Workers that are reachable but send no heartbeats are left to `worker-ttl` in the state machine.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -1,8 +1,4 @@
-/**
- * Serves the streams of clients and workers, from registration to disconnect.
- *
- * @module
- */
+/** Serves the streams of clients and workers, from registration to disconnect. */
 
 import { createHash } from "node:crypto";
 import { addressHost } from "../../comm/core/address.ts";

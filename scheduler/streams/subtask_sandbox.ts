@@ -1,8 +1,6 @@
 /**
  * Keeps the tasks that a sandboxed task submits inside its sandbox. The task's client does that too, but
  * the task can change its client.
- *
- * @module
  */
 
 import type {

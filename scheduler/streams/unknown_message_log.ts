@@ -1,8 +1,4 @@
-/**
- * Logs messages that a scheduler does not understand.
- *
- * @module
- */
+/** Logs messages that a scheduler does not understand. */
 
 import type { Comm } from "../../comm/core/comm.ts";
 import type { PeerLog } from "../../comm/core/rate_limited_log.ts";

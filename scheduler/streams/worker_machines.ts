@@ -3,8 +3,6 @@
  * The invariant: if one worker has a loopback address, all workers are on its machine.
  *
  * A machine is identified by the IP address from which its worker registers.
- *
- * @module
  */
 
 import { addressHost, isWildcard, withBrackets } from "../../comm/core/address.ts";

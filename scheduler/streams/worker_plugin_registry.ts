@@ -1,8 +1,6 @@
 /**
  * Stores the worker and nanny plugins that clients register, and sends them to current and future workers and
  * nannies. The scheduler runs none of them.
- *
- * @module
  */
 
 import { orAborted } from "../../internal/async/deadline.ts";

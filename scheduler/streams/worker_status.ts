@@ -1,8 +1,6 @@
 /**
  * Notifies subscribers of workers that join and leave (`distributed/scheduler.py`, `WorkerStatusPlugin`).
  * Dask's cluster managers, such as `SpecCluster`, use it to track their workers.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

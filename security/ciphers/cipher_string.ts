@@ -1,8 +1,6 @@
 /**
  * Parses OpenSSL cipher strings as `ssl_create_cipher_list` in `ssl/ssl_ciph.c` does, but only for the suites
  * that Deno can negotiate. Keywords for other suites are accepted and ignored.
- *
- * @module
  */
 
 /**

@@ -1,8 +1,6 @@
 /**
  * Enforces the `tlsCiphers` option. Deno's TLS layer ignores its `ciphers` option, so the negotiated suite is
  * checked after the handshake, before any data is exchanged.
- *
- * @module
  */
 
 import { type CipherString, expandCipherString } from "./cipher_string.ts";

@@ -5,8 +5,6 @@
  * The files are polled, which needs only read permission, and detects rotated secret mounts (a symlink that
  * gets a new target). `Deno.watchFs` notices such a symlink only if the whole folder is readable, and misses
  * writes that another machine makes over NFS.
- *
- * @module
  */
 
 import type { CertificateFacts, SecurityFacts } from "../../protocol/messages/types/cluster_info.ts";

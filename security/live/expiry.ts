@@ -1,8 +1,4 @@
-/**
- * Logs warnings before certificates and revocation lists expire.
- *
- * @module
- */
+/** Logs warnings before certificates and revocation lists expire. */
 
 import { getLogger } from "../../runtime/config/logging.ts";
 

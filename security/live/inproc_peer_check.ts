@@ -1,8 +1,4 @@
-/**
- * Applies a server's certificate checks to a caller in the same process, which needs no TLS connection.
- *
- * @module
- */
+/** Applies a server's certificate checks to a caller in the same process, which needs no TLS connection. */
 
 import { type Access, mayUse } from "../../protocol/messages/types/operation_table.ts";
 import type { Admitted, Refused } from "../peer_trust_policy.ts";

@@ -1,7 +1,5 @@
 /**
  * Tracks a role's open TLS connections, so that their peers can be checked again after a certificate reload.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

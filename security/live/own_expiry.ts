@@ -1,8 +1,4 @@
-/**
- * Watches whether a role's own certificate has expired.
- *
- * @module
- */
+/** Watches whether a role's own certificate has expired. */
 
 import type { TlsContext } from "./tls_context.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Loads, validates and reloads the certificates and keys of one role. A mistake fails the start-up with a
  * clear message, rather than making connections fail later.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,6 @@
 /**
  * Warms up Deno's TLS library in another thread. On first use, the library seeds its random number generator
  * from CPU jitter. That takes 40 ms, for which the first handshake would otherwise block the main thread.
- *
- * @module
  */
 
 import type { Config } from "../../runtime/config/config.ts";

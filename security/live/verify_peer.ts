@@ -5,8 +5,6 @@
  * When dialling, Deno's verification is not enough: if Deno cannot parse a certificate, it skips the proof of
  * key possession and only compares names. This module therefore requires certificates that Deno can parse,
  * and repeats the path validation of RFC 5280.
- *
- * @module
  */
 
 import type { TlsInfo } from "../tls_session_info.ts";

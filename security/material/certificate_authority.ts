@@ -1,8 +1,6 @@
 /**
  * A certificate authority (CA) that issues certificates with their keys. It is created in memory, or loaded
  * from PEM files.
- *
- * @module
  */
 
 import { DerReader, Tag } from "../x509/der.ts";

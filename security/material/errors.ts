@@ -1,8 +1,4 @@
-/**
- * Errors in certificates, keys and security options, which are detected before any connection is made.
- *
- * @module
- */
+/** Errors in certificates, keys and security options, which are detected before any connection is made. */
 
 import { DistributedError } from "../../internal/errors.ts";
 

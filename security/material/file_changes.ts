@@ -1,8 +1,4 @@
-/**
- * Detects changes of files, by their metadata or by a hash of their contents.
- *
- * @module
- */
+/** Detects changes of files, by their metadata or by a hash of their contents. */
 
 import { createHash } from "node:crypto";
 import { runtime } from "../../internal/js_runtime_compat.ts";

@@ -1,8 +1,4 @@
-/**
- * Parses private keys, and checks that a key is supported and matches its certificate.
- *
- * @module
- */
+/** Parses private keys, and checks that a key is supported and matches its certificate. */
 
 import { Buffer } from "node:buffer";
 import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from "node:crypto";

@@ -1,8 +1,6 @@
 /**
  * Loads certificates and keys from an option that is either a file path or PEM text, with errors that say how
  * to fix the input.
- *
- * @module
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";

@@ -1,8 +1,4 @@
-/**
- * Redacts the secrets in a record when it is logged or converted to JSON.
- *
- * @module
- */
+/** Redacts the secrets in a record when it is logged or converted to JSON. */
 
 /**
  * Returns a frozen copy of `record` whose inspection and JSON show only what `redacted` returns.

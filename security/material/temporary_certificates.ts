@@ -1,8 +1,4 @@
-/**
- * Creates a throw-away CA and role certificates in memory, for `Security.temporary`.
- *
- * @module
- */
+/** Creates a throw-away CA and role certificates in memory, for `Security.temporary`. */
 
 import { Authority } from "./certificate_authority.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Parses the parts of an X.509 certificate (RFC 5280, 4.1) that this package uses. The parser is lenient:
  * `strict_der.ts` checks the encoding, and `path_validation.ts` validates the chain.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

@@ -1,8 +1,4 @@
-/**
- * Reads and writes the subset of DER (X.690) that certificates need.
- *
- * @module
- */
+/** Reads and writes the subset of DER (X.690) that certificates need. */
 
 /** Tags that occur in certificates. */
 export const Tag = {

@@ -2,8 +2,6 @@
  * Explains why a certificate was refused. The TLS layer uses one error code for almost everything, so this
  * module inspects the chain to find the actual problem and its remedy. It only produces messages, and never
  * decides whether a peer is accepted. Does no I/O.
- *
- * @module
  */
 
 import { issuerFault, leafFault, nameConstraintsFault, type Purpose, rootFault } from "./path_validation.ts";

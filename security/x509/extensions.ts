@@ -1,8 +1,6 @@
 /**
  * Parses the extensions of certificates and revocation lists that path validation, authorization and
  * revocation use.
- *
- * @module
  */
 
 import { DerReader, oidText, Tag } from "./der.ts";

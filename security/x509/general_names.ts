@@ -5,8 +5,6 @@
  * Deno's TLS also checks name constraints, but not in the cases where it only compares issuer names. So they
  * are checked here as rustls does: DNS names and IP addresses are compared, and a constraint on any other
  * kind of name rejects every name of that kind.
- *
- * @module
  */
 
 import { DerReader, Tag } from "./der.ts";

@@ -4,8 +4,6 @@
  * A renewed certificate has a new key, serial number and validity period, and maybe a new issuer, but the
  * same names. The identity therefore consists of the whole subject and all alternative names. The latter
  * matter if a CA gives all peers the same subject, as SPIRE does.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

@@ -2,8 +2,6 @@
  * Creates certificates, for {@linkcode Security.temporary} and for tests. It is written here because the
  * existing libraries bring twenty packages and a polyfill. It signs with Web Crypto, and does not validate
  * the contents.
- *
- * @module
  */
 
 import { der, derBitString, derInteger, derOid, Tag } from "./der.ts";

@@ -2,8 +2,6 @@
  * Handles the malleability of ECDSA signatures. From a signature (r, s) anybody can derive a second valid
  * one, (r, n − s), so each certificate has a "twin" with a different fingerprint. If only one fingerprint
  * were revoked, the owner could use the other. No other trusted algorithm has this property.
- *
- * @module
  */
 
 import { fromHex, toHex } from "../../internal/bytes.ts";

@@ -4,8 +4,6 @@
  *
  * When listening, Deno's TLS has already verified the chain. When dialling, it may only have compared names,
  * so this validation must be sufficient on its own.
- *
- * @module
  */
 
 import { isWithin } from "./general_names.ts";

@@ -1,8 +1,4 @@
-/**
- * Parses the certificate chain that a peer sent in the TLS handshake.
- *
- * @module
- */
+/** Parses the certificate chain that a peer sent in the TLS handshake. */
 
 import { type Certificate, isSame, parseCertificate } from "./certificate.ts";
 

@@ -6,8 +6,6 @@
  * The rules are those of OpenSSL's `PEM_read_bio` (`crypto/pem/pem_lib.c`); `tests/tls/pem_test.ts` compares
  * the two. One rule is stricter here: a `-` inside a block is an error, whereas OpenSSL silently drops what
  * follows.
- *
- * @module
  */
 
 import { fromBase64, toBase64 } from "../../internal/bytes.ts";

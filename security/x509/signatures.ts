@@ -1,8 +1,4 @@
-/**
- * Verifies the signatures of certificates and revocation lists.
- *
- * @module
- */
+/** Verifies the signatures of certificates and revocation lists. */
 
 import { constants, type KeyObject, verify, X509Certificate } from "node:crypto";
 import { DerReader, oidText, Tag } from "./der.ts";

@@ -5,8 +5,6 @@
  * to parse is refused, whichever CA signed it.
  *
  * This check is at least as strict as rustls' parser (webpki); `strict_der_test.ts` compares the two.
- *
- * @module
  */
 
 import { DerReader, oidText, Tag } from "./der.ts";

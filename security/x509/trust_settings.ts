@@ -1,8 +1,6 @@
 /**
  * Trust settings that OpenSSL writes after a certificate in a block `TRUSTED CERTIFICATE`
  * (`openssl x509 -trustout`): the purposes for which the CA is trusted.
- *
- * @module
  */
 
 import { DerReader, oidText, Tag } from "./der.ts";

@@ -1,8 +1,6 @@
 /**
  * Caches the successes of slow, deterministic checks such as signature verification, because a peer presents
  * the same certificates on each of its connections.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

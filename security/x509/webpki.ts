@@ -8,8 +8,6 @@
  * connection, and needs no permission.
  *
  * Node and Bun need no such test: OpenSSL and BoringSSL fail the handshake if they can't parse a certificate.
- *
- * @module
  */
 
 import { generateKeyPairSync } from "node:crypto";

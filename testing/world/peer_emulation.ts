@@ -1,8 +1,4 @@
-/**
- * Lets a simulated role emulate another implementation, such as Python's, by translating its messages.
- *
- * @module
- */
+/** Lets a simulated role emulate another implementation, such as Python's, by translating its messages. */
 
 import type { VirtualComm } from "./virtual_comm.ts";
 

@@ -1,8 +1,6 @@
 /**
  * The simulated process of a scheduler, worker or client: virtual time, seeded ids and a virtual network.
  * Once a role is dead, none of its timers or I/O ever completes.
- *
- * @module
  */
 
 import type { Platform } from "../../comm/core/injected_dependencies.ts";

@@ -1,8 +1,6 @@
 /**
  * The core of a simulation: virtual time, the event queue, and the event trace. Everything that a simulated
  * cluster does runs here, one event at a time; the same seed gives the same trace.
- *
- * @module
  */
 
 import { setImmediate } from "node:timers";

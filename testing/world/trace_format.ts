@@ -1,8 +1,6 @@
 /**
  * Formats messages for a simulation's event trace: briefly, and without anything that differs between two
  * runs with the same seed.
- *
- * @module
  */
 
 import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";

@@ -1,8 +1,6 @@
 /**
  * Simulated connections. Messages are encoded to bytes when written, arrive in order after random delays, and
  * are decoded again. A connection can be cut, silently dead, or slow.
- *
- * @module
  */
 
 import type { Comm, HandshakeInfo } from "../../comm/core/comm.ts";

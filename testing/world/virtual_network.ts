@@ -1,8 +1,4 @@
-/**
- * The simulated network: listeners, dialling, and the faults that affect them.
- *
- * @module
- */
+/** The simulated network: listeners, dialling, and the faults that affect them. */
 
 import { formatAddress, normalizeAddress, parseAddress } from "../../comm/core/address.ts";
 import type { Comm, Listener } from "../../comm/core/comm.ts";

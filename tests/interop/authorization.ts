@@ -1,8 +1,4 @@
-/**
- * Dask's own client under our `authorization`. Run by `deno task test interop`.
- *
- * @module
- */
+/** Dask's own client under our `authorization`. Run by `deno task test interop`. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Scheduler, Worker } from "../../mod.ts";

@@ -1,8 +1,4 @@
-/**
- * Python's reader of columns, by itself. Run by `deno task test interop`.
- *
- * @module
- */
+/** Python's reader of columns, by itself. Run by `deno task test interop`. */
 
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";

@@ -1,8 +1,4 @@
-/**
- * Configuration as Python's `dask.config` gathers it and as we do. Run by `deno task test interop`.
- *
- * @module
- */
+/** Configuration as Python's `dask.config` gathers it and as we do. Run by `deno task test interop`. */
 
 import { assertEquals } from "@std/assert";
 import { parse } from "@std/yaml/parse";

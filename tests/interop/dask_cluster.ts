@@ -1,7 +1,5 @@
 /**
  * Clients and workers of this package on clusters with Dask's own scheduler. Run by `deno task test interop`.
- *
- * @module
  */
 
 import {

@@ -1,8 +1,6 @@
 /**
  * Compares Bags with DuckDB and pyarrow on random datasets. `DATASETS_SEED` and `DATASETS_RUNS` choose other
  * or more of them. Run by `deno task test interop`.
- *
- * @module
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";

@@ -1,8 +1,4 @@
-/**
- * Exchanges files with pyarrow and DuckDB. Run by `deno task test interop`.
- *
- * @module
- */
+/** Exchanges files with pyarrow and DuckDB. Run by `deno task test interop`. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { readFileSync } from "node:fs";

@@ -1,8 +1,4 @@
-/**
- * Python's client on a scheduler with a small heap. Run by `deno task test interop`.
- *
- * @module
- */
+/** Python's client on a scheduler with a small heap. Run by `deno task test interop`. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";

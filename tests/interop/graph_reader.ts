@@ -1,8 +1,6 @@
 /**
  * Python workers read graphs in a child process. Run by `deno task test interop`; the checks are in
  * `graph_reader.py`.
- *
- * @module
  */
 
 import { assertEquals } from "@std/assert";

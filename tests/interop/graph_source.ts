@@ -1,8 +1,4 @@
-/**
- * Tests the Python code that materializes graphs, in isolation. Run by `deno task test interop`.
- *
- * @module
- */
+/** Tests the Python code that materializes graphs, in isolation. Run by `deno task test interop`. */
 
 import { assertEquals } from "@std/assert";
 import { MATERIALISE } from "../../scheduler/python/graph_reader/python_source.ts";

@@ -1,8 +1,6 @@
 /**
  * The manual's pages that need Python, followed from their first block to their last. Run by
  * `deno task test interop`.
- *
- * @module
  */
 
 import { MANUAL_PAGES, readPage } from "../../tools/docs/manual_pages.ts";

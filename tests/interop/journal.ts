@@ -1,8 +1,4 @@
-/**
- * Python's client and workers on a scheduler that has a journal. Run by `deno task test interop`.
- *
- * @module
- */
+/** Python's client and workers on a scheduler that has a journal. Run by `deno task test interop`. */
 
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";

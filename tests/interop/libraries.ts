@@ -1,7 +1,5 @@
 /**
  * Python libraries that run on Dask, with this scheduler, over mutual TLS. Run by `deno task test interop`.
- *
- * @module
  */
 
 import { assertEquals } from "@std/assert";

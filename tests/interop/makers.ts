@@ -1,8 +1,4 @@
-/**
- * Our roles and Dask's on certificates that other people's tools made. Run by `deno task test interop`.
- *
- * @module
- */
+/** Our roles and Dask's on certificates that other people's tools made. Run by `deno task test interop`. */
 
 import { assertEquals } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";

@@ -1,8 +1,4 @@
-/**
- * Tasks of both languages in one graph. Run by `deno task test interop`.
- *
- * @module
- */
+/** Tasks of both languages in one graph. Run by `deno task test interop`. */
 
 import { assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
 import {

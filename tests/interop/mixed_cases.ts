@@ -1,8 +1,4 @@
-/**
- * The expected output of `mixed.py`, with either scheduler.
- *
- * @module
- */
+/** The expected output of `mixed.py`, with either scheduler. */
 
 /** Results of the functions of JavaScript that it runs, and of the tasks beside them. */
 export const OF_JAVASCRIPT = {

@@ -1,8 +1,6 @@
 /**
  * Our roles and Python's `distributed`, face to face. Run by `deno task test interop`, which makes the Python
  * environment; the name of this file keeps it out of `deno test`.
- *
- * @module
  */
 
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";

@@ -1,8 +1,4 @@
-/**
- * Checks of where tasks run, for clusters with Dask's own scheduler that tests have started.
- *
- * @module
- */
+/** Checks of where tasks run, for clusters with Dask's own scheduler that tests have started. */
 
 import { assertEquals } from "@std/assert";
 import { type Client, currentTask, Worker } from "../../mod.ts";

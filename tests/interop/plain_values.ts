@@ -1,8 +1,4 @@
-/**
- * Python's plain values on this scheduler, compared with Dask's own. Run by `deno task test interop`.
- *
- * @module
- */
+/** Python's plain values on this scheduler, compared with Dask's own. Run by `deno task test interop`. */
 
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";

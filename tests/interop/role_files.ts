@@ -1,8 +1,4 @@
-/**
- * Python's Dask reads the configuration files that `dask certs` writes. Run by `deno task test interop`.
- *
- * @module
- */
+/** Python's Dask reads the configuration files that `dask certs` writes. Run by `deno task test interop`. */
 
 import { assertEquals } from "@std/assert";
 import { Scheduler } from "../../mod.ts";

@@ -1,8 +1,4 @@
-/**
- * Checks of coordination primitives, for test clusters with Dask's own scheduler.
- *
- * @module
- */
+/** Checks of coordination primitives, for test clusters with Dask's own scheduler. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { Session } from "../../client/session/session.ts";

@@ -1,8 +1,4 @@
-/**
- * Checks of values and errors that pass between the languages, for clusters that tests have started.
- *
- * @module
- */
+/** Checks of values and errors that pass between the languages, for clusters that tests have started. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, TaskError } from "../../mod.ts";

@@ -1,8 +1,4 @@
-/**
- * The oldest release of Dask that this scheduler serves. Run by `deno task test interop`.
- *
- * @module
- */
+/** The oldest release of Dask that this scheduler serves. Run by `deno task test interop`. */
 
 import { assertEquals } from "@std/assert";
 import { Scheduler, Worker } from "../../mod.ts";

@@ -1,8 +1,6 @@
 /**
  * Writes each format twice to the S3 server whose endpoint is the argument, with a failed job in between, and
  * prints what it reads back.
- *
- * @module
  */
 
 import { stdout } from "node:process";

@@ -1,8 +1,4 @@
-/**
- * Runs after each test of the whole suite, before Deno checks for leaked resources.
- *
- * @module
- */
+/** Runs after each test of the whole suite, before Deno checks for leaked resources. */
 
 import { afterSocketPoll } from "../../internal/async/event_loop_yield.ts";
 

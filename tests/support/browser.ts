@@ -1,8 +1,4 @@
-/**
- * Chromium for tests and screenshots, with a client certificate installed.
- *
- * @module
- */
+/** Chromium for tests and screenshots, with a client certificate installed. */
 
 import { Buffer } from "node:buffer";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";

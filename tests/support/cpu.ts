@@ -1,7 +1,5 @@
 /**
  * Reads a process's CPU time from the operating system, because wall time is meaningless on a busy machine.
- *
- * @module
  */
 
 /** Whether this system tells. */

@@ -1,8 +1,4 @@
-/**
- * Measures memory, for tests of what hostile input may take.
- *
- * @module
- */
+/** Measures memory, for tests of what hostile input may take. */
 
 import { getHeapStatistics } from "node:v8";
 

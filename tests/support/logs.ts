@@ -1,8 +1,4 @@
-/**
- * Captures log lines during a test.
- *
- * @module
- */
+/** Captures log lines during a test. */
 
 /** Passes every line that is logged to `take`, and not to stderr, until it is disposed. */
 export function tapLog(take: (line: string) => void): Disposable {

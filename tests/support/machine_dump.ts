@@ -1,8 +1,6 @@
 /**
  * Dumps a state machine's whole state as a string: two machines are in the same state if their dumps are
  * equal.
- *
- * @module
  */
 
 import { Heap } from "../../internal/collections/heap.ts";

@@ -1,8 +1,4 @@
-/**
- * A clock for tests of timers.
- *
- * @module
- */
+/** A clock for tests of timers. */
 
 import type { Clock } from "../../internal/async/clock.ts";
 

@@ -1,8 +1,4 @@
-/**
- * Waits for a state that no event announces. Where there is an event, wait for that.
- *
- * @module
- */
+/** Waits for a state that no event announces. Where there is an event, wait for that. */
 
 /** Resolves when `holds` returns true. */
 export async function pollUntil(holds: () => boolean, pauseMs = 5): Promise<void> {

@@ -1,8 +1,4 @@
-/**
- * Real processes for tests: start one, wait for a line of its output, end it.
- *
- * @module
- */
+/** Real processes for tests: start one, wait for a line of its output, end it. */
 
 import { fileURLToPath } from "node:url";
 

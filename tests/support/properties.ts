@@ -1,8 +1,4 @@
-/**
- * Helpers for property-based tests.
- *
- * @module
- */
+/** Helpers for property-based tests. */
 
 import fc from "fast-check";
 

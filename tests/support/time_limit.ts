@@ -1,8 +1,4 @@
-/**
- * Fails the module of a test that hangs. Deno has a time limit for a single test, but no default for all.
- *
- * @module
- */
+/** Fails the module of a test that hangs. Deno has a time limit for a single test, but no default for all. */
 
 /** Minutes that a test may take. The longest takes about one on an idle machine. */
 const MINUTES = 10;

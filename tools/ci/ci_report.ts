@@ -1,8 +1,4 @@
-/**
- * Decides whether `.ci/run` passes, from the output and exit codes of its steps.
- *
- * @module
- */
+/** Decides whether `.ci/run` passes, from the output and exit codes of its steps. */
 
 import { closingLine, type Counts, none, sum } from "../common/summary.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Prints the verdict of `.ci/run`: `deno run -A tools/ci/ci_verdict.ts FOLDER`. For each step, the folder has
  * its output in `NAME.log`, and, once it has finished, its exit code and seconds in `NAME.end`.
- *
- * @module
  */
 
 import { gateReport, parseAllowedSkips, type StepLog } from "./ci_report.ts";

@@ -1,8 +1,6 @@
 /**
  * Chooses the part of a long suite that the gate runs. The choice follows from the commit, so a failure can
  * be repeated, and successive commits cover the whole suite.
- *
- * @module
  */
 
 import { root } from "./package.ts";

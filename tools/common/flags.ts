@@ -1,8 +1,4 @@
-/**
- * Parses the command lines of tools and benchmarks.
- *
- * @module
- */
+/** Parses the command lines of tools and benchmarks. */
 
 import { fileURLToPath } from "node:url";
 import { type Flags, helpText, type ParsedFlags, parseFlags, UsageError } from "../../cli/flags.ts";

@@ -1,7 +1,5 @@
 /**
  * Lists the files of the checkout and of the published package, and copies the published ones to a folder.
- *
- * @module
  */
 
 /** The parts of `deno.json` that publishing needs. */

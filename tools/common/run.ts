@@ -1,8 +1,4 @@
-/**
- * Runs child processes for the tools, and prints and captures their output.
- *
- * @module
- */
+/** Runs child processes for the tools, and prints and captures their output. */
 
 /** Result of a command. */
 export interface Ran {

@@ -1,8 +1,4 @@
-/**
- * Dispatches `deno task TASK NAME ARGUMENTS...` to the program that implements the subcommand `NAME`.
- *
- * @module
- */
+/** Dispatches `deno task TASK NAME ARGUMENTS...` to the program that implements the subcommand `NAME`. */
 
 import { fileURLToPath } from "node:url";
 import { root } from "./package.ts";

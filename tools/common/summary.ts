@@ -1,8 +1,4 @@
-/**
- * Parses the output of test runners, and formats the final `N passed, N failed` line.
- *
- * @module
- */
+/** Parses the output of test runners, and formats the final `N passed, N failed` line. */
 
 /** Number of tests by result. */
 export interface Counts {

@@ -1,8 +1,4 @@
-/**
- * Wraps the paragraphs of generated Markdown files.
- *
- * @module
- */
+/** Wraps the paragraphs of generated Markdown files. */
 
 /** Breaks a paragraph into lines of at most 110 columns; `indent` is put before all but the first. */
 export function wrapped(text: string, indent = ""): string {

@@ -1,8 +1,4 @@
-/**
- * The pages of the manual for users, whose examples are type-checked and run.
- *
- * @module
- */
+/** The pages of the manual for users, whose examples are type-checked and run. */
 
 import { root } from "../common/package.ts";
 

@@ -5,8 +5,6 @@
  * Run with `deno task docs metrics`; `--check` compares the page instead of writing it. Fails if a metric of
  * Dask is missing here or has another type or other labels, unless `NOTES` explains why, or if `promtool` is
  * installed and rejects our metrics.
- *
- * @module
  */
 
 import { fileURLToPath } from "node:url";

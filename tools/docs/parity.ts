@@ -4,8 +4,6 @@
  *
  * Run with `deno task docs parity`. `--check` compares the page instead of writing it; `--offline` reads the
  * names from the existing page.
- *
- * @module
  */
 
 import { fileURLToPath } from "node:url";

@@ -3,8 +3,6 @@
  * an example workload.
  *
  * Run with `deno task docs pictures`; `--workers 100 --folder /tmp/pictures` shows a larger cluster.
- *
- * @module
  */
 
 import type { Page } from "playwright-core";

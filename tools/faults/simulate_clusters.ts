@@ -1,8 +1,4 @@
-/**
- * Runs seeds of the simulator: `deno task simulate [--seed N] [--runs N]`. `--help` lists further flags.
- *
- * @module
- */
+/** Runs seeds of the simulator: `deno task simulate [--seed N] [--runs N]`. `--help` lists further flags. */
 
 import { wholeNumber } from "../../cli/flags.ts";
 import { parseProfile } from "../../tests/support/simulation/profile.ts";

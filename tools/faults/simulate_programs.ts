@@ -1,8 +1,6 @@
 /**
  * Runs random client programs that cancel, release and resubmit tasks, and checks the final state of each
  * Future: `deno task simulate programs [--seed N] [--runs N] [--live]`.
- *
- * @module
  */
 
 import { wholeNumber } from "../../cli/flags.ts";

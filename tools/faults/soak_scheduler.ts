@@ -7,8 +7,6 @@
  * run hangs, or a task runs again although it had finished more than a second before a kill. That last check
  * needs a machine that is not overloaded. A seed repeats the planned moments of the kills, but not the
  * processes' timing.
- *
- * @module
  */
 
 import { wholeNumber } from "../../cli/flags.ts";

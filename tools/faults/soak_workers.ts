@@ -6,8 +6,6 @@
  * `deno task soak [workers] [--minutes N] [--seed N]`. With `--tasks N` it runs one graph of N tasks instead,
  * and the only fault is that a worker is killed every ten seconds. Exits with 1 if a result is wrong, a round
  * hangs, or memory grows.
- *
- * @module
  */
 
 import { wholeNumber } from "../../cli/flags.ts";

@@ -1,8 +1,6 @@
 /**
  * A whole mutation run: creates the mutants, draws a random sample, and runs the tests of each mutant's
  * folder.
- *
- * @module
  */
 
 import { Random } from "../../internal/random.ts";

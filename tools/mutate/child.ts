@@ -1,8 +1,6 @@
 /**
  * The child process that runs tests for `deno task mutate`: `child.ts [--mutant ID] TEST-FILE…`. With an id,
  * that mutant is already active while the modules load.
- *
- * @module
  */
 
 import process from "node:process";

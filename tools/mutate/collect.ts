@@ -1,8 +1,4 @@
-/**
- * Replaces `Deno.test` by a collector, so that tests can run several times, without sanitizers.
- *
- * @module
- */
+/** Replaces `Deno.test` by a collector, so that tests can run several times, without sanitizers. */
 
 type Body = (t: Deno.TestContext) => void | Promise<void>;
 

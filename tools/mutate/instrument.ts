@@ -1,8 +1,6 @@
 /**
  * Creates mutants of source files with Stryker's instrumenter. Each mutated place of a file gets a switch
  * that chooses between the original and its mutants, so that one process can run all of them.
- *
- * @module
  */
 
 import { Instrumenter } from "@stryker-mutator/instrumenter";

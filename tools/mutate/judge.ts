@@ -1,7 +1,5 @@
 /**
  * Determines the outcome of mutants: runs the tests that reach a mutant, the fastest first, until one fails.
- *
- * @module
  */
 
 import type { Mutant } from "./instrument.ts";

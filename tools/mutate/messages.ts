@@ -1,8 +1,4 @@
-/**
- * Messages between `deno task mutate` and a process that runs tests.
- *
- * @module
- */
+/** Messages between `deno task mutate` and a process that runs tests. */
 
 /** A test to run with a mutant. */
 export interface PlannedTest {

@@ -1,8 +1,4 @@
-/**
- * Formats the results of a mutation run.
- *
- * @module
- */
+/** Formats the results of a mutation run. */
 
 import type { Judged, Outcome } from "./judge.ts";
 

@@ -1,8 +1,6 @@
 /**
  * The parent's side of a process that runs tests: sends requests, and kills the process if it does not
  * answer.
- *
- * @module
  */
 
 import { type ChildProcess, spawn } from "node:child_process";

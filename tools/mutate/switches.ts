@@ -1,8 +1,6 @@
 /**
  * Activates mutants and counts how often they are reached. Instrumented modules access this state as
  * `globalThis.mutationSwitches`.
- *
- * @module
  */
 
 import type { Hits } from "./messages.ts";

@@ -1,8 +1,4 @@
-/**
- * A copy of the checkout in which files can be replaced.
- *
- * @module
- */
+/** A copy of the checkout in which files can be replaced. */
 
 import { pathToFileURL } from "node:url";
 import type { Instrumented, Source } from "./instrument.ts";

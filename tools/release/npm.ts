@@ -5,8 +5,6 @@
  *
  * `deno run -A tools/release/npm.ts FOLDER` writes the tarballs of this package and of the stand-ins in
  * `vendor/`.
- *
- * @module
  */
 
 import { pathToFileURL } from "node:url";

@@ -5,8 +5,6 @@
  * The package installs without JSR: `dist/vendor/` has all that it imports. Its one dependency is `deno`,
  * which is optional because Deno ignores optional dependencies. Any other kind would become a dependency of
  * this checkout too, and change `deno.lock`.
- *
- * @module
  */
 
 import { createRequire, isBuiltin } from "node:module";

@@ -4,8 +4,6 @@
  *
  * Run with `deno task publish:check`; `deno run -A tools/release/publish.ts --publish` publishes
  * (`docs/releasing.md`).
- *
- * @module
  */
 
 import { fileURLToPath, pathToFileURL } from "node:url";

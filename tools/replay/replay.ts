@@ -1,8 +1,4 @@
-/**
- * Replays a scheduler's recorded stimuli in a new state machine, and validates its state.
- *
- * @module
- */
+/** Replays a scheduler's recorded stimuli in a new state machine, and validates its state. */
 
 import { VERSION } from "../../internal/versions.ts";
 import { encodeError } from "../../protocol/values/errors/remote_error.ts";

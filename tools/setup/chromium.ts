@@ -1,8 +1,4 @@
-/**
- * Finds Chromium, or installs it with the system's package manager.
- *
- * @module
- */
+/** Finds Chromium, or installs it with the system's package manager. */
 
 import { installPackage } from "./debian.ts";
 import { printLine, run } from "../common/run.ts";

@@ -1,8 +1,4 @@
-/**
- * Installs Debian or Ubuntu packages, for tests and benchmarks that need an external program.
- *
- * @module
- */
+/** Installs Debian or Ubuntu packages, for tests and benchmarks that need an external program. */
 
 import { printLine, run } from "../common/run.ts";
 

@@ -1,8 +1,4 @@
-/**
- * Downloads files whose checksum is known.
- *
- * @module
- */
+/** Downloads files whose checksum is known. */
 
 /** Time limit of a download, in milliseconds. */
 const TIMEOUT_MS = 120_000;

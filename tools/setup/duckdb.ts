@@ -1,8 +1,4 @@
-/**
- * Installs DuckDB's Python package, for the tests and benchmarks of Bags.
- *
- * @module
- */
+/** Installs DuckDB's Python package, for the tests and benchmarks of Bags. */
 
 import { cacheFolder } from "../suites/interop.ts";
 import { run } from "../common/run.ts";

@@ -2,8 +2,6 @@
  * Installs a program from PyPI into the user's cache, at an exact version.
  *
  * `deno run -A tools/setup/pip.ts NAME VERSION` prints the path of the program.
- *
- * @module
  */
 
 import { cacheFolder } from "../suites/interop.ts";

@@ -3,8 +3,6 @@
  * programs from the system's package manager. These programs cannot be pinned, because the distribution's
  * archive keeps only its current versions. `promtool` goes into `dask-distributed/bin` in the user's cache,
  * and a pinned `rclone` beside it.
- *
- * @module
  */
 
 import { dirname } from "node:path";

@@ -1,8 +1,4 @@
-/**
- * The rules of `deno task test arch`, as pure functions from source files to violations.
- *
- * @module
- */
+/** The rules of `deno task test arch`, as pure functions from source files to violations. */
 
 import ts from "typescript";
 

@@ -3,8 +3,6 @@
  * installed.
  *
  * Run with `deno task test browser`; further arguments are passed to `deno test`.
- *
- * @module
  */
 
 import { CHROMIUM, findChromium } from "../setup/chromium.ts";

@@ -8,8 +8,6 @@
  *
  * The run fails if the tests cannot be downloaded, if a test fails that `failures.tsv` does not list, or if
  * it exceeds its retry budget.
- *
- * @module
  */
 
 import { fileURLToPath } from "node:url";

@@ -1,8 +1,4 @@
-/**
- * Retries Dask's own tests, and decides whether a conformance run passes.
- *
- * @module
- */
+/** Retries Dask's own tests, and decides whether a conformance run passes. */
 
 import { type Counts, noteLine, skipLine } from "../common/summary.ts";
 

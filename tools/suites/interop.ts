@@ -3,8 +3,6 @@
  * cache.
  *
  * Run with `deno task test interop`; further arguments are passed to `deno test`.
- *
- * @module
  */
 
 import { dirname } from "node:path";

@@ -4,8 +4,6 @@
  * `--no-lock`, so that no other check or test needs these packages.
  *
  * Run with `deno task test jobs`; further arguments are passed to `deno test`.
- *
- * @module
  */
 
 import { exitWithCounts, runSuiteModules } from "./suite_runner.ts";

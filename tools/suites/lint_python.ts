@@ -2,8 +2,6 @@
  * Lints all Python files, tests too, with the rules of `ruff.toml`.
  *
  * Run with `deno task test ruff`; further arguments, such as `--fix`, are passed to `ruff check`.
- *
- * @module
  */
 
 import { root } from "../common/package.ts";

@@ -3,8 +3,6 @@
  * into an empty folder for each of them, the way users install it.
  *
  * Run with `deno task test runtimes`; further arguments are passed to `deno test`.
- *
- * @module
  */
 
 import { installAll, VARIABLE } from "../../tests/support/runtimes/installed.ts";

@@ -2,8 +2,6 @@
  * Simulates the seeds that the suite `integration` leaves out: `deno task test seeds [--minutes N]`. First
  * come a few seeds that are derived from the hash of the current commit, whatever the time limit is. Then
  * come the extra seeds of each series, while there is time.
- *
- * @module
  */
 
 import { constants, setPriority } from "node:os";

@@ -1,8 +1,4 @@
-/**
- * The common part of the suites that run `deno test` after a set-up of their own.
- *
- * @module
- */
+/** The common part of the suites that run `deno test` after a set-up of their own. */
 
 import { checkoutFiles, root } from "../common/package.ts";
 import { printLine, run, TIME_LIMIT } from "../common/run.ts";

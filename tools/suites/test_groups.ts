@@ -1,8 +1,6 @@
 /**
  * Groups test modules to share a V8 isolate, and orders the groups. An isolate takes about a second to load
  * and optimize the package, which is longer than most modules run.
- *
- * @module
  */
 
 /** Modules that need an isolate of their own, because they measure its heap or register test hooks. */

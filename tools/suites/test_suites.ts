@@ -1,8 +1,6 @@
 /**
  * Defines the suites of `deno task test`. A test module belongs to a suite by its folder. `.ci/run` runs
  * every suite.
- *
- * @module
  */
 
 import { root } from "../common/package.ts";

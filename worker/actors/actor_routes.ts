@@ -1,8 +1,6 @@
 /**
  * Routes the actor calls that tasks make to the actor, which may be on this worker or on another. These calls
  * have the same access rights as a client opened inside the task (see `task_connection_proxy.ts`).
- *
- * @module
  */
 
 import { CommAuthError, isConnectionFailure } from "../../comm/core/errors.ts";
@@ -79,7 +77,6 @@ export class ActorRoutes {
     this.#caller = parts.links.context && new LocalCaller(parts.links.context);
   }
 
-  /** See {@linkcode CallActor}. */
   readonly call: CallActor = (request, onPart, signal, permissions) => {
     const { scope } = this.#parts;
     if (!scope.signal.aborted) scope.add(() => this.#answer(request, onPart, signal, permissions));

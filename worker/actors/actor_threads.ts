@@ -1,8 +1,6 @@
 /**
  * Assigns a worker's actors to threads. The first actors get a dedicated thread each. A thread costs 10 to 20
  * MB and 0.1 s to start, so further actors share threads, and an empty thread is kept for the next actor.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -276,7 +274,6 @@ export class ActorThreads {
     this.#ending.add(() => thread.starting.then((executor) => executor.close(), () => {}));
   }
 
-  /** See `Executor.collectGarbage`. */
   collectGarbage(isTight: boolean): void {
     for (const { executor } of [...this.#own, ...this.#shared]) executor?.collectGarbage(isTight);
   }

@@ -1,8 +1,6 @@
 /**
  * Hosts actors: stateful objects that live on this worker and whose methods clients call. Their threads
  * (`actor_threads.ts`) run no tasks, so a busy or crashed actor does not affect tasks.
- *
- * @module
  */
 
 import { orAborted } from "../../internal/async/deadline.ts";
@@ -237,7 +235,6 @@ export class Actors implements AsyncDisposable {
     this.#threads.leave(actor.thread, actor.close());
   }
 
-  /** See `Executor.collectGarbage`. */
   collectGarbage(isTight: boolean): void {
     this.#threads.collectGarbage(isTight);
   }

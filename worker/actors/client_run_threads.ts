@@ -1,8 +1,6 @@
 /**
  * Runs functions for `Client.run` in threads that run no tasks, so that they neither wait for tasks nor can
  * harm the worker.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

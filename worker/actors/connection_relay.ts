@@ -1,8 +1,4 @@
-/**
- * Relays bytes from a peer's socket to a task's thread or process, with flow control.
- *
- * @module
- */
+/** Relays bytes from a peer's socket to a task's thread or process, with flow control. */
 
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { Receipts } from "../executor/connection_proxy.ts";

@@ -1,8 +1,6 @@
 /**
  * Proxies connections for tasks that use a client: the worker dials with its own credentials, and relays
  * bytes between the socket and the task's thread or process.
- *
- * @module
  */
 
 import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
@@ -69,7 +67,6 @@ export class TaskConnectionProxy implements ProxyServer {
     this.#sandbox = sandbox;
   }
 
-  /** See {@linkcode ProxyServer.handle}. */
   handle(message: ProxyMessage): void {
     const { id } = message;
     if (message.kind === "open") {
@@ -93,7 +90,6 @@ export class TaskConnectionProxy implements ProxyServer {
     else if (message.kind === "end") this.#end(id, connection, message.error === null);
   }
 
-  /** See {@linkcode ProxyServer.close}. */
   close(): void {
     for (const [id, connection] of this.#connections) this.#end(id, connection, false);
   }

@@ -1,8 +1,4 @@
-/**
- * Selects and refreshes the TLS certificate that a worker presents on behalf of its tasks.
- *
- * @module
- */
+/** Selects and refreshes the TLS certificate that a worker presents on behalf of its tasks. */
 
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { commOptions, withConfigured } from "../../comm/core/options_from_config.ts";

@@ -1,8 +1,6 @@
 /**
  * Estimates the bandwidth of transfers from other workers. Heartbeats report it, and the scheduler uses it to
  * decide whether a task is worth moving. Source: `_update_metrics_received_data` in `distributed/worker.py`.
- *
- * @module
  */
 
 /** Transfers up to this size are dominated by latency, and are ignored. */

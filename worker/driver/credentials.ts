@@ -1,8 +1,6 @@
 /**
  * A worker's TLS credentials. They outlive each registration, so that certificates are also refreshed while
  * the worker reconnects.
- *
- * @module
  */
 
 import type { CommOptions } from "../../comm/core/connection_options.ts";

@@ -1,8 +1,6 @@
 /**
  * The driver of the worker's state machine: it feeds stimuli to the machine and carries out the instructions
  * that come back. The result of an instruction becomes the next stimulus.
- *
- * @module
  */
 
 import { StringMap } from "../../internal/collections/string_map.ts";

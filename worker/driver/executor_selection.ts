@@ -1,8 +1,6 @@
 /**
  * Selects and configures the executor (threads or processes) from a worker's options. Only the selected
  * executor's code is loaded, and a nanny loads neither.
- *
- * @module
  */
 
 import { fileURLToPath } from "node:url";

@@ -1,8 +1,6 @@
 /**
  * Logs failed tasks without flooding the log. One bug or outage can fail thousands of tasks, so an error is
  * logged once, and its repetitions are counted.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

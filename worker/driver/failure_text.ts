@@ -1,8 +1,4 @@
-/**
- * Describes failed tasks for the log, as Dask's workers do (`distributed/worker.py`, "Compute Failed").
- *
- * @module
- */
+/** Describes failed tasks for the log, as Dask's workers do (`distributed/worker.py`, "Compute Failed"). */
 
 import { sum } from "../../internal/sum.ts";
 import { fieldsOfBody, functionName } from "../../protocol/messages/types/function_name.ts";

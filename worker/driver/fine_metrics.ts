@@ -1,8 +1,6 @@
 /**
  * Dask's fine performance metrics: a worker's time and bytes, broken down by activity and task prefix
  * (`ContextMeter` in `distributed/metrics.py`). Each heartbeat reports them to the scheduler.
- *
- * @module
  */
 
 import { StringMap } from "../../internal/collections/string_map.ts";

@@ -1,8 +1,4 @@
-/**
- * Options of a worker, and their defaults from the configuration.
- *
- * @module
- */
+/** Options of a worker, and their defaults from the configuration. */
 
 import { blockedHandlers, compressionFrom } from "../../comm/core/settings.ts";
 import { type FullLinkLimits, type LinkLimits, linkLimits } from "../../comm/core/limits/limits.ts";

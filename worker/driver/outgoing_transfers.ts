@@ -1,8 +1,4 @@
-/**
- * Counts a worker's outgoing transfers, and limits how many workers fetch the same large result at once.
- *
- * @module
- */
+/** Counts a worker's outgoing transfers, and limits how many workers fetch the same large result at once. */
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * Tracks whether a worker is running or paused. The scheduler, low memory and an expired certificate can
  * pause it.
- *
- * @module
  */
 
 import type { WorkerStatus } from "../../protocol/messages/types/field_validators.ts";

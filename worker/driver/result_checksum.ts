@@ -1,8 +1,4 @@
-/**
- * The checksum by which the scheduler compares a recomputed result with the lost one.
- *
- * @module
- */
+/** The checksum by which the scheduler compares a recomputed result with the lost one. */
 
 import { crc32 } from "node:zlib";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";

@@ -2,8 +2,6 @@
  * Detects orphaned scattered values. A client reports a scattered value to the scheduler only after all
  * workers have acknowledged it. If the client gives up or dies before that, nothing would ever free the
  * value.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

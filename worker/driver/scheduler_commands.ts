@@ -1,8 +1,6 @@
 /**
  * Dispatches the messages that a worker receives on its scheduler stream: task and data commands go to the
  * state machine in batches, function bodies to the executor, and the rest to the worker's shell.
- *
- * @module
  */
 
 import { unreachable } from "../../internal/assert.ts";

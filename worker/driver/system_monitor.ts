@@ -1,8 +1,6 @@
 /**
  * Samples the CPU, memory, network and disk usage of a worker's process and host
  * (`distributed/system_monitor.py`).
- *
- * @module
  */
 
 import { cpus } from "node:os";

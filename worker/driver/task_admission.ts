@@ -1,8 +1,6 @@
 /**
  * Refuses a task whose inputs would get the worker killed, before any of them is fetched or read from disk.
  * Whether the task's own copy of them fits too is decided in its thread, which knows if it needs one.
- *
- * @module
  */
 
 import { doesNotFit } from "../../runtime/memory/does_not_fit.ts";

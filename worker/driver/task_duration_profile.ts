@@ -2,8 +2,6 @@
  * A run-time profile of task functions, in the format of `distributed/profile.py`. Dask counts stack samples;
  * this profile converts each run's duration into the equivalent number of 10 ms samples. Deno cannot inspect
  * another thread's stack, so functions have no child frames.
- *
- * @module
  */
 
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";

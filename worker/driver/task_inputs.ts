@@ -1,8 +1,6 @@
 /**
  * Pins the inputs of tasks in memory. Inputs are taken from the store when a task is sent to the executor,
  * and released when the task finishes.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * Tracing spans for tasks on a worker, from the scheduler's `compute-task` message to the outcome. The run
  * itself has a child span; the remaining time is spent fetching inputs and waiting for a thread.
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";

@@ -1,8 +1,6 @@
 /**
  * The base class of the thread and process executors: tracks requests and function bodies, and reports
  * outcomes.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -30,7 +28,6 @@ export interface Requested {
 export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisposable {
   /** Number of tasks that run in parallel. */
   readonly nthreads: number;
-  /** See `Executor.programs`. */
   readonly programs: Programs = new Programs(() => this.replaceSpentSoon());
   /** Requests that have no outcome yet. */
   protected readonly entries: KeyTable<Key, Entry> = new KeyTable();
@@ -72,17 +69,14 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   /** Stops all threads or processes. */
   protected abstract end(): Promise<void>;
 
-  /** See `Executor.functionBody`. */
   functionBody(hash: FunctionHash): Uint8Array | undefined {
     return this.#bodies.get(hash);
   }
 
-  /** See `Executor.addFunction`. */
   addFunction(hash: FunctionHash, body: Uint8Array): void {
     this.#bodies.set(hash, body);
   }
 
-  /** See `Executor.removeFunctions`. */
   removeFunctions(hashes: readonly FunctionHash[]): void {
     for (const hash of hashes) {
       this.#bodies.delete(hash);
@@ -91,7 +85,6 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
     this.forget(hashes);
   }
 
-  /** See `Executor.close`. */
   close(): Promise<void> {
     // Deferred to a microtask, so that `isClosing` is already true when threads or processes stop.
     return this.#closing ??= Promise.resolve().then(() => {

@@ -1,8 +1,6 @@
 /**
  * The protocol by which a worker proxies connections for clients in its task threads and processes. The
  * worker dials and forwards the bytes, so tasks need none of its TLS keys.
- *
- * @module
  */
 
 import type { SocketAddress } from "../../internal/node_socket_adapter.ts";

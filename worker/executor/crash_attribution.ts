@@ -7,8 +7,6 @@
  *
  * The executor runs the first suspect in the replacement thread or process. No other task has run there, so a
  * second crash is conclusive.
- *
- * @module
  */
 
 import type { ExecutionRequest } from "./executor.ts";

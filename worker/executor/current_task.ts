@@ -1,8 +1,4 @@
-/**
- * `currentTask()`: lets a running task read its key, attempt, worker and abort signal.
- *
- * @module
- */
+/** `currentTask()`: lets a running task read its key, attempt, worker and abort signal. */
 
 import { DistributedError } from "../../internal/errors.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";

@@ -4,8 +4,6 @@
  *
  * `threads/` and `processes/` are the two implementations. `guest/` is the code that runs next to user code
  * in those threads and processes, and `channel/` is what both sides use to communicate.
- *
- * @module
  */
 
 import type { ActorReplies, RelayedCalls } from "../../protocol/messages/requests/actors.ts";

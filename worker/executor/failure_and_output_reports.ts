@@ -1,7 +1,5 @@
 /**
  * Reporting shared by all executors: failures that the executor raises for a task, and tasks' console output.
- *
- * @module
  */
 
 import { getLogger, TASK_LOG } from "../../runtime/config/logging.ts";

@@ -1,8 +1,6 @@
 /**
  * Decides when a thread or process must be replaced, so that a later program gets nothing that an earlier one
  * left in it. `guest/programs/` separates the programs that share one.
- *
- * @module
  */
 
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";

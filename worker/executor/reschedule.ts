@@ -1,8 +1,4 @@
-/**
- * `Reschedule`: the error that a task throws to be scheduled again.
- *
- * @module
- */
+/** `Reschedule`: the error that a task throws to be scheduled again. */
 
 import { DistributedError, keepErrorClasses } from "../../internal/errors.ts";
 

@@ -1,8 +1,4 @@
-/**
- * Errors of tasks that were stopped.
- *
- * @module
- */
+/** Errors of tasks that were stopped. */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 

@@ -1,8 +1,4 @@
-/**
- * Puts results of other tasks into the arguments of a task.
- *
- * @module
- */
+/** Puts results of other tasks into the arguments of a task. */
 
 import type { InlinedInputs, PositionRun } from "../../protocol/messages/types/run_spec.ts";
 import { deserializeFrame } from "../../protocol/values/serialize.ts";

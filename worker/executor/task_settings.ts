@@ -1,8 +1,4 @@
-/**
- * The worker's settings for running tasks, in the form that executor threads and processes receive.
- *
- * @module
- */
+/** The worker's settings for running tasks, in the form that executor threads and processes receive. */
 
 import { defaultHeapLimit } from "../../runtime/memory/policy.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
@@ -53,7 +49,6 @@ export interface TaskSettings {
   readonly errorLength: number;
   /** Settings of the sampling profiler; undefined if it is off. */
   readonly sampling: Sampling | undefined;
-  /** See {@linkcode ExecutorOptions.localCluster}. */
   readonly localCluster?: "threads" | "processes";
   /** Permissions of the tasks; absent if they have the worker's. */
   readonly permissions?: GivenPermissions;

@@ -2,8 +2,6 @@
  * Holds back the main thread's large allocations until there is room: disk reads and fetches. They can
  * fill memory faster than the governor polls it, and a pause does not stop reads, because prefetched tasks
  * and peers still need their data.
- *
- * @module
  */
 
 import { Fifo } from "../../internal/collections/fifo.ts";

@@ -10,8 +10,6 @@
  *   on the allow-list of `analysis/functions/sharing_allow_list.ts`.
  *
  * Results whose count never reaches zero are left to the garbage collector.
- *
- * @module
  */
 
 import { newSize } from "../../internal/v8/buffer_sizes.ts";

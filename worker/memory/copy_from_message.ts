@@ -4,8 +4,6 @@
  * The small frames of a message, and the bytes in its headers, are views into shared blocks of up to 1 MiB.
  * Without a copy, a stored result would keep its whole block alive, and that memory would not be counted.
  * This applies even after the result is spilled, because its header stays in memory.
- *
- * @module
  */
 
 import { sharedCopy } from "../../internal/v8/shared_memory.ts";

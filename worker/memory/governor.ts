@@ -2,8 +2,6 @@
  * The owner of a worker process's memory. It measures the process, asks the policy
  * (`runtime/memory/policy.ts`) what to do, and does it: drop caches, spill, collect, trim, pause. Its part
  * in each executor thread is `worker/executor/guest/memory/thread_governor.ts`.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -57,7 +55,6 @@ export interface GovernedWorker {
   readonly evict: ((nbytes: number) => void) | undefined;
   /** Whether any task is running. */
   readonly isBusy: () => boolean;
-  /** See `Executor.collectGarbage`. */
   readonly askThreads: (isTight: boolean) => void;
   /** See `Executor.replaceIdle`. Default: the worker has no threads to replace. */
   readonly replaceIdle?: () => boolean;
@@ -70,9 +67,7 @@ export interface GovernedProcess {
   readonly ledger: Ledger;
   /** Returns the resident memory in bytes. */
   readonly used: () => number;
-  /** See {@linkcode collectGarbage}. */
   readonly collect: (urgency: number) => void;
-  /** See {@linkcode onCollected}. */
   readonly onCollected: (act: () => void) => () => void;
   /** Creates the trimmer. */
   readonly trimmer: (clock: Clock) => Pick<Trimmer, "trim" | typeof Symbol.dispose>;

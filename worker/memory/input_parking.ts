@@ -2,8 +2,6 @@
  * Passes a task's small inputs to its thread through a temporary file, if memory has no room for them twice.
  * Large inputs are in shared memory, but small ones have to be copied for the thread. While the thread reads
  * its copies from the file (`worker/executor/guest/memory/parked_inputs.ts`), the originals can be spilled.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -4,8 +4,6 @@
  * On its own, glibc only releases memory at the top of its heap; `malloc_trim` releases all of it. Calling
  * that directly needs `--allow-ffi`, but Deno calls it whenever a thread exits, so this module starts an
  * empty thread.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

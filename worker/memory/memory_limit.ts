@@ -1,8 +1,6 @@
 /**
  * Computes a worker's memory limit from its `memoryLimit` option (`parse_memory_limit` in
  * `distributed/worker_memory.py`).
- *
- * @module
  */
 
 import process from "node:process";

@@ -1,8 +1,4 @@
-/**
- * A result store that never spills to disk.
- *
- * @module
- */
+/** A result store that never spills to disk. */
 
 import { assert } from "../../internal/assert.ts";
 import { processLedger } from "../../runtime/memory/ledger.ts";
@@ -14,7 +10,6 @@ import type { Held, Store, StoredBytes } from "./store.ts";
 
 /** Keeps all results in memory, so every method is synchronous. */
 export class MemoryStore implements Store {
-  /** See {@linkcode Store.recycler}. */
   readonly recycler: Recycler | undefined;
   readonly #values = new KeyTable<Key, Serialized>();
   #memory = 0;
@@ -24,34 +19,28 @@ export class MemoryStore implements Store {
     this.recycler = recycler;
   }
 
-  /** See {@linkcode Store.nbytes}. */
   get nbytes(): StoredBytes {
     return { memory: this.#memory, disk: 0 };
   }
 
-  /** See {@linkcode Store.size}. */
   get size(): number {
     return this.#values.size;
   }
 
-  /** See {@linkcode Store.keys}. */
   keys(): Iterable<Key> {
     return this.#values.keys();
   }
 
-  /** See {@linkcode Store.has}. */
   has(key: Key): boolean {
     return this.#values.has(key);
   }
 
-  /** See {@linkcode Store.set}. */
   set(key: Key, value: Serialized): void { // hot: per task
     this.delete(key);
     this.#values.set(key, value);
     this.#memory += value.nbytes;
   }
 
-  /** See {@linkcode Store.delete}. */
   delete(key: Key): void { // hot: per task
     const value = this.#values.get(key);
     if (value === undefined) return;
@@ -62,14 +51,12 @@ export class MemoryStore implements Store {
     assert(this.#memory >= 0, "The store's byte count is negative");
   }
 
-  /** See {@linkcode Store.clear}. */
   clear(): void {
     this.#values.clear();
     processLedger.noteDropped(this.#memory);
     this.#memory = 0;
   }
 
-  /** See {@linkcode Store.take}. */
   take(keys: readonly Key[]): Held { // hot: per task
     const values: (readonly [Key, Serialized])[] = [];
     for (let i = 0; i < keys.length; i++) {
@@ -88,7 +75,6 @@ export class MemoryStore implements Store {
  * so disposing of it does nothing.
  */
 export class HeldInMemory implements Held {
-  /** See {@linkcode Held.values}. */
   readonly values: readonly (readonly [Key, Serialized])[];
 
   constructor(values: readonly (readonly [Key, Serialized])[]) {

@@ -1,8 +1,6 @@
 /**
  * Retries reads of spilled results after transient system errors, such as too many open files. Giving up
  * loses the result, and a scattered value cannot be recomputed.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

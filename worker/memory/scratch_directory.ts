@@ -2,8 +2,6 @@
  * Creates, locks and cleans up workers' directories inside the shared scratch directory (`WorkSpace` in
  * `distributed/diskutils.py`). Whoever owns the shared directory can replace its contents. Another user may
  * create or replace that directory at any time, so its owner is checked on every use.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

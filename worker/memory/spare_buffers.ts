@@ -1,8 +1,4 @@
-/**
- * A short-lived pool of buffers from freed results, for reuse by new results of similar size.
- *
- * @module
- */
+/** A short-lived pool of buffers from freed results, for reuse by new results of similar size. */
 
 import { bestFit, nearMiss } from "../../internal/v8/buffer_sizes.ts";
 import type { Clock } from "../../internal/async/clock.ts";

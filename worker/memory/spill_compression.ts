@@ -1,8 +1,4 @@
-/**
- * Decides which slices of a result are compressed when it is spilled to disk.
- *
- * @module
- */
+/** Decides which slices of a result are compressed when it is spilled to disk. */
 
 import { COMPRESS_MIN_BYTES, type Compression, maybeCompress } from "../../protocol/framing/compression.ts";
 import { lz4CompressToScratch, lz4Sequences } from "../../protocol/framing/lz4.ts";

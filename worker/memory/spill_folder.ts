@@ -1,8 +1,4 @@
-/**
- * Writes and reads spill files, in a directory private to this worker (`distributed/spill.py`).
- *
- * @module
- */
+/** Writes and reads spill files, in a directory private to this worker (`distributed/spill.py`). */
 
 import { crc32 } from "node:zlib";
 import { getLogger } from "../../runtime/config/logging.ts";

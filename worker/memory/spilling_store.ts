@@ -1,8 +1,4 @@
-/**
- * A result store that spills the least recently used results to disk (`distributed/spill.py`).
- *
- * @module
- */
+/** A result store that spills the least recently used results to disk (`distributed/spill.py`). */
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { assert } from "../../internal/assert.ts";
@@ -57,7 +53,6 @@ export interface SpillingStoreParts {
   readonly maxSpill: number;
   /** Holds back disk reads until there is room. Default: they start at once. */
   readonly admissions?: AdmissionQueue;
-  /** See {@linkcode Store.recycler}. */
   readonly recycler?: Recycler;
   /** Runs the background writes, and aborts them on close. */
   readonly scope: AsyncTaskGroup;
@@ -76,7 +71,6 @@ interface Reading {
 
 /** Keeps results in memory up to a target size, and spills the rest to disk. */
 export class SpillingStore implements Store {
-  /** See {@linkcode Store.recycler}. */
   readonly recycler: Recycler | undefined;
   readonly #parts: SpillingStoreParts;
   readonly #retries: ReadRetries;
@@ -94,7 +88,6 @@ export class SpillingStore implements Store {
   readonly #readBack = new KeyTable<Key, Serialized>();
   /** Disk reads in progress. */
   readonly #reading = new StringMap<Key, Reading>();
-  /** See {@linkcode Store.traffic}. */
   readonly traffic: { readonly written: Traffic; readonly read: Traffic } = {
     written: { bytes: 0, count: 0, seconds: 0 },
     read: { bytes: 0, count: 0, seconds: 0 },
@@ -133,21 +126,18 @@ export class SpillingStore implements Store {
     return this.#isWriting;
   }
 
-  /** See {@linkcode Store.size}. */
   get size(): number {
     let both = 0;
     for (const key of this.#spilled.keys()) if (this.#large.has(key)) both++;
     return this.#small.size + this.#large.size + this.#spilled.size - both;
   }
 
-  /** See {@linkcode Store.keys}. */
   *keys(): Iterable<Key> {
     yield* this.#small.keys();
     yield* this.#large.keys();
     for (const key of this.#spilled.keys()) if (!this.#large.has(key)) yield key;
   }
 
-  /** See {@linkcode Store.unread}. */
   unread(keys: readonly Key[]): number {
     let nbytes = 0;
     if (this.#spilled.size === 0) return nbytes; // hot: for each transfer
@@ -160,12 +150,10 @@ export class SpillingStore implements Store {
     return (this.#small.get(key) ?? this.#large.get(key) ?? this.#spilled.get(key))?.nbytes ?? 0;
   }
 
-  /** See {@linkcode Store.has}. */
   has(key: Key): boolean {
     return this.#small.has(key) || this.#large.has(key) || this.#spilled.has(key);
   }
 
-  /** See {@linkcode Store.set}. */
   set(key: Key, value: Serialized): void { // hot: per task
     this.delete(key);
     this.#add(key, value);
@@ -181,7 +169,6 @@ export class SpillingStore implements Store {
     if (this.#memory > this.#parts.target) this.evict(0);
   }
 
-  /** See {@linkcode Store.catchUp}. */
   catchUp(nbytes: number): Promise<void> | undefined {
     if (!this.#isWriting || this.#backlog <= FILE_BYTES) return undefined;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -201,7 +188,6 @@ export class SpillingStore implements Store {
     return Math.max(this.#memory - this.#parts.target, this.#excess);
   }
 
-  /** See {@linkcode Store.delete}. */
   delete(key: Key): void { // hot: per task
     const value = this.#small.get(key) ?? this.#large.get(key);
     if (value !== undefined) {
@@ -226,7 +212,6 @@ export class SpillingStore implements Store {
     this.#memory = this.#disk = 0;
   }
 
-  /** See {@linkcode Store.take}. */
   take(keys: readonly Key[]): Held | Promise<Held> { // hot: per task
     const found: Found[] = [];
     const used: Key[] = [];

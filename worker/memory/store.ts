@@ -1,8 +1,4 @@
-/**
- * The interface of a worker's result store: serialized results by key, in memory or on disk.
- *
- * @module
- */
+/** The interface of a worker's result store: serialized results by key, in memory or on disk. */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";

@@ -1,8 +1,4 @@
-/**
- * Limits the number of extra threads, for actors and `Client.run`, by the worker's memory limit.
- *
- * @module
- */
+/** Limits the number of extra threads, for actors and `Client.run`, by the worker's memory limit. */
 
 /** One extra thread is allowed per 200 MiB of memory limit. A thread uses about 20 MiB. */
 const BYTES_PER_THREAD = 200 * 2 ** 20;

@@ -1,8 +1,4 @@
-/**
- * Sets up a worker's memory management: its limit, its result store, and its place under the governor.
- *
- * @module
- */
+/** Sets up a worker's memory management: its limit, its result store, and its place under the governor. */
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
@@ -27,7 +23,6 @@ const logger = getLogger("distributed.worker.memory");
 
 /** A worker's memory settings. */
 export interface MemorySettings extends MemoryThresholds {
-  /** See {@linkcode parseMemoryLimit}. */
   readonly limit: number | string;
   /** The `localDirectory` option; if undefined, `temporaryDirectory` is used. */
   readonly directory: string | undefined;

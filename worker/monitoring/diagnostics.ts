@@ -1,8 +1,4 @@
-/**
- * Answers diagnostic requests to a worker: call stacks, profiles, system samples and hardware benchmarks.
- *
- * @module
- */
+/** Answers diagnostic requests to a worker: call stacks, profiles, system samples and hardware benchmarks. */
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * Hardware benchmarks for a worker's host, in bytes per second for each block size (`benchmark_memory`,
  * `benchmark_disk` and `benchmark_network` in distributed/worker.py).
- *
- * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";

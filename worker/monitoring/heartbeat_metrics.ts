@@ -1,8 +1,4 @@
-/**
- * Metrics that a worker sends with each heartbeat.
- *
- * @module
- */
+/** Metrics that a worker sends with each heartbeat. */
 
 import { cpuUsage } from "node:process";
 import type { Executor, ProcessUsage } from "../executor/executor.ts";

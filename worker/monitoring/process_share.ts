@@ -1,8 +1,6 @@
 /**
  * Divides the memory and CPU usage of a process among its workers, as in a `LocalCluster`. The scheduler adds
  * up what workers report, so each worker must report only its share.
- *
- * @module
  */
 
 import { sum } from "../../internal/sum.ts";

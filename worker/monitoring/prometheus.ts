@@ -1,8 +1,6 @@
 /**
  * A worker's metrics for Prometheus. Names, labels and meanings are Dask's where it has them
  * (`distributed/http/worker/prometheus/core.py`); `deno task docs metrics` compares them with a running Dask.
- *
- * @module
  */
 
 import { type Metric, metricsWith, samplesBy } from "../../comm/http/prometheus_format.ts";

@@ -1,8 +1,4 @@
-/**
- * The IPC messages between a nanny and its worker's process, sent through `runtime/processes/`.
- *
- * @module
- */
+/** The IPC messages between a nanny and its worker's process, sent through `runtime/processes/`. */
 
 import type { PipeContents } from "../../internal/user_files.ts";
 import type { ConfigRecipe } from "../../runtime/config/load.ts";

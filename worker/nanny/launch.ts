@@ -2,8 +2,6 @@
  * Spawns worker processes. Loading a worker's modules takes longer than starting and registering its nanny.
  * To save time, the first worker process is spawned early, and waits for its start message. This module must
  * not import the nanny's shell, because loading that would delay the spawn.
- *
- * @module
  */
 
 import type { Config } from "../../runtime/config/config.ts";

@@ -1,8 +1,4 @@
-/**
- * The public `Nanny` class. The implementation is in `worker/nanny/nanny_server.ts`.
- *
- * @module
- */
+/** The public `Nanny` class. The implementation is in `worker/nanny/nanny_server.ts`. */
 
 import { applyErrorLength } from "../../comm/core/settings.ts";
 import { announceConfig, configOf } from "../../runtime/config/load.ts";

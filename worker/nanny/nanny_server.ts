@@ -1,8 +1,6 @@
 /**
  * The nanny's I/O shell: it spawns and stops the worker's process as `state/supervisor.ts` decides, and
  * answers the scheduler's requests. Source: `distributed/nanny.py`.
- *
- * @module
  */
 
 import { withoutPort } from "../../comm/core/address.ts";
@@ -214,7 +212,6 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     return this.#workerAddress;
   }
 
-  /** See {@linkcode ServedNanny.name}. */
   get name(): string {
     return this.#options.name ?? this.#worker?.name ?? this.address;
   }
@@ -302,7 +299,6 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     this.#send({ op: "reload-security", security: security === undefined ? undefined : { ...security } });
   }
 
-  /** See `Nanny.closeGracefully`. */
   static async closeGracefully(nannies: readonly NannyShell[]): Promise<void> {
     const workers = nannies.flatMap(({ workerAddress }) => workerAddress === null ? [] : [workerAddress]);
     for (const nanny of nannies) nanny.#handle({ op: "close", isGraceful: true });

@@ -1,8 +1,4 @@
-/**
- * The nanny's RPC handlers.
- *
- * @module
- */
+/** The nanny's RPC handlers. */
 
 import { recentLines } from "../../runtime/config/logging.ts";
 import { Deadline } from "../../internal/async/deadline.ts";

@@ -1,8 +1,4 @@
-/**
- * Options of a nanny, and their defaults from the configuration.
- *
- * @module
- */
+/** Options of a nanny, and their defaults from the configuration. */
 
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Checks whether this process has the permissions to run workers under nannies.
- *
- * @module
- */
+/** Checks whether this process has the permissions to run workers under nannies. */
 
 /** Whether this process may spawn Deno, and grant it unrestricted net and read access. Never prompts. */
 export async function mayHaveNanny(): Promise<boolean> {

@@ -1,8 +1,6 @@
 /**
  * Entry point of a worker process under a nanny, spawned by `launch.ts`. Its command-line arguments only
  * label it in process listings such as `ps`.
- *
- * @module
  */
 
 import { ConfigError } from "../../runtime/config/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Handlers for the worker requests that only Dask's Python scheduler sends: `gather` and `free_keys`.
- *
- * @module
- */
+/** Handlers for the worker requests that only Dask's Python scheduler sends: `gather` and `free_keys`. */
 
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";

@@ -1,8 +1,6 @@
 /**
  * The adapter through which a worker talks to Dask's Python scheduler. It covers every difference from this
  * package's scheduler on the worker's stream.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -1,8 +1,6 @@
 /**
  * Assembles `scheduler_plugin.py`, which Deno workers register with Dask's own scheduler. The source is sent
  * with the request, so nothing has to be installed there.
- *
- * @module
  */
 
 import { DENO_TASK_PY } from "../../protocol/messages/types/embedded.generated.ts";

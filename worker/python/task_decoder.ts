@@ -1,8 +1,4 @@
-/**
- * Decodes JavaScript tasks that arrive through Dask's Python scheduler. Each carries its function's body.
- *
- * @module
- */
+/** Decodes JavaScript tasks that arrive through Dask's Python scheduler. Each carries its function's body. */
 
 import { createHash } from "node:crypto";
 import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Validates a worker's address options, opens its listener, and determines the address that peers dial.
- *
- * @module
- */
+/** Validates a worker's address options, opens its listener, and determines the address that peers dial. */
 
 import {
   addressHost,

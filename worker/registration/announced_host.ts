@@ -1,8 +1,4 @@
-/**
- * Chooses the IP address that a worker announces if its options name none.
- *
- * @module
- */
+/** Chooses the IP address that a worker announces if its options name none. */
 
 import { addressHost, formatAddress, withBrackets } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";

@@ -1,8 +1,6 @@
 /**
  * Decides when a worker must exit because only a new process can restore its threads: either unstoppable
  * tasks occupy too many cores, or no new thread can be started.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

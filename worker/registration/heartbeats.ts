@@ -1,7 +1,5 @@
 /**
  * Sends the worker's heartbeats to the scheduler, one request at a time, and estimates their clock offset.
- *
- * @module
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,8 +1,6 @@
 /**
  * Implements `--lifetime`: after that time, a worker moves its results to other workers and closes
  * (`distributed/worker.py`).
- *
- * @module
  */
 
 import type { Config } from "../../runtime/config/config.ts";

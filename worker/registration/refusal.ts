@@ -1,8 +1,6 @@
 /**
  * Explains why a scheduler refuses a worker that it has accepted before. The scheduler can't say why: it
  * sends nothing to a peer that fails its checks.
- *
- * @module
  */
 
 import { SpeaksTlsError } from "../../comm/core/handshake.ts";

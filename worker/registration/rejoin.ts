@@ -1,8 +1,4 @@
-/**
- * Waits for a scheduler that has a journal to come back, while the worker keeps its results and tasks.
- *
- * @module
- */
+/** Waits for a scheduler that has a journal to come back, while the worker keeps its results and tasks. */
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommAuthError, isConnectionFailure } from "../../comm/core/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Retires workers: asks the scheduler to move their results to other workers before they close.
- *
- * @module
- */
+/** Retires workers: asks the scheduler to move their results to other workers before they close. */
 
 import type { Logger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";

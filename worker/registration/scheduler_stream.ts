@@ -1,7 +1,5 @@
 /**
  * A worker's connection to its scheduler: registration, then a two-way message stream, then a graceful close.
- *
- * @module
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -1,8 +1,4 @@
-/**
- * Builds the registration and heartbeat messages, in which a worker describes itself to the scheduler.
- *
- * @module
- */
+/** Builds the registration and heartbeat messages, in which a worker describes itself to the scheduler. */
 
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

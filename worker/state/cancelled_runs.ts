@@ -2,8 +2,6 @@
  * Tracks cancelled tasks that are still running. Each occupies a thread until it finishes. A task that does
  * not finish promptly is interrupted; after a grace period, the executor abandons it and replaces its thread.
  * The scheduler has already forgotten these tasks, so the worker reports how many threads remain free.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

@@ -2,8 +2,6 @@
  * Sends ready tasks to the executor. Mirrors `_ensure_computing` of distributed/worker_state_machine.py. Dask
  * calls that function during transitions. Here it runs after all transitions, so that the newly ready task
  * with the highest priority starts first.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * Decides which results to fetch from which peers: in few large requests, highest priority first, within the
  * transfer limits. Mirrors `_ensure_communicating` and its helpers in distributed/worker_state_machine.py.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * Computes the grace period: how long an interrupted task has to stop before its thread is replaced.
- *
- * @module
- */
+/** Computes the grace period: how long an interrupted task has to stop before its thread is replaced. */
 
 import type { WorkerMachine } from "./state_machine_data.ts";
 

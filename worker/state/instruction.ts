@@ -2,8 +2,6 @@
  * The instructions that the worker's state machine issues to its driver. Each {@linkcode Execute} and
  * {@linkcode GatherDep} results in exactly one stimulus. Instructions that are not defined in this file are
  * messages to the scheduler.
- *
- * @module
  */
 
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";

@@ -5,8 +5,6 @@
  * take microseconds, this idle time exceeds the run time. So each thread's queue is prefilled with about
  * {@linkcode AHEAD_SECONDS} of work, or with one extra task. Tasks that have not started can be withdrawn, so
  * a cancellation or a higher-priority task is delayed by at most that much.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

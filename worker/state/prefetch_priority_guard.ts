@@ -1,8 +1,6 @@
 /**
  * Stops lower-priority tasks from being prefetched between two steps of a high-priority chain, where they
  * would take the thread that the next step needs.
- *
- * @module
  */
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

@@ -2,8 +2,6 @@
  * Limits task prefetching (see `prefetch_depth.ts`) by input size. The inputs of all tasks in the executor
  * must be in memory at once, and may have to be read from disk, so few tasks with distinct large inputs are
  * queued.
- *
- * @module
  */
 
 import type { TaskState } from "./task_state.ts";

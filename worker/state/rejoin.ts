@@ -1,8 +1,4 @@
-/**
- * Compares this worker's results and tasks with the lists of a restarted scheduler. Not in Dask.
- *
- * @module
- */
+/** Compares this worker's results and tasks with the lists of a restarted scheduler. Not in Dask. */
 
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";

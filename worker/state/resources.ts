@@ -4,8 +4,6 @@
  * Unlike in Dask, a task may pass waiting tasks that need none of its resources, and amounts are compared
  * with a tolerance. Otherwise tasks that need 0.1 GPU would leave 0.9999999999999999, and block one that
  * needs 1.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * A snapshot of the worker's state machine as plain data, with the field names of Dask's cluster dump.
- *
- * @module
- */
+/** A snapshot of the worker's state machine as plain data, with the field names of Dask's cluster dump. */
 
 import type { Heap } from "../../internal/collections/heap.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
@@ -80,7 +76,6 @@ export interface WorkerStateSnapshot {
   readonly transfer_incoming_count: number;
   /** Number of requests to peers so far. */
   readonly transfer_incoming_count_total: number;
-  /** See {@linkcode TaskState.generation}. */
   readonly generation: number;
   /** False while the worker is paused. */
   readonly running: boolean;

@@ -1,8 +1,6 @@
 /**
  * The mutable data of the worker's state machine, and the helpers that keep its collections consistent.
  * Private to this folder; other code uses {@linkcode WorkerState}.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
@@ -84,9 +82,7 @@ export interface Transfer {
 export class WorkerMachine {
   /** Contact address of this worker. */
   readonly address: Address;
-  /** See {@linkcode WorkerStateOptions.validate}. */
   readonly validate: boolean;
-  /** See {@linkcode WorkerStateOptions.keysAreReused}. */
   readonly keysAreReused: boolean;
   /** All tasks. */
   readonly tasks = new KeyTable<Key, TaskState>();
@@ -130,21 +126,13 @@ export class WorkerMachine {
   /** Recommended transitions. */
   readonly recommendations = new Recommendations<State, TaskState>();
 
-  /** See {@linkcode WorkerStateOptions.transferMessageBytesLimit}. */
   readonly transferMessageBytesLimit: number;
-  /** See {@linkcode WorkerStateOptions.transferIncomingCountLimit}. */
   readonly transferIncomingCountLimit: number;
-  /** See {@linkcode WorkerStateOptions.transferIncomingBytesLimit}. */
   readonly transferIncomingBytesLimit: number;
-  /** See {@linkcode WorkerStateOptions.runningInputBytesLimit}. */
   readonly runningInputBytesLimit: number;
-  /** See {@linkcode WorkerStateOptions.transitionCounterMax}. */
   readonly transitionCounterMax: number;
-  /** See {@linkcode WorkerStateOptions.tasksPerThread}. */
   readonly tasksPerThread: number;
-  /** See {@linkcode WorkerStateOptions.defaultDataSize}. */
   readonly defaultDataSize: number;
-  /** See {@linkcode WorkerStateOptions.cancelGrace}. */
   readonly cancelGrace: number;
 
   /** Number of threads that run tasks, excluding lost ones. */

@@ -1,8 +1,6 @@
 /**
  * The stimuli of the worker's state machine: parsed scheduler messages, and the results of instructions. Each
  * has a `stimulus_id` for the story. Fields that are forwarded to the scheduler keep their wire spelling.
- *
- * @module
  */
 
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
@@ -28,7 +26,6 @@ export interface ExecuteSuccess {
   readonly run_id: number;
   /** Bytes of the serialized result. */
   readonly nbytes: number;
-  /** See {@linkcode TaskFinished.checksum}. */
   readonly checksum?: number;
   /** Pickle of the result's type, or of its name. */
   readonly type: Uint8Array;

@@ -1,8 +1,6 @@
 /**
  * Dispatches each stimulus to its handler, then runs the recommended transitions. New tasks and transfers
  * start only after the whole batch; see `worker_state.ts`.
- *
- * @module
  */
 
 import { unreachable } from "../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * A priority queue of tasks with removal. Mirrors `HeapSet` of distributed/collections.py, but removes
  * entries eagerly: lazy removal, as in Dask, would keep the tasks in memory.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * A worker's record of one task; the scheduler has another record of the same name. Mirrors `TaskState` of
  * distributed/worker_state_machine.py.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

@@ -3,8 +3,6 @@
  * the executor knows, because the task may have been queued in a thread first. So once the timeout has
  * elapsed since submission, the executor is asked for the real run time. A task that has timed out is
  * interrupted, and abandoned after a grace period.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * The state machine's timers: retrying busy peers, asking the scheduler about results with no known holder,
  * and stopping tasks that were cancelled or have timed out.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * Handles the outcomes of transfers: updates tasks and recommends transitions. Mirrors `_handle_*` of
  * distributed/worker_state_machine.py.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

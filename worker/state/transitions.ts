@@ -3,8 +3,6 @@
  * recommends further transitions and adds instructions. If the table has no direct transition between two
  * states, the task goes through `released`. Mirrors `_transition` and `_transitions` of
  * distributed/worker_state_machine.py.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * Transitions of tasks that this worker computes. Mirrors `_transition_*` of
  * distributed/worker_state_machine.py; differences are noted on each function.
- *
- * @module
  */
 
 import { assertTask } from "../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * Transitions of tasks whose results are fetched from peers. Mirrors `_transition_*` of
  * distributed/worker_state_machine.py; differences are noted on each function.
- *
- * @module
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";

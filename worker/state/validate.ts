@@ -1,8 +1,6 @@
 /**
  * The invariants that hold between stimuli. Mirrors `validate_task` and `validate_state` of
  * distributed/worker_state_machine.py.
- *
- * @module
  */
 
 import { assert, AssertionError } from "../../internal/assert.ts";

@@ -16,8 +16,6 @@
  *   `drop-data`;
  * - answer every `execute` and `gather-dep` with exactly one stimulus;
  * - send `tick` at the next deadline.
- *
- * @module
  */
 
 import { assert } from "../../internal/assert.ts";

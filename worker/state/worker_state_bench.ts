@@ -4,8 +4,6 @@
  * Measured with Deno 2.9.6 on a shared machine with two cores, in batches of 32: the whole life of a trivial
  * task, from `compute-task` to `free-keys`, takes 1 µs. It takes 4 µs if the task has three dependencies that
  * peers hold.
- *
- * @module
  */
 
 import { computeTasks, live } from "../../tests/support/worker/worker_lives.ts";

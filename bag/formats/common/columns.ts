@@ -1,8 +1,4 @@
-/**
- * What CSV and Parquet share about the option `columns`: types, and matching names to a file's.
- *
- * @module
- */
+/** What CSV and Parquet share about the option `columns`: types, and matching names to a file's. */
 
 import type { ColumnType, ColumnValues } from "./format.ts";
 import { quoted } from "./reader.ts";

@@ -1,8 +1,4 @@
-/**
- * Streaming gzip and zstd.
- *
- * @module
- */
+/** Streaming gzip and zstd. */
 
 import { pipeline, Readable, type Transform } from "node:stream";
 import { constants, createGunzip, createGzip, createZstdCompress, createZstdDecompress } from "node:zlib";

@@ -1,8 +1,4 @@
-/**
- * Runs requests to a store a few at a time.
- *
- * @module
- */
+/** Runs requests to a store a few at a time. */
 
 const CONCURRENCY = 16;
 

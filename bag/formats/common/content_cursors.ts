@@ -2,8 +2,6 @@
  * Reads a range of a text file's content. A compressed file can only be read from its start, so a thread
  * keeps the stream open where one task has stopped, and its next task on that file goes on from there. Tasks
  * run about in order, so each thread decompresses the file about once. Only speed depends on that.
- *
- * @module
  */
 
 import { clearTimeout, setTimeout } from "node:timers";

@@ -11,8 +11,6 @@
  * | `beginOutput(sink, job, inputs): Promise<Destination>` | `output_folder.ts` | a task, first |
  * | `writePart(destination, index, batches): Promise<Part>` | `write.ts` | a task for each partition |
  * | `commitOutput(destination, outcome): Promise<void>` | `output_folder.ts` | a task, last |
- *
- * @module
  */
 
 import type { FileInfo, HttpOptions, StorageOptions } from "../../../storage/backend.ts";

@@ -1,8 +1,6 @@
 /**
  * Keeps text in a CSV file from running as a formula in a spreadsheet, reversibly: such text gets a leading
  * `'`, and so does text that already looks escaped.
- *
- * @module
  */
 
 const FORMULA = /^'*(?:\s*[=+\-@＝＋－＠]|[\t\r])/;

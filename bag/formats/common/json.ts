@@ -1,8 +1,4 @@
-/**
- * Parses JSON without rounding its integers, for NDJSON and for the JSON columns of Parquet.
- *
- * @module
- */
+/** Parses JSON without rounding its integers, for NDJSON and for the JSON columns of Parquet. */
 
 /** `JSON.rawJSON`: returns a value that `JSON.stringify` writes as `text`. */
 export const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };

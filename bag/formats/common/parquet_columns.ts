@@ -1,8 +1,6 @@
 /**
  * The types in the option `columns` of `readParquet` and `writeParquet`. The client checks them, so this
  * module loads no library.
- *
- * @module
  */
 
 import { RECORD, type Validator } from "../../../internal/options/validators.ts";

@@ -2,8 +2,6 @@
  * Gives the parts of a `writeParquet` job without `columns` the same columns and types. Each part is written
  * with the types of its own rows, and those that differ from the common ones are written again. The client
  * compares them, so this module loads no library.
- *
- * @module
  */
 
 import { wrongArgument } from "../../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * What each readable format implements, and how it reports faults in a file.
- *
- * @module
- */
+/** What each readable format implements, and how it reports faults in a file. */
 
 import { DistributedError } from "../../../internal/errors.ts";
 import { printableLines } from "../../../internal/escape_for_display.ts";

@@ -1,8 +1,4 @@
-/**
- * Finds out how a text file is stored (compression, encoding, line ends), and divides it into blocks.
- *
- * @module
- */
+/** Finds out how a text file is stored (compression, encoding, line ends), and divides it into blocks. */
 
 import { Buffer } from "node:buffer";
 import { concatenate, type FileInfo, type Storage } from "../../../storage/storage.ts";

@@ -4,8 +4,6 @@
  * A block's nominal range cuts through records. Its *boundary* is a record start within that range, which
  * the tasks on both sides compute with the same function. A block without a boundary is empty, and the task
  * before it reads on. So every byte is read by exactly one task.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

@@ -1,8 +1,4 @@
-/**
- * What the writable formats share: their interface, and the checks that keep them from losing data.
- *
- * @module
- */
+/** What the writable formats share: their interface, and the checks that keep them from losing data. */
 
 import type { PartFile, Sink } from "./format.ts";
 import { rawJSON } from "./json.ts";

@@ -1,7 +1,5 @@
 /**
  * Reads the dates in CSV fields: in the form that the option `dateFormat` gives, or in any with one reading.
- *
- * @module
  */
 
 import { BadValue } from "../common/columns.ts";

@@ -1,8 +1,6 @@
 /**
  * Works out a CSV file's delimiter, header and decimal separators from its first records. Where these allow
  * two readings, it refuses the file and names the option that decides.
- *
- * @module
  */
 
 import { BadValue, locateColumns, nameSearch, parseType } from "../common/columns.ts";

@@ -1,8 +1,6 @@
 /**
  * Reads CSV. Runs of regular records are parsed by uDSV; every other record is examined on its own, and is
  * read, ignored as blank, or reported.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

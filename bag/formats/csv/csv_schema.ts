@@ -1,8 +1,4 @@
-/**
- * Gives the CSV files of one source the same columns, and lets each profit from what the others show.
- *
- * @module
- */
+/** Gives the CSV files of one source the same columns, and lets each profit from what the others show. */
 
 import { nameSearch, placesIn } from "../common/columns.ts";
 import type { CsvColumn, CsvLayout } from "./csv_layout.ts";

@@ -3,8 +3,6 @@
  *
  * The default syntax is RFC 4180, except that a quote inside an unquoted field is ordinary text, as in `5"
  * nail`.
- *
- * @module
  */
 
 /** The characters that structure a file. */

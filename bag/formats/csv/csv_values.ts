@@ -1,8 +1,4 @@
-/**
- * Converts CSV fields to the types of their columns. A field with two readings is never guessed.
- *
- * @module
- */
+/** Converts CSV fields to the types of their columns. A field with two readings is never guessed. */
 
 import { BadValue, parseType } from "../common/columns.ts";
 import { dateParser } from "./csv_dates.ts";

@@ -1,8 +1,4 @@
-/**
- * Fetches ranges of a Parquet file with few requests, and names the file in errors.
- *
- * @module
- */
+/** Fetches ranges of a Parquet file with few requests, and names the file in errors. */
 
 import type { AsyncBuffer } from "hyparquet";
 import { codeOf, messageOf } from "../../../internal/errors.ts";

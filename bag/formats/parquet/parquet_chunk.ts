@@ -1,8 +1,4 @@
-/**
- * Streams the pages of a Parquet column chunk, and holds only those of the rows that are being read.
- *
- * @module
- */
+/** Streams the pages of a Parquet column chunk, and holds only those of the rows that are being read. */
 
 import type { ColumnChunk, ColumnMetaData } from "hyparquet";
 import { taskMemory } from "../../../runtime/memory/task_memory.ts";

@@ -1,8 +1,4 @@
-/**
- * Exact conversions of Parquet's decimals, which are integers that count units of 10^-scale.
- *
- * @module
- */
+/** Exact conversions of Parquet's decimals, which are integers that count units of 10^-scale. */
 
 /** The powers of ten that a double holds exactly. */
 const POWERS_OF_TEN = Array.from({ length: 23 }, (_, exponent) => Number(`1e${exponent}`));

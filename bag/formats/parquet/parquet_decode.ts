@@ -1,8 +1,6 @@
 /**
  * Decodes some rows of one Parquet column. hyparquet decodes a whole chunk unless the file has an offset
  * index, which most writers leave out. So it gets a small file of only the needed pages, with such an index.
- *
- * @module
  */
 
 import { type FileMetaData, parquetScan, type SchemaElement, type SchemaTree } from "hyparquet";

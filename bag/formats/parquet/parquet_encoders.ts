@@ -1,8 +1,6 @@
 /**
  * The schema of each column type in a written Parquet file, and the values that hyparquet-writer takes for
  * it. The library would truncate or coerce some values that don't fit, so all are checked here.
- *
- * @module
  */
 
 import type { ParquetWriter } from "hyparquet-writer";

@@ -1,8 +1,4 @@
-/**
- * Reads the rows of one Parquet file, in slices of bounded size however large its row groups are.
- *
- * @module
- */
+/** Reads the rows of one Parquet file, in slices of bounded size however large its row groups are. */
 
 import {
   type FileMetaData,
@@ -46,7 +42,6 @@ export interface RowRange {
 interface Group {
   readonly first: number;
   readonly rows: number;
-  /** See {@linkcode decodedSize}. */
   readonly size: number;
   readonly chunks: readonly Chunk[];
 }
@@ -90,7 +85,6 @@ export class ParquetFile {
     });
   }
 
-  /** See {@linkcode locateGroups}. */
   locateGroups(): ReturnType<typeof locateGroups> {
     return this.#bytes.guard(undefined, () => locateGroups(this.#bytes, this.metadata));
   }

@@ -1,8 +1,6 @@
 /**
  * Reads the part of a Parquet footer that describes some row groups. A footer grows with its file, so the
  * work would be quadratic if each task parsed all of it.
- *
- * @module
  */
 
 import { type FileMetaData, parquetMetadata } from "hyparquet";

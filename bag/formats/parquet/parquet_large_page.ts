@@ -1,8 +1,6 @@
 /**
  * Takes a few rows at a time out of a large Parquet page. hyparquet decodes only whole pages, and DuckDB puts
  * up to 100 MiB into one, whose values would take several times as much.
- *
- * @module
  */
 
 import type { ParquetType } from "hyparquet";

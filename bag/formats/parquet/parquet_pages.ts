@@ -1,8 +1,4 @@
-/**
- * Examines, verifies and decompresses the pages of Parquet files, where hyparquet does not.
- *
- * @module
- */
+/** Examines, verifies and decompresses the pages of Parquet files, where hyparquet does not. */
 
 import { brotliDecompressSync, crc32, gunzipSync, zstdDecompressSync } from "node:zlib";
 import { type ColumnMetaData, type CompressionCodec, type Compressors, snappyUncompress } from "hyparquet";

@@ -1,8 +1,6 @@
 /**
  * Reads Parquet, a slice of rows at a time, and only the wanted columns. All files of a source give rows of
  * one type, which is decided from their footers.
- *
- * @module
  */
 
 import { displayUrl, type FileInfo } from "../../../storage/storage.ts";

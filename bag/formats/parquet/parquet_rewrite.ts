@@ -1,8 +1,4 @@
-/**
- * Writes a Parquet part again with other columns; see `parquet_parts.ts`.
- *
- * @module
- */
+/** Writes a Parquet part again with other columns; see `parquet_parts.ts`. */
 
 import type { FileInfo, Storage } from "../../../storage/storage.ts";
 import { ParquetFile } from "./parquet_file.ts";

@@ -1,8 +1,6 @@
 /**
  * Parquet's levels and dictionary indexes: integers of a few bits, in runs of one value or of packed values
  * (`Encodings.md`, "RLE").
- *
- * @module
  */
 
 import { ThriftReader, varint } from "./thrift.ts";

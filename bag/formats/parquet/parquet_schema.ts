@@ -3,8 +3,6 @@
  *
  * hyparquet rounds decimals and times, and loses some keys of maps. So {@linkcode takeSchema} removes those
  * annotations from the metadata, hyparquet returns the plain values, and `parquet_values.ts` converts them.
- *
- * @module
  */
 
 import type { SchemaElement, SchemaTree } from "hyparquet";

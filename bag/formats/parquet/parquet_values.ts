@@ -1,8 +1,4 @@
-/**
- * Converts the values that hyparquet returns to the types in which a job reads them.
- *
- * @module
- */
+/** Converts the values that hyparquet returns to the types in which a job reads them. */
 
 import { BadValue, placesIn, rowTemplate } from "../common/columns.ts";
 import { parseJson } from "../common/json.ts";

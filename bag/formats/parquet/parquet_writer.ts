@@ -1,8 +1,4 @@
-/**
- * Writes Parquet with hyparquet-writer and Snappy, and holds one row group in memory at a time.
- *
- * @module
- */
+/** Writes Parquet with hyparquet-writer and Snappy, and holds one row group in memory at a time. */
 
 import { ByteWriter, ParquetWriter } from "hyparquet-writer";
 import { type Declared, declaredFields, type Field } from "../common/parquet_columns.ts";

@@ -1,8 +1,6 @@
 /**
  * As much of Thrift's compact protocol as it takes to find the parts of a Parquet file. hyparquet does not
  * export its own.
- *
- * @module
  */
 
 /** The integers and structs of a struct, by field number. Only integers below 2^53 are exact. */

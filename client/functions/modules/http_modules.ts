@@ -1,8 +1,4 @@
-/**
- * Pins remote (HTTP) modules: workers may only run the contents that the program's `deno.lock` records.
- *
- * @module
- */
+/** Pins remote (HTTP) modules: workers may only run the contents that the program's `deno.lock` records. */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
 import { type Lock, locksFor } from "../../../runtime/modules/lock_file.ts";

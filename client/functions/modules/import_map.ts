@@ -2,8 +2,6 @@
  * Resolves the parts of an import map that depend on the importing module: scopes, and the imports of
  * workspace members. Deno resolves a specifier only for the calling module, so these are read from
  * `deno.json`.
- *
- * @module
  */
 
 import { tryResolveHere } from "../../../runtime/modules/import_module.ts";

@@ -1,8 +1,6 @@
 /**
  * Computes the version of a local module from its source and that of all local modules it imports. Workers
  * import exactly this version, or report that they can't.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

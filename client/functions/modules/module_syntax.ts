@@ -1,8 +1,4 @@
-/**
- * Parses the user's modules on any runtime.
- *
- * @module
- */
+/** Parses the user's modules on any runtime. */
 
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import type { SyntaxNode } from "../../../analysis/functions/ast_helpers.ts";

@@ -1,8 +1,4 @@
-/**
- * Finds the registry that the program would ask for an npm package.
- *
- * @module
- */
+/** Finds the registry that the program would ask for an npm package. */
 
 import { homedir } from "node:os";
 import { pathToFileURL } from "node:url";

@@ -1,8 +1,6 @@
 /**
  * Describes the packages that a function needs, with all their dependencies, so that workers run the same
  * ones or refuse. The source is the program's installed copy of a package, or else its lock file.
- *
- * @module
  */
 
 import {

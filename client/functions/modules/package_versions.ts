@@ -1,8 +1,6 @@
 /**
  * Pins package versions, so that all workers import the same one. If a specifier has a range, such as
  * `npm:acorn@^8`, the version is the one that the program has loaded, or else that in its lock file.
- *
- * @module
  */
 
 import { tryResolveHere } from "../../../runtime/modules/import_module.ts";

@@ -1,8 +1,4 @@
-/**
- * Resolves the specifiers of the program's imports to URLs that mean the same on any worker.
- *
- * @module
- */
+/** Resolves the specifiers of the program's imports to URLs that mean the same on any worker. */
 
 import { tryResolveHere } from "../../../runtime/modules/import_module.ts";
 import { dependencyOf, isInPackage, packageAround } from "../../../runtime/modules/installed_packages.ts";

@@ -1,8 +1,6 @@
 /**
  * Finds a module's `require` calls, including calls through aliases and through the result of
  * `createRequire`.
- *
- * @module
  */
 
 import { asNode, type SyntaxNode } from "../../../analysis/functions/ast_helpers.ts";

@@ -4,8 +4,6 @@
  * A function is sent as the source that V8 holds. For TypeScript that source is compiled output, so the
  * function is searched for in its file, compiled the same way, and the source map gives the line. A line is
  * reported only if the function is found exactly once.
- *
- * @module
  */
 
 import { SourceMap } from "node:module";

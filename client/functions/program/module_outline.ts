@@ -1,8 +1,6 @@
 /**
  * The top-level variables, imports and exports of the program's files, and what a name in one file refers to
  * in another.
- *
- * @module
  */
 
 import { asNode, nodesOf, type SyntaxNode } from "../../../analysis/functions/ast_helpers.ts";

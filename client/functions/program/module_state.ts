@@ -4,8 +4,6 @@
  *
  * The analysis follows names, through imports, aliases, calls and the methods of an object. It does not
  * follow a value through a parameter or a result. If in doubt, it lets the function run.
- *
- * @module
  */
 
 import { runtime } from "../../../internal/js_runtime_compat.ts";

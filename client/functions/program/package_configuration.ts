@@ -1,8 +1,4 @@
-/**
- * Finds where the program configures a package. Workers import it anew, and would compute something else.
- *
- * @module
- */
+/** Finds where the program configures a package. Workers import it anew, and would compute something else. */
 
 import { packageName } from "../../../runtime/modules/package_versions.ts";
 import { asNode, nodesOf } from "../../../analysis/functions/ast_helpers.ts";

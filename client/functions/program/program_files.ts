@@ -1,8 +1,6 @@
 /**
  * The source of the program's own files, for what a function's source alone does not show. Each file is read
  * and parsed at most once, as the program has loaded it once.
- *
- * @module
  */
 
 import { runtime } from "../../../internal/js_runtime_compat.ts";

@@ -1,8 +1,4 @@
-/**
- * Lists where the code of a file reads, writes and calls top-level variables, its own or imported ones.
- *
- * @module
- */
+/** Lists where the code of a file reads, writes and calls top-level variables, its own or imported ones. */
 
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { writesOf } from "../../../analysis/functions/assignment_targets.ts";

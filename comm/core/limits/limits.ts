@@ -1,8 +1,6 @@
 /**
  * Limits on the resources that a peer can use: connections, handshakes, message sizes and queued data. They
  * are configured under `distributed.comm.limits`; the defaults are in `runtime/config/defaults.ts`.
- *
- * @module
  */
 
 import { Config } from "../../../runtime/config/config.ts";

@@ -4,8 +4,6 @@
  *
  * Limits are per host, so that one misbehaving host does not lock out the others. For IPv6, a "host" is a /64
  * network, because a single machine is given one and can use any address in it.
- *
- * @module
  */
 
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits.ts";

@@ -1,8 +1,6 @@
 /**
  * Limits the number of concurrent large responses per peer. A request holds a slot until the peer has read
  * the response, so a peer that sends requests on many connections without reading blocks only itself.
- *
- * @module
  */
 
 interface Slots {

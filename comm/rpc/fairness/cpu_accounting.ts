@@ -1,8 +1,6 @@
 /**
  * Per-peer CPU accounting: the time spent on each peer's requests is measured, and under load the peers that
  * have used less are served first.
- *
- * @module
  */
 
 import { addressHost } from "../../core/address.ts";

@@ -1,8 +1,4 @@
-/**
- * Limits on the number of comms that a server has open.
- *
- * @module
- */
+/** Limits on the number of comms that a server has open. */
 
 import { addressHost } from "../../core/address.ts";
 import type { Comm } from "../../core/comm.ts";

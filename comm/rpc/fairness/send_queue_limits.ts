@@ -1,8 +1,6 @@
 /**
  * Limits the bytes queued for slow peers, per stream and per host. The per-host limit bounds the memory that
  * a peer which does not read can tie up, however many streams it opens.
- *
- * @module
  */
 
 import type { FullLinkLimits } from "../../core/limits/limits.ts";

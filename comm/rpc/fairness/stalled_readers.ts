@@ -1,8 +1,6 @@
 /**
  * Detects peers that have stopped reading although data is queued for them. Their kernels keep the connection
  * alive, so the data would otherwise stay in memory forever.
- *
- * @module
  */
 
 import type { Comm } from "../../core/comm.ts";

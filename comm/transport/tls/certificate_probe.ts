@@ -2,8 +2,6 @@
  * Inspects a TLS peer's certificates, to diagnose why connecting fails. It never yields a usable connection:
  * the socket is dropped after the handshake, and no application data is sent or read. This is the only code
  * that connects without verifying the peer, and only the `check` command uses it.
- *
- * @module
  */
 
 import { connect } from "node:tls";

@@ -5,8 +5,6 @@
  *
  * This module sends a ClientHello, reads the response, and disconnects. The result is only for messages to
  * users: nothing proves that the certificates belong to the peer.
- *
- * @module
  */
 
 import type { ByteStream } from "../byte_stream.ts";

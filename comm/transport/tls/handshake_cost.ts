@@ -1,8 +1,4 @@
-/**
- * Measures the CPU time that a peer's TLS handshake costs the listener.
- *
- * @module
- */
+/** Measures the CPU time that a peer's TLS handshake costs the listener. */
 
 import { cpuUsage } from "node:process";
 

@@ -2,8 +2,6 @@
  * Dials a host that has several IP addresses, with staggered parallel attempts ("Happy Eyeballs"). An address
  * may silently drop all packets, such as that of a dead machine or an unrouted IPv6 address, and the OS would
  * wait for it for minutes.
- *
- * @module
  */
 
 import { type Clock, systemClock } from "../../../internal/async/clock.ts";

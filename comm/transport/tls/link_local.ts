@@ -1,8 +1,6 @@
 /**
  * Recognizes IPv6 link-local addresses. They need an interface suffix (`%eth0`), which Deno's `node:net` and
  * `node:tls` reject.
- *
- * @module
  */
 
 /** Error message for TLS on a link-local address. */

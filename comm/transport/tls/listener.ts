@@ -1,8 +1,6 @@
 /**
  * The TLS listener, built on `node:tls`. It accepts peers or refuses them with a reason, and measures the CPU
  * time that each refusal costs.
- *
- * @module
  */
 
 import { createServer, type Server as TlsServer, type TLSSocket } from "node:tls";
@@ -52,7 +50,6 @@ const ACCEPT_AGAIN_MS = 1000;
 /** Error code for the TLS alert of a peer that cancelled its handshake; see `cancelHandshake`. */
 const CANCELED = "ERR_SSL_TLSV1_ALERT_USER_CANCELLED";
 
-/** See `TlsTransport.listen`. */
 export async function listenTls(options: TlsListenOptions): Promise<TlsListener> {
   const { ciphers, minVersion, maxVersion, certificate } = options.context;
   checkListenerCiphers({ ciphers, minVersion, maxVersion, rsa: isRsa(certificate) });
@@ -61,7 +58,6 @@ export async function listenTls(options: TlsListenOptions): Promise<TlsListener>
   return listener;
 }
 
-/** See `TlsTransport.listenUnauthenticated`. */
 export async function listenUnauthenticated(options: TlsListenOptions): Promise<TlsListener> {
   const listener = new NodeListener(options, true);
   await listener.bind();

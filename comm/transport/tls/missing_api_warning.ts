@@ -1,8 +1,6 @@
 /**
  * Warns when the running Deno lacks one of the private APIs that `node_internals.ts` uses. Each API is
  * reported once per thread. Node and Bun need none of them.
- *
- * @module
  */
 
 import type { Server, Socket } from "node:net";

@@ -3,8 +3,6 @@
  * failed connections. Payload bytes must never pass through a private API, because its behaviour can change
  * silently. Each function documents what happens if its API is missing, and `missing_api_warning.ts` warns
  * about that.
- *
- * @module
  */
 
 import type { Server, Socket } from "node:net";

@@ -1,8 +1,6 @@
 /**
  * A {@linkcode ByteStream} over a `node:tls` socket. The peer has passed the TLS policy, unless the listener
  * accepts unauthenticated peers.
- *
- * @module
  */
 
 import type { TLSSocket } from "node:tls";

@@ -1,8 +1,6 @@
 /**
  * Mutual TLS built on `node:tls`, the only TLS API in Deno that can verify client certificates and trust a
  * single CA. This module dials; `listener.ts` listens.
- *
- * @module
  */
 
 import { connect, type ConnectionOptions } from "node:tls";

@@ -7,8 +7,6 @@
  *
  * A socket never writes directly into the reader's memory. That memory may be a `SharedArrayBuffer`, for
  * which the `onread` of Deno 2.9.10 reports bytes that it has not written.
- *
- * @module
  */
 
 /** Size of a receive buffer in bytes. A larger one gains nothing, because a TLS record has at most 16 KiB. */

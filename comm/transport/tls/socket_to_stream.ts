@@ -5,8 +5,6 @@
  * Invariant: `rejectUnauthorized` is true on both sides, only our own CAs are trusted, and a stream with
  * `tls` is returned only after `handshake_policy.ts` accepted the peer, before any byte was read or written.
  * The stream of an unauthenticated peer has no `tls`, and comes only from listeners for such peers.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

@@ -1,8 +1,6 @@
 /**
  * The interface between `comm/` and the TLS implementation. `node_tls.ts` implements it, because Deno's
  * native TLS can neither require client certificates nor trust only a single CA.
- *
- * @module
  */
 
 import type { ByteStream, SocketAddress } from "../byte_stream.ts";

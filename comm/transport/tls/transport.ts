@@ -1,7 +1,5 @@
 /**
  * Selects the TLS implementation. This is the only line to change if Deno's native TLS becomes sufficient.
- *
- * @module
  */
 
 import { nodeTls } from "./node_tls.ts";

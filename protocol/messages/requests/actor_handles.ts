@@ -2,8 +2,6 @@
  * Actor handles and call batching, shared by all callers of actors: clients (`client/actors.ts`) and tasks
  * (`worker/executor/guest/actors/actor_handles.ts`). Every task thread loads this module, so it imports only
  * types from the other message modules.
- *
- * @module
  */
 
 import { codeOf, DistributedError, messageOf } from "../../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Messages that call methods of actors, which are stateful objects on a worker.
- *
- * @module
- */
+/** Messages that call methods of actors, which are stateful objects on a worker. */
 
 import type { Serialized } from "../../msgpack/serialized.ts";
 import {

@@ -1,8 +1,4 @@
-/**
- * Requests with which a closing client or cluster finds out what to wait for. Dask has neither.
- *
- * @module
- */
+/** Requests with which a closing client or cluster finds out what to wait for. Dask has neither. */
 
 import type { TaskReason } from "../types/cluster_info.ts";
 import {

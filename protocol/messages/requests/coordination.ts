@@ -3,8 +3,6 @@
  * tasks (locks, semaphores, events, variables, queues, published datasets, metadata, topics), replication,
  * and queries about tasks and workers. `diagnostics.ts` has the requests that record activity over time.
  * Unless marked otherwise, all of them exist in Dask.
- *
- * @module
  */
 
 import { toHex } from "../../../internal/bytes.ts";

@@ -2,8 +2,6 @@
  * Requests with which Dask's Python scheduler copies and frees results on workers (`Client.replicate`,
  * `Client.rebalance`). This package's scheduler uses the worker's stream instead, except that it sends
  * `gather` to broadcast values to Python workers.
- *
- * @module
  */
 
 import {

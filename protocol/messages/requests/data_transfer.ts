@@ -1,8 +1,4 @@
-/**
- * Requests that locate and transfer results: `get_data`, `gather`, `scatter`, `who_has` and related ones.
- *
- * @module
- */
+/** Requests that locate and transfer results: `get_data`, `gather`, `scatter`, `who_has` and related ones. */
 
 import { Serialized } from "../../msgpack/serialized.ts";
 import { parseUpdateData, type UpdateData } from "../types/update_data.ts";

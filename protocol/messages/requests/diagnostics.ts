@@ -1,8 +1,6 @@
 /**
  * Requests that record cluster activity over time: the task stream, task metadata, and memory samples. All of
  * them exist in Dask.
- *
- * @module
  */
 
 import {

@@ -1,8 +1,6 @@
 /**
  * Fan-out requests: the scheduler forwards them to workers or nannies, and responds with the collected
  * replies. All but `list_files` exist in Dask.
- *
- * @module
  */
 
 import {

@@ -2,8 +2,6 @@
  * The `feed` request. In Dask, the scheduler periodically runs pickled functions and sends their results.
  * This scheduler runs no Python, but recognizes Dask's own functions by name: progress bars and event
  * streams.
- *
- * @module
  */
 
 import { isLongNumber } from "../../../internal/collections/string_map.ts";

@@ -1,8 +1,4 @@
-/**
- * The request with which a client finds out whether workers see the same local files. Not in Dask.
- *
- * @module
- */
+/** The request with which a client finds out whether workers see the same local files. Not in Dask. */
 
 import { checkName, isString, type RawMessage, refuse } from "../types/field_validators.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Messages for cluster membership: registration of clients, workers and nannies, heartbeats, retirement and
  * restart.
- *
- * @module
  */
 
 import { canonicalForm } from "../../msgpack/canonical_keys.ts";

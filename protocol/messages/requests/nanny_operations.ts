@@ -1,8 +1,6 @@
 /**
  * The table of requests that a nanny (the supervisor of a worker process) handles. They follow Dask's
  * `distributed/nanny.py`.
- *
- * @module
  */
 
 import {

@@ -1,8 +1,6 @@
 /**
  * The `open_channels` request, which switches a connection to multiplexing several channels. Only this
  * package's schedulers and workers support it.
- *
- * @module
  */
 
 import { isRecord } from "../types/field_validators.ts";

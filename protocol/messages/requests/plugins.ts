@@ -1,8 +1,4 @@
-/**
- * Requests that add plugins to workers and nannies, or remove them.
- *
- * @module
- */
+/** Requests that add plugins to workers and nannies, or remove them. */
 
 import { Pickled, type Serialized } from "../../msgpack/serialized.ts";
 import { checkName, isRecord, type RawMessage, refuse } from "../types/field_validators.ts";
@@ -38,7 +34,6 @@ export interface PluginAdd<Op extends string> {
   readonly op: Op;
   /** Name of the plugin, which replaces any plugin with the same name. */
   readonly name: string;
-  /** See {@linkcode pluginBytes}. */
   readonly plugin: Uint8Array;
 }
 

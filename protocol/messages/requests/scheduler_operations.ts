@@ -1,8 +1,6 @@
 /**
  * The table of requests that a scheduler handles. To add an operation, add a row here, and its handler in
  * `scheduler/handlers/operations.ts`.
- *
- * @module
  */
 
 import { errorReply } from "../../values/errors/remote_error.ts";

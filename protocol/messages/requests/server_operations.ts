@@ -1,8 +1,4 @@
-/**
- * Requests that every server handles: schedulers, workers and nannies.
- *
- * @module
- */
+/** Requests that every server handles: schedulers, workers and nannies. */
 
 import { isRecord, isString, listOf, type RawMessage } from "../types/field_validators.ts";
 import type { LinkFacts } from "../types/cluster_info.ts";

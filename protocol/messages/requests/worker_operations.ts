@@ -1,8 +1,6 @@
 /**
  * The table of requests that a worker handles. To add an operation, add a row here, and its handler in
  * `worker/operations.ts`.
- *
- * @module
  */
 
 import { type ActorReplies, isActorReplies, parseActorExecute } from "./actors.ts";

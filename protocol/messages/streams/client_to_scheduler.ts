@@ -2,8 +2,6 @@
  * Stream messages from a client to the scheduler; the other direction is in `scheduler_to_client.ts`. The
  * fields follow Dask, except for graphs: Dask sends a pickled expression, and this package sends one row per
  * task (see `docs/wire.md`).
- *
- * @module
  */
 
 import { sum } from "../../../internal/sum.ts";

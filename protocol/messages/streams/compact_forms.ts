@@ -4,8 +4,6 @@
  *
  * A field that a form does not write is silently dropped. So when one of these messages gets a new field,
  * make `fits` reject the messages that have it, or add a new form.
- *
- * @module
  */
 
 import { type CompactForm, CompactForms, type ValueReader } from "../../msgpack/compact_forms.ts";

@@ -1,8 +1,6 @@
 /**
  * Not in Dask: the messages with which the stream of a worker begins when it rejoins a restarted scheduler.
  * They list what the scheduler's journal says about the worker.
- *
- * @module
  */
 
 import {

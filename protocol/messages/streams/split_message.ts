@@ -1,8 +1,6 @@
 /**
  * Splits a stream message at the sender, because it exceeds the peer's limits or so that the peer can start
  * sooner.
- *
- * @module
  */
 
 import {

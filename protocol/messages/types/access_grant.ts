@@ -1,8 +1,4 @@
-/**
- * The role and access level that a peer is authorized for.
- *
- * @module
- */
+/** The role and access level that a peer is authorized for. */
 
 /**
  * What a client may do. Each level includes the one before. `observe`: look at the cluster, but not at

@@ -1,8 +1,6 @@
 /**
  * String helpers for addresses that the state machines can use. `comm/core/address.ts` validates addresses
  * for listening and dialling.
- *
- * @module
  */
 
 /**

@@ -1,7 +1,5 @@
 /**
  * Converts scheduler and worker info from Dask's snake_case on the wire to the camelCase of the public API.
- *
- * @module
  */
 
 /** Converts a name to camelCase: `"valid_to"` becomes `"validTo"`. */

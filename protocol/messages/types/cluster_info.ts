@@ -1,8 +1,6 @@
 /**
  * Types that describe a cluster to peers, tools and users: identities of schedulers and workers, metrics,
  * explanations of waiting tasks, certificates and connections.
- *
- * @module
  */
 
 import type { Address, Key, WorkerStatus } from "./field_validators.ts";

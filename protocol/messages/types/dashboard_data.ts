@@ -4,8 +4,6 @@
  *
  * To add a column to the table of workers, add a field to `ShownWorker`, fill it in
  * `scheduler/extensions/dashboard/cluster_summary.ts`, and show it in `scheduler/http/page/tables.js`.
- *
- * @module
  */
 
 import type { Key } from "./field_validators.ts";

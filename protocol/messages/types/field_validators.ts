@@ -3,8 +3,6 @@
  *
  * All of `protocol/messages/` keeps the spelling of the wire (`who_has`, `"task-finished"`). Renaming fields
  * would need a copy of each message, and a decoded message is also the stimulus of a state machine.
- *
- * @module
  */
 
 import { DistributedError } from "../../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Reads the name of a serialized function, for logs and errors (`docs/wire.md`, "Function bodies").
- *
- * @module
- */
+/** Reads the name of a serialized function, for logs and errors (`docs/wire.md`, "Function bodies"). */
 
 import { decodeMsgpack } from "../../msgpack/msgpack.ts";
 import { isRecord } from "./field_validators.ts";

@@ -2,8 +2,6 @@
  * Encodes the steps of a fused task (`docs/wire.md`). Such a task has two arguments: the argument list of its
  * first step, and all further steps as one base64 string. Raw bytes would prevent the arguments from being
  * encoded as plain data or in the columnar format.
- *
- * @module
  */
 
 import { fromBase64, toBase64 } from "../../../internal/bytes.ts";

@@ -1,8 +1,4 @@
-/**
- * Computes the prefix and the group of a task key (`dask/utils.py`, `key_split`).
- *
- * @module
- */
+/** Computes the prefix and the group of a task key (`dask/utils.py`, `key_split`). */
 
 const ALPHABETIC = /^\p{L}+$/u;
 const STARTS_ALPHABETIC = /^\p{L}/u;

@@ -1,8 +1,6 @@
 /**
  * Parses the task keys in messages, converting them from their wire form to canonical strings
  * (`protocol/msgpack/canonical_keys.ts`). The message encoder converts them back.
- *
- * @module
  */
 
 import { keyWithin, MARK_CODE } from "../../msgpack/canonical_keys.ts";

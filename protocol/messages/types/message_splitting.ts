@@ -2,8 +2,6 @@
  * Splits large stream messages into smaller ones with the same meaning. The receiver does this to yield
  * between parts, and the sender to stay within the receiver's limits. Messages are split before they are
  * parsed: a malformed one stays whole, and its parser rejects it.
- *
- * @module
  */
 
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";

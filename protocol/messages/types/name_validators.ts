@@ -1,8 +1,6 @@
 /**
  * Validators for user-supplied keys, names, resources and annotations that are sent in messages. They run
  * where the user supplies a value, so that no peer has to reject it.
- *
- * @module
  */
 
 import { listOf, text, type Validator, whole } from "../../../internal/options/validators.ts";

@@ -2,8 +2,6 @@
  * Packs Deno tasks that pass through Python, because a Python client submits them or Dask's scheduler stores
  * them. Python treats them as opaque bytes, which only Deno workers read. `deno_task.py` finds such tasks in
  * graphs, and keeps Dask's optimizer from changing them.
- *
- * @module
  */
 
 import { rawKey } from "../../msgpack/canonical_keys.ts";

@@ -5,8 +5,6 @@
  * `protocol/messages/streams/scheduler_to_client.ts`, `protocol/messages/streams/worker_to_scheduler.ts`,
  * `protocol/messages/streams/scheduler_to_worker.ts`). Both ends take their types and validation from these
  * tables; no other place lists operations.
- *
- * @module
  */
 
 import { MessageError, type RawMessage } from "./field_validators.ts";
@@ -136,7 +134,6 @@ export interface UnimplementedOperation {
   readonly isUnimplemented: true;
   /** A sentence that tells the caller what to do instead. Default: none. */
   readonly instead?: string | undefined;
-  /** See {@linkcode Operation.refusal}. */
   refusal?(text: string, time: number): unknown;
 }
 

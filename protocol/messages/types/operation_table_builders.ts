@@ -1,8 +1,4 @@
-/**
- * Shorthands that build rows of an operation table from a function that parses the request's fields.
- *
- * @module
- */
+/** Shorthands that build rows of an operation table from a function that parses the request's fields. */
 
 import type { RawMessage } from "./field_validators.ts";
 import { type Access, SUBMIT } from "./operation_table.ts";

@@ -1,8 +1,6 @@
 /**
  * Types for Dask's "fine performance metrics": what a cluster spent its time and bytes on. Workers send their
  * measurements with each heartbeat, in Dask's format (`digests_total_since_heartbeat`).
- *
- * @module
  */
 
 import { isNumber, type RawMessage } from "./field_validators.ts";

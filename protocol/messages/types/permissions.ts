@@ -1,8 +1,4 @@
-/**
- * Parses, compares and formats the permissions of tasks, which mirror Deno's `--allow-*` flags.
- *
- * @module
- */
+/** Parses, compares and formats the permissions of tasks, which mirror Deno's `--allow-*` flags. */
 
 import type { Validator } from "../../../internal/options/validators.ts";
 import { isRecord } from "./field_validators.ts";

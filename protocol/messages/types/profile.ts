@@ -1,8 +1,4 @@
-/**
- * Profiles: call trees with the number of samples in which each call was seen (`distributed/profile.py`).
- *
- * @module
- */
+/** Profiles: call trees with the number of samples in which each call was seen (`distributed/profile.py`). */
 
 import { isName, isNumber, type RawMessage } from "./field_validators.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Programs, the unit that workers keep apart. A program is a client, together with the clients that its tasks
  * open. The id of such a client contains its program, so a journal and Dask's scheduler keep that too.
- *
- * @module
  */
 
 import type { ClientId } from "./field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * Messages for the graphs of Python clients. A client sends a pickled expression, and a Python worker
  * converts it to one row per task, which the scheduler can read without unpickling.
- *
- * @module
  */
 
 import { Pickled, Serialized } from "../../msgpack/serialized.ts";

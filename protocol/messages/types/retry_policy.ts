@@ -1,8 +1,4 @@
-/**
- * Retry policies: back-off and error filters for failed tasks. Not in Dask, which retries immediately.
- *
- * @module
- */
+/** Retry policies: back-off and error filters for failed tasks. Not in Dask, which retries immediately. */
 
 import { isName, isRecord } from "./field_validators.ts";
 

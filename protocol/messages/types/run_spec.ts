@@ -1,8 +1,6 @@
 /**
  * Run specs: the definitions of tasks. The scheduler forwards them, and reads them only to find out which
  * workers can run them.
- *
- * @module
  */
 
 import { MARK } from "../../msgpack/canonical_keys.ts";

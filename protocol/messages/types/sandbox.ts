@@ -1,8 +1,4 @@
-/**
- * The rules of sandboxes: which permissions can hold, and which ones a sandboxed task's subtasks get.
- *
- * @module
- */
+/** The rules of sandboxes: which permissions can hold, and which ones a sandboxed task's subtasks get. */
 
 import { isRecord } from "./field_validators.ts";
 import {

@@ -1,8 +1,6 @@
 /**
  * The reason with which a scheduler refuses work that does not fit in its memory. It travels as the text of a
  * cancellation, which Python clients show too.
- *
- * @module
  */
 
 const CURE =

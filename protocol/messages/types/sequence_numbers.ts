@@ -1,8 +1,6 @@
 /**
  * Sequence numbers of a client's messages. The scheduler acknowledges them, so that the client knows which of
  * its messages a report reflects, and which to resend after a reconnect (`docs/wire.md`).
- *
- * @module
  */
 
 import { isInteger, optional, type RawMessage } from "./field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Shortens task errors that are too large for a message.
- *
- * @module
- */
+/** Shortens task errors that are too large for a message. */
 
 import { decodeError, encodeError } from "../../values/errors/remote_error.ts";
 import { Serialized } from "../../msgpack/serialized.ts";

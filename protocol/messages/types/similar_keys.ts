@@ -1,8 +1,4 @@
-/**
- * Finds task keys from a partial key that a user typed. Most keys end in a long random token.
- *
- * @module
- */
+/** Finds task keys from a partial key that a user typed. Most keys end in a long random token. */
 
 import { keyText } from "../../msgpack/canonical_keys.ts";
 

@@ -1,8 +1,4 @@
-/**
- * An entry of Dask's `startstops`: when one step of a task started and stopped.
- *
- * @module
- */
+/** An entry of Dask's `startstops`: when one step of a task started and stopped. */
 
 import type { Address } from "./field_validators.ts";
 

@@ -1,8 +1,4 @@
-/**
- * Limits on how often and how many tasks start, across the cluster. Not in Dask.
- *
- * @module
- */
+/** Limits on how often and how many tasks start, across the cluster. Not in Dask. */
 
 import { isName, isRecord } from "./field_validators.ts";
 

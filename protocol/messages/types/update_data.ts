@@ -1,7 +1,5 @@
 /**
  * The `update-data` message, with which a client announces scattered values, on its stream or as a request.
- *
- * @module
  */
 
 import {

@@ -1,8 +1,4 @@
-/**
- * The fields of messages that hold a user's plain data, which the scheduler stores and gives back.
- *
- * @module
- */
+/** The fields of messages that hold a user's plain data, which the scheduler stores and gives back. */
 
 /** For each such operation, the name of the field. */
 const FIELDS: ReadonlyMap<unknown, string> = new Map([

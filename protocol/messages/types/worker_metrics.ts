@@ -1,8 +1,6 @@
 /**
  * Sanitizes the metrics and descriptions that workers send. The scheduler keeps them and shows them to any
  * client, so they are made flat and small, whatever a worker sends.
- *
- * @module
  */
 
 import { checkRecord, isNumber, isRecord, type RawMessage, refuse } from "./field_validators.ts";

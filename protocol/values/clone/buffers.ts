@@ -1,8 +1,6 @@
 /**
  * Collects the `ArrayBuffer`s of a cloned value, and decides which of their bytes are sent, and whether
  * inline or as separate frames.
- *
- * @module
  */
 
 import type { BufferTable } from "./format.ts";

@@ -1,8 +1,6 @@
 /**
  * Decodes the output of `encode.ts`. It creates only builtin objects, this package's errors and instances of
  * registered classes, and never runs code from the input.
- *
- * @module
  */
 
 import { codeOf, messageOf, ownErrorClass } from "../../../internal/errors.ts";

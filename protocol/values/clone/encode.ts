@@ -2,8 +2,6 @@
  * Encodes all values that structured clone supports: the family `javascript`. Decoding restores them exactly,
  * including identity, cycles, holes, `undefined`, `-0` and bigints. Instances of classes are refused, unless
  * `value_types.ts` knows them. The format is that of `format.ts`.
- *
- * @module
  */
 
 import { messageOf } from "../../../internal/errors.ts";

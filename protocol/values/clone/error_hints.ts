@@ -1,8 +1,6 @@
 /**
  * A registry of advice for serialization errors, about objects that users are likely to send because Dask
  * allows it, but that this package can't serialize.
- *
- * @module
  */
 
 const advice = new WeakMap<object, string>();

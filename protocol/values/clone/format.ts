@@ -14,8 +14,6 @@
  *
  * To add a value type, add a row to the table in `value_types.ts`. `protocol/values/python/convert.ts`
  * converts values for Python.
- *
- * @module
  */
 
 import { SerializationError } from "../../msgpack/serialized.ts";

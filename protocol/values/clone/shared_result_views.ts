@@ -1,8 +1,6 @@
 /**
  * Tracks typed arrays that are views of a stored result. They are in shared memory, but nothing modifies it,
  * so they can be serialized, unlike shared memory that user code created.
- *
- * @module
  */
 
 const storedMemory = new WeakSet<ArrayBufferLike>();

@@ -1,8 +1,6 @@
 /**
  * Writes the body of a clone in slices. Its buffer table, which holds all small buffers of the value, is
  * never in memory as a whole.
- *
- * @module
  */
 
 import { BIG_FRAME_BYTES } from "../../framing/frames.ts";

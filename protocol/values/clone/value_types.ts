@@ -1,8 +1,6 @@
 /**
  * The types of values that are sent under a name: the platform's classes in {@linkcode PLATFORM_TYPES}, and
  * the classes that the program has registered.
- *
- * @module
  */
 
 import { bytesOfBlob } from "../../../internal/blob_bytes.ts";

@@ -1,8 +1,6 @@
 /**
  * Decodes the columnar format (`format.ts`). It creates only records, arrays and dates, and at most
  * one per input byte.
- *
- * @module
  */
 
 import { sum } from "../../../internal/sum.ts";

@@ -1,8 +1,6 @@
 /**
  * Encodes a value in the columnar format (`format.ts`), if it is a tree of records, arrays, strings,
  * numbers, dates, booleans, null and undefined.
- *
- * @module
  */
 
 import { isNumberList } from "../../../internal/v8/float_arrays.ts";

@@ -12,8 +12,6 @@
  *   `Int32Array` or `Float64Array`.
  *
  * Each item therefore takes at least one byte.
- *
- * @module
  */
 
 import { damaged } from "../clone/format.ts";
@@ -40,7 +38,6 @@ export const ItemKind = {
   True: 3,
   /** An array of the numbers. */
   Number: 4,
-  /** See `strings.ts`. */
   Text: 5,
   /** An array of the dates in milliseconds since the epoch. */
   Date: 6,

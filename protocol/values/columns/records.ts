@@ -1,8 +1,6 @@
 /**
  * Transposes records with the same field names into one column per field, and back (`format.ts`).
  * Records of a cached shape use its generated functions, with the same result.
- *
- * @module
  */
 
 import { define } from "../../msgpack/plain_data.ts";

@@ -7,8 +7,6 @@
  *    describe only the distinct strings.
  * 2. An array of the strings' lengths, in UTF-16 code units.
  * 3. The runs. None is empty, and no string spans two.
- *
- * @module
  */
 
 import { isNumberList } from "../../../internal/v8/float_arrays.ts";

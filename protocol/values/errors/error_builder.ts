@@ -1,8 +1,6 @@
 /**
  * Rebuilds `Error` objects from the descriptions that `remote_error.ts` decodes, restoring their classes
  * without calling their constructors.
- *
- * @module
  */
 
 import { ownErrorClass } from "../../../internal/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * Maps JavaScript error classes to Python exception classes.
- *
- * @module
- */
+/** Maps JavaScript error classes to Python exception classes. */
 
 import { PyGlobal } from "../../pickle/decode.ts";
 

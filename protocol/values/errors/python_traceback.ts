@@ -1,8 +1,4 @@
-/**
- * Reads the tracebacks of Python's exceptions, as `tblib` pickles them.
- *
- * @module
- */
+/** Reads the tracebacks of Python's exceptions, as `tblib` pickles them. */
 
 import { PyObject } from "../../pickle/decode.ts";
 import { pythonNameOf } from "../python/convert.ts";

@@ -5,8 +5,6 @@
  * `error_message`, `clean_exception`). This package writes one of Python's builtin exceptions, with the
  * JavaScript error in its attribute `javascript`. Python raises the builtin; {@linkcode decodeError} reads
  * the attribute. Decoding never runs anything that a pickle names.
- *
- * @module
  */
 
 import { messageMax, pickleMax, stackMax } from "./size_limits.ts";

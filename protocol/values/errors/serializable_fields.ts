@@ -1,8 +1,6 @@
 /**
  * Best-effort serialization of the values attached to an error. Throwing for one of them would hide the error
  * itself.
- *
- * @module
  */
 
 import { encodeClone } from "../clone/encode.ts";

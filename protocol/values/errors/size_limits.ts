@@ -1,8 +1,6 @@
 /**
  * Limits on the size of errors that `remote_error.ts` sends and reads. This is a separate module so that they
  * can be set without loading the serializers.
- *
- * @module
  */
 
 /** Maximum characters of a message; the rest is truncated (`distributed.admin.max-error-length`). */

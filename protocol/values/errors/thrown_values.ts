@@ -1,8 +1,4 @@
-/**
- * Safely reads and describes thrown values, which may be non-errors, or objects whose getters throw.
- *
- * @module
- */
+/** Safely reads and describes thrown values, which may be non-errors, or objects whose getters throw. */
 
 /** Maximum number of classes inspected in the prototype chain of a thrown object. */
 export const CLASSES_MAX = 5;

@@ -1,7 +1,5 @@
 /**
  * Converts values that Python pickled to plain JavaScript values, and plain values to what can be pickled.
- *
- * @module
  */
 
 import { nameOn } from "../../../internal/v8/non_index_properties.ts";

@@ -1,8 +1,4 @@
-/**
- * Converts pickled Python `datetime` objects to `Date`.
- *
- * @module
- */
+/** Converts pickled Python `datetime` objects to `Date`. */
 
 import { PyGlobal, PyObject } from "../../pickle/decode.ts";
 import { SerializationError } from "../../msgpack/serialized.ts";

@@ -1,8 +1,6 @@
 /**
  * Sends encoded plain data to Python as a pickled call that decodes the bytes. Pickling such a call costs
  * only a copy, instead of re-encoding the value.
- *
- * @module
  */
 
 import { decodeColumns } from "../columns/decode.ts";

@@ -1,8 +1,6 @@
 /**
  * Encodes typed arrays like Dask's one-dimensional numpy arrays (`distributed/protocol/numpy.py`), and
  * decodes Python's array-like values as typed arrays.
- *
- * @module
  */
 
 import { ownBytes } from "../../framing/payload_shards.ts";

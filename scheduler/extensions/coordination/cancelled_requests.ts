@@ -1,8 +1,6 @@
 /**
  * Remembers requests that were cancelled before they arrived. A client cancels by a stream message or by a
  * release, and either can overtake the request, which uses another connection.
- *
- * @module
  */
 
 import { StringSet } from "../../../internal/collections/string_map.ts";

@@ -1,8 +1,4 @@
-/**
- * Datasets that clients publish, so that others find them by name (`distributed/publish.py`).
- *
- * @module
- */
+/** Datasets that clients publish, so that others find them by name (`distributed/publish.py`). */
 
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -136,7 +132,6 @@ export class Datasets implements Extension {
     }
   }
 
-  /** See {@linkcode Extension.restore}. */
   restore(m: SchedulerMachine, facts: StoredFacts): void {
     for (const { id: [name], value } of facts.of("dataset")) {
       this.#byName.set(name, value);

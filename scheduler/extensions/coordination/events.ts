@@ -1,8 +1,4 @@
-/**
- * Distributed events: named flags that clients and tasks set and wait for (`distributed/event.py`).
- *
- * @module
- */
+/** Distributed events: named flags that clients and tasks set and wait for (`distributed/event.py`). */
 
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -44,7 +40,6 @@ export class Events implements Extension {
     event_is_set: (_m, { name }) => this.#set.has(name),
   };
 
-  /** See {@linkcode Extension.restore}. */
   restore(_m: SchedulerMachine, facts: StoredFacts): void {
     for (const { id: [name] } of facts.of("event")) this.#set.add(name);
   }

@@ -1,8 +1,6 @@
 /**
  * Fire-and-forget tasks, which run to completion although no client waits for them (`fire_and_forget` in
  * `distributed/client.py`).
- *
- * @module
  */
 
 import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
@@ -56,7 +54,6 @@ export class FireAndForget implements Extension {
     return running;
   }
 
-  /** See {@linkcode Extension.restore}. */
   restore(m: SchedulerMachine, facts: StoredFacts): void {
     const keys = facts.of("fire-and-forget").map(({ id: [key] }) => key);
     if (keys.length > 0) this.#add(m, keys);

@@ -1,8 +1,6 @@
 /**
  * An index of items, such as leases and pending requests, by client. It avoids a full scan when a client
  * leaves: every task can be a client, so thousands may leave while thousands wait.
- *
- * @module
  */
 
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";

@@ -1,8 +1,4 @@
-/**
- * Metadata that clients store on the scheduler, in nested maps (`Scheduler.set_metadata`).
- *
- * @module
- */
+/** Metadata that clients store on the scheduler, in nested maps (`Scheduler.set_metadata`). */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import { isRecord, type Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -90,7 +86,6 @@ export class Metadata implements Extension {
     this.#record(m, ts.key);
   }
 
-  /** See {@linkcode Extension.restore}. */
   restore(m: SchedulerMachine, facts: StoredFacts): void {
     for (const { id: [name], value: { data } } of facts.of("metadata")) {
       this.#root.items.set(name, branched(data));

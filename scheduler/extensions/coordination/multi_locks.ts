@@ -1,8 +1,6 @@
 /**
  * Multi-locks, which acquire several locks at once (`distributed/multi_lock.py`). Each lock has a queue of
  * requests; the first request in the queue holds the lock.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
@@ -78,7 +76,6 @@ export class MultiLocks implements Extension {
     for (const request of this.#byClient.of(client)) this.#release(m, request);
   }
 
-  /** See {@linkcode Extension.restore}. */
   restore(m: SchedulerMachine, facts: StoredFacts): void {
     for (const { id: [id], value: { locks } } of facts.of("multi-lock")) {
       const request = this.#add(id, locks.length);

@@ -1,8 +1,6 @@
 /**
  * Lets variables, queues and datasets keep tasks alive. As in Dask, the state machine sees each of them as a
  * pseudo-client: it wants the tasks, but has no connection.
- *
- * @module
  */
 
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -2,8 +2,6 @@
  * Queues that clients and tasks share (`distributed/queues.py`). A queue's handles are counted by its create
  * and release operations; as in Dask, a client that leaves releases nothing. Dask deletes a queue with its
  * last handle. Here it must also be empty, because the items may be meant for a later client.
- *
- * @module
  */
 
 import { Fifo } from "../../../internal/collections/fifo.ts";
@@ -230,7 +228,6 @@ export class Queues implements Extension {
     }
   }
 
-  /** See {@linkcode Extension.keysAppeared}. */
   keysAppeared(m: SchedulerMachine, keys: readonly Key[]): void {
     this.#arrivals.arrived(m, keys);
   }

@@ -1,7 +1,5 @@
 /**
  * Helpers that several extensions share: deferred replies, the owners of ids, and copies of message values.
- *
- * @module
  */
 
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";

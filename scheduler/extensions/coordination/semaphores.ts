@@ -5,8 +5,6 @@
  *
  * This package's clients give the size of a semaphore with each request for a lease, so a journal needs a
  * semaphore only while it is held. Python's register it once, and then rely on the scheduler to know it.
- *
- * @module
  */
 
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";

@@ -1,8 +1,6 @@
 /**
  * The values in variables and queues: plain data, or tasks. After a client reads a task, the task is kept
  * alive until that client has registered its own Future for it.
- *
- * @module
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";

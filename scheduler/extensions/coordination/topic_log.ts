@@ -1,8 +1,4 @@
-/**
- * A bounded log of the latest events of each topic.
- *
- * @module
- */
+/** A bounded log of the latest events of each topic. */
 
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import type { TopicEvent } from "../../../protocol/messages/requests/coordination.ts";

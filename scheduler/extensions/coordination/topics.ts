@@ -1,8 +1,4 @@
-/**
- * Events by topic (`distributed/broker.py`): tasks and clients log them, clients subscribe to them.
- *
- * @module
- */
+/** Events by topic (`distributed/broker.py`): tasks and clients log them, clients subscribe to them. */
 
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";

@@ -1,8 +1,4 @@
-/**
- * Variables that clients and tasks share (`distributed/variable.py`).
- *
- * @module
- */
+/** Variables that clients and tasks share (`distributed/variable.py`). */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -88,12 +84,10 @@ export class Variables implements Extension {
     },
   };
 
-  /** See {@linkcode Extension.keysAppeared}. */
   keysAppeared(m: SchedulerMachine, keys: readonly Key[]): void {
     this.#arrivals.arrived(m, keys);
   }
 
-  /** See {@linkcode Extension.restore}. */
   restore(m: SchedulerMachine, facts: StoredFacts): void {
     for (const { id: [name], value } of facts.of("variable")) {
       this.#variable(name).value = value;

@@ -1,8 +1,4 @@
-/**
- * Summarizes the current state of workers and tasks for the dashboard.
- *
- * @module
- */
+/** Summarizes the current state of workers and tasks for the dashboard. */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { WaitingFacts } from "../../../protocol/messages/types/cluster_info.ts";

@@ -1,8 +1,6 @@
 /**
  * Collects the data that the dashboard shows. Task runs are recorded from the first sample on. A scheduler
  * without a dashboard never takes one, and pays one comparison per task.
- *
- * @module
  */
 
 import type { Moment } from "../../../protocol/messages/types/dashboard_data.ts";

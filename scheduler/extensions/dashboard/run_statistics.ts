@@ -1,8 +1,6 @@
 /**
  * Statistics of the task runs in each group: mean duration, retried attempts and slowest runs. They also give
  * the estimate of the time left.
- *
- * @module
  */
 
 import { Throughput } from "../../../internal/throughput.ts";

@@ -1,7 +1,5 @@
 /**
  * Decides which of a worker's assigned tasks the dashboard counts as running. All panels use this one rule.
- *
- * @module
  */
 
 import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";

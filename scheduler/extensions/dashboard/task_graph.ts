@@ -1,7 +1,5 @@
 /**
  * Builds the dashboard's dependency graph: of tasks, or of task groups if there are too many tasks to draw.
- *
- * @module
  */
 
 import type { TaskGraph } from "../../../protocol/messages/types/dashboard_data.ts";

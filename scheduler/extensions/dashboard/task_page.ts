@@ -1,8 +1,6 @@
 /**
  * Collects the details of one task for the dashboard. The task's error is left out, because it can reveal the
  * task's arguments.
- *
- * @module
  */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * The dashboard's task search.
- *
- * @module
- */
+/** The dashboard's task search. */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskFilter, TaskList } from "../../../protocol/messages/types/dashboard_data.ts";

@@ -3,8 +3,6 @@
  * that it can run at once, and a run goes into a lane that was free when the run started. Lanes are not tied
  * to threads, because a thread can run several async tasks at once. Short runs are merged to limit the number
  * of blocks, because the chart has no room to draw thousands of tasks per second separately.
- *
- * @module
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";

@@ -1,8 +1,4 @@
-/**
- * Samples the cluster's memory use periodically (`distributed/diagnostics/memory_sampler.py`).
- *
- * @module
- */
+/** Samples the cluster's memory use periodically (`distributed/diagnostics/memory_sampler.py`). */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";

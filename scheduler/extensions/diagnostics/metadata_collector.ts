@@ -1,8 +1,6 @@
 /**
  * Collects the metadata that workers report for tasks, between a client's start and stop requests
  * (`distributed/scheduler.py`, `CollectTaskMetaDataPlugin`).
- *
- * @module
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";

@@ -1,8 +1,6 @@
 /**
  * Cumulative performance metrics: sums of the times and bytes that workers measure
  * (`Scheduler.cumulative_worker_metrics`), and histograms of how long tasks ran and waited.
- *
- * @module
  */
 
 import { Histogram } from "../../../internal/collections/histogram.ts";

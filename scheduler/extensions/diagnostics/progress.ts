@@ -1,8 +1,6 @@
 /**
  * Tracks the progress of a set of tasks and their dependencies, for progress bars
  * (`distributed/diagnostics/progress.py`).
- *
- * @module
  */
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -108,7 +106,6 @@ export class Progress implements Extension {
     return id;
   }
 
-  /** See {@linkcode Extension.keysAppeared}. */
   keysAppeared(m: SchedulerMachine, keys: readonly Key[]): void {
     this.#arrivals.arrived(m, keys);
   }

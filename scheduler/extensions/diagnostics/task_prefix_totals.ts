@@ -1,8 +1,6 @@
 /**
  * Total run time and run counts by task prefix, for metrics. Counting starts when the totals are first
  * requested, because on many clusters nobody ever requests them.
- *
- * @module
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";

@@ -1,8 +1,4 @@
-/**
- * The task stream: a record of which tasks ran when and where (`distributed/diagnostics/task_stream.py`).
- *
- * @module
- */
+/** The task stream: a record of which tasks ran when and where (`distributed/diagnostics/task_stream.py`). */
 
 import { isName, isString } from "../../../protocol/messages/types/field_validators.ts";
 import type { Moment, TaskRecord } from "../../../protocol/messages/requests/diagnostics.ts";

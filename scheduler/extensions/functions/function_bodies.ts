@@ -2,8 +2,6 @@
  * Stores the function bodies that clients send. A body is kept while a task refers to it, or while a client
  * that sent it is connected and has not released it. A worker receives a body before the first task that uses
  * it (`docs/wire.md`, "Function bodies").
- *
- * @module
  */
 
 import { assertTask } from "../../../internal/assert.ts";
@@ -84,7 +82,6 @@ export class FunctionBodies implements Extension {
     addTo(this.#owned, cs, body);
   }
 
-  /** See {@linkcode Extension.restore}. */
   restore(m: SchedulerMachine, facts: StoredFacts): void {
     for (const { id: [hash], value } of facts.of("function")) {
       this.#bodies.set(hash, new FunctionBody(hash, value.body));
@@ -104,7 +101,6 @@ export class FunctionBodies implements Extension {
     return this.#bodies.has(hash) ? undefined : "unknown function";
   }
 
-  /** See {@linkcode Extension.functionBody}. */
   functionBody(hash: FunctionHash): Uint8Array | undefined {
     return this.#bodies.get(hash)?.bytes;
   }

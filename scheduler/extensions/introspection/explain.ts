@@ -1,8 +1,6 @@
 /**
  * Explains in words why a task is not running. Dask has no equivalent: its users inspect the scheduler's
  * state.
- *
- * @module
  */
 
 import { durationText } from "../../../internal/units.ts";

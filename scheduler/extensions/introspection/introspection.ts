@@ -1,8 +1,6 @@
 /**
  * Introspection requests about tasks and workers, and the setters for their restrictions and resources
  * (`distributed/scheduler.py`, `get_nbytes`, `get_task_status`, `workers_to_close`, `adaptive_target`, …).
- *
- * @module
  */
 
 import { sum } from "../../../internal/sum.ts";

@@ -1,8 +1,4 @@
-/**
- * Tells a closing client or cluster whether the tasks that it waits for can end, and why they have not.
- *
- * @module
- */
+/** Tells a closing client or cluster whether the tasks that it waits for can end, and why they have not. */
 
 import type { UnfinishedTasks } from "../../../protocol/messages/requests/closing.ts";
 import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";

@@ -2,8 +2,6 @@
  * The active memory manager: drops unneeded replicas, and drains workers
  * (`distributed/active_memory_manager.py`, with its policies `ReduceReplicas` and `RetireWorker`). Replicas
  * arise when workers fetch the inputs of their tasks from each other.
- *
- * @module
  */
 
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";

@@ -1,8 +1,6 @@
 /**
  * Fails tasks that no worker can run, after the time in the setting `no-workers-timeout`
  * (`distributed/scheduler.py`, `_check_no_workers`).
- *
- * @module
  */
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";

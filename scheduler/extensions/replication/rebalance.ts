@@ -1,8 +1,6 @@
 /**
  * Plans which results to move so that workers use about the same amount of memory
  * (`distributed/scheduler.py`, `_rebalance_find_msgs`).
- *
- * @module
  */
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * Copies results between workers on request: `replicate` adds replicas for speed and safety, and `rebalance`
  * moves them to even out memory use (`distributed/scheduler.py`). Workers fetch from each other.
- *
- * @module
  */
 
 import { StringSet } from "../../../internal/collections/string_map.ts";
@@ -159,17 +157,14 @@ export class Replication implements Extension {
     }
   }
 
-  /** See {@linkcode Extension.isToFetch}. */
   isToFetch(ts: TaskState, ws: WorkerState): boolean {
     return this.#jobs.values().some(({ receivers }) => receivers.get(ts)?.has(ws) === true);
   }
 
-  /** See {@linkcode Extension.copying}. */
   copying(): Iterable<TaskState> {
     return this.#jobs.values().flatMap(({ receivers }) => receivers.keys());
   }
 
-  /** See {@linkcode Extension.fetched}. */
   fetched(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per copy
     if (this.#jobs.size === 0) return;
     for (const job of this.#jobs.values()) {
@@ -180,7 +175,6 @@ export class Replication implements Extension {
     }
   }
 
-  /** See {@linkcode Extension.notFetched}. */
   notFetched(ts: TaskState, ws: WorkerState): void {
     for (const { receivers, refused, tried } of this.#jobs.values()) {
       if (receivers.get(ts)?.has(ws) !== true) continue;

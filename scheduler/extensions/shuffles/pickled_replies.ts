@@ -1,8 +1,6 @@
 /**
  * Builds the scheduler's shuffle replies to Python workers. They are pickles, because the workers expect
  * Dask's own objects.
- *
- * @module
  */
 
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";

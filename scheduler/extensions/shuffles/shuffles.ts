@@ -7,8 +7,6 @@
  * Only Python can read how a shuffle partitions its data: that is in the pickle of its barrier, the task
  * between inputs and outputs. So each worker computes the assignment from that pickle. All get the same list
  * of workers, so they reach the same result.
- *
- * @module
  */
 
 import { NO_STATE } from "../../../runtime/machine/recommendations.ts";

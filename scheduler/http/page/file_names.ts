@@ -1,8 +1,4 @@
-/**
- * Names of the dashboard's static files. Their contents (`files.ts`) are loaded on the first request.
- *
- * @module
- */
+/** Names of the dashboard's static files. Their contents (`files.ts`) are loaded on the first request. */
 
 /** Names of the files, which are also their paths. */
 export const PAGE_FILES = [

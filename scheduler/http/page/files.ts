@@ -2,8 +2,6 @@
  * Serves the dashboard's static files. They are embedded in a module (`tools/embed.ts`), so they are
  * available wherever the package is loaded from, and need no permission. The page loads nothing from other
  * origins.
- *
- * @module
  */
 
 import * as embedded from "./embedded.generated.ts";

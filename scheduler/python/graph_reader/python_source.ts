@@ -2,8 +2,6 @@
  * Assembles the Python programs in this folder, with which a Python worker turns graphs into task rows. The
  * worker receives them through Dask's `run` operation, so nothing has to be installed there, and the
  * scheduler executes no pickle.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

@@ -6,8 +6,6 @@
  * Such a task, called a follower, stays in the state `waiting`. It is taken back if its predecessor fails,
  * moves or is cancelled, or if another of its inputs is lost. Dask sends a task only when all its inputs are
  * ready.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -3,8 +3,6 @@
  * freeing a result costs a worker more than running a short task.
  *
  * The scheduler does not count as a holder. `smallResult` must be cleared whenever the value may change.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * Builds the messages about a task: `compute-task` for workers, and status reports for clients.
- *
- * @module
- */
+/** Builds the messages about a task: `compute-task` for workers, and status reports for clients. */
 
 import { type Address, EMPTY, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import type {

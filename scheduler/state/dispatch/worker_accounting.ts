@@ -1,8 +1,6 @@
 /**
  * Accounting between tasks and workers: which worker holds and needs which results, and processes which tasks
  * (`distributed/scheduler.py`, `WorkerState.add_to_processing` and similar methods).
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * Asks workers to fetch replicas of results. `replica_placement.ts` chooses the workers, and
  * `replica_retry_schedule.ts` decides when to repeat a request.
- *
- * @module
  */
 
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";

@@ -5,8 +5,6 @@
  *
  * Clients report their reads only when they release a key. So those that still hold one of the results are
  * asked, and the task stays `processing` until they have answered.
- *
- * @module
  */
 
 import { StringSet } from "../../../internal/collections/string_map.ts";

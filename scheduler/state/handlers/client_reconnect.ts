@@ -2,8 +2,6 @@
  * Handles clients whose connection broke. The keys that such a client wants are kept for a grace period, but
  * tasks that no one else needs do not start meanwhile, because the user may have interrupted the program. A
  * client that reconnects proves its identity, and is sent the status of each of these keys.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * Handles client messages other than graphs (`distributed/scheduler.py`, `client_desires_keys`,
  * `stimulus_cancel`, …).
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * Shifts deadlines and last-seen times when the wall clock jumps, so that their distance from now is
  * preserved.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * Warns a client whose `concurrency` is more than the cluster can run at once. The job is then slower than
  * its author expects, and nothing else shows why.
- *
- * @module
  */
 
 import type { UpdateGraph } from "../../../protocol/messages/streams/client_to_scheduler.ts";

@@ -1,8 +1,6 @@
 /**
  * Handles workers that were drained (`retire.ts`) but are still registered. Results that they get from then
  * on are not moved to other workers.
- *
- * @module
  */
 
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

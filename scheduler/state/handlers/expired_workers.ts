@@ -1,8 +1,6 @@
 /**
  * Handles workers whose certificate has expired. Their stream stays open, but no new connection to them
  * succeeds, so their results would be out of reach. They are paused until the certificate is renewed.
- *
- * @module
  */
 
 import type { WorkerStatusChange } from "../../../protocol/messages/streams/worker_to_scheduler.ts";

@@ -1,8 +1,4 @@
-/**
- * Registers the end of a task's current run.
- *
- * @module
- */
+/** Registers the end of a task's current run. */
 
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

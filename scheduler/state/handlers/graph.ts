@@ -3,8 +3,6 @@
  *
  * A message contains all tasks that the client submitted in one event-loop turn. So if a task can't run, only
  * that task and its dependents are refused. Dask refuses the whole message.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -2,8 +2,6 @@
  * Orders the tasks of a graph as they were submitted, except that a result is consumed before the next one is
  * computed (the idea of `dask.order`). Also finds cycles, and tasks that depend on refused ones. A large
  * graph is first ordered when it is split into parts (`protocol/messages/types/message_splitting.ts`).
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,7 +1,5 @@
 /**
  * Detects that the scheduler has had no work for the idle timeout (`distributed/scheduler.py`, `check_idle`).
- *
- * @module
  */
 
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

@@ -2,8 +2,6 @@
  * Warns a client that the options that it submitted are ignored, because its call shares a task that has
  * other ones. A client itself checks the tasks for which it holds Futures (`client/submit/shared_tasks.ts`);
  * only the scheduler knows the rest. Dask does not warn about options.
- *
- * @module
  */
 
 import type {

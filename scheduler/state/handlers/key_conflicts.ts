@@ -3,8 +3,6 @@
  * gives its result to both callers; Python clients keep that rule.
  *
  * A client itself compares the calls under the keys that it holds (`client/submit/shared_tasks.ts`).
- *
- * @module
  */
 
 import type { TaskRow, UpdateGraph } from "../../../protocol/messages/streams/client_to_scheduler.ts";

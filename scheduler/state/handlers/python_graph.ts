@@ -1,8 +1,6 @@
 /**
  * Registers the graph of a Python client (`distributed/scheduler.py`, the part of `update_graph` that reads
  * the scheduler's state).
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

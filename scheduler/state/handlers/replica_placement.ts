@@ -1,8 +1,4 @@
-/**
- * Chooses the workers that receive replicas of results.
- *
- * @module
- */
+/** Chooses the workers that receive replicas of results. */
 
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import type { WorkerState } from "../model/worker_state.ts";

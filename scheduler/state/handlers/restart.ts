@@ -1,8 +1,6 @@
 /**
  * The first half of a restart (`distributed/scheduler.py`, `restart`): all tasks of all clients are
  * cancelled.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -5,8 +5,6 @@
  * A draining worker gets no more tasks, and its results are replicated to other workers. Missing replicas are
  * requested again periodically, from the same receiver while that one is running: the receiver may have
  * dropped a replica together with a task that needed it.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -2,8 +2,6 @@
  * Handles scattered values: data that clients stored on workers (`distributed/scheduler.py`, `update_data`).
  * They are tasks in memory without a function. When the last replica is lost, the value and all tasks that
  * depend on it are forgotten.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -8,8 +8,6 @@
  * task before it may be skipped, because a round for each step of a chain would take quadratic time.
  *
  * The journal does not store the rules. After a restart, a task that is skipped again is reported again.
- *
- * @module
  */
 
 import { CACHED_GRAPH, type SkipRule } from "../../../protocol/messages/types/cached_tasks.ts";

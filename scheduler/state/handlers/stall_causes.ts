@@ -1,8 +1,6 @@
 /**
  * Finds the tasks that can make no progress, each with the cause and the cure. To report a new kind of stall,
  * yield it from {@linkcode stalledTasks}, and set `m.stranded.hasChanged` where it can begin.
- *
- * @module
  */
 
 import { bytesText } from "../../../internal/units.ts";

@@ -2,8 +2,6 @@
  * Warns a client when its job can make no progress, which it could not otherwise tell from a slow job. A task
  * must be stalled at two consecutive checks, and a client hears each reason once while the stall lasts.
  * `stall_causes.ts` finds the tasks.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

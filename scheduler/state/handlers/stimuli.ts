@@ -1,8 +1,6 @@
 /**
  * Dispatches each stimulus to its handler. Handlers only recommend transitions. `scheduler_state.ts` runs the
  * transitions, and then the callback that the handler returned, if any.
- *
- * @module
  */
 
 import { assert, unreachable } from "../../../internal/assert.ts";

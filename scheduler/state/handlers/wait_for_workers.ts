@@ -1,8 +1,6 @@
 /**
  * Handles requests that wait until enough workers are running (`Client.wait_for_workers`, and the wait in
  * `Scheduler.scatter`), or until a worker has freed scattered values.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

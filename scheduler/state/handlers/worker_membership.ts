@@ -1,8 +1,6 @@
 /**
  * Handles workers that join, leave and send heartbeats (`distributed/scheduler.py`, `add_worker`,
  * `remove_worker`, `heartbeat_worker`).
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

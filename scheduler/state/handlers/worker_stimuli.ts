@@ -3,8 +3,6 @@
  *
  * A message can be stale: the task may be forgotten, or assigned to another worker. Such a message changes
  * nothing, and the worker is told to drop the result.
- *
- * @module
  */
 
 import {

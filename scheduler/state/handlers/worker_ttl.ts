@@ -1,8 +1,6 @@
 /**
  * Removes workers that have sent nothing for longer than `worker-ttl` (`distributed/scheduler.py`,
  * `check_worker_ttl`).
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -4,8 +4,6 @@
  * Such a worker counts as registered, with its listed results and tasks, but gets no new tasks. When it
  * rejoins, it is sent these lists. It drops everything else, and reports what it lacks in the usual messages.
  * So a result counts only if the journal and the worker agree, and a worker can claim nothing.
- *
- * @module
  */
 
 import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";

@@ -1,8 +1,6 @@
 /**
  * Delays messages to workers, in their order: until a commit, or until an absent worker has rejoined. To the
  * rest of the scheduler, that looks like a slow network.
- *
- * @module
  */
 
 import { Fifo } from "../../../internal/collections/fifo.ts";

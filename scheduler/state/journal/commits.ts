@@ -10,8 +10,6 @@
  *    holds under a listed key is the listed result.
  * 4. No client hears of a value that a restart could lose or change unnoticed, before its commit.
  * 5. No worker receives a task that has a `rate` or a `concurrency`, before its assignment is committed.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
@@ -85,23 +83,19 @@ export class Commits implements Journal {
     this.requests = new RepeatedRequests(m, this);
   }
 
-  /** See {@linkcode Journal.refusal}. */
   get refusal(): string | undefined {
     if (this.#failure === undefined) return undefined;
     return `the scheduler accepts no new work until it can write its journal again. ${this.#failure}`;
   }
 
-  /** See {@linkcode Journal.record}. */
   record<Kind extends FactKind>(kind: Kind, id: FactId<Kind>, value: FactValue<Kind> | null): void {
     this.recordLater(kind, id, () => value);
   }
 
-  /** See {@linkcode Journal.recordLater}. */
   recordLater<Kind extends FactKind>(kind: Kind, id: FactId<Kind>, read: () => FactValue<Kind> | null): void {
     this.#next.facts.set(kind + JSON.stringify(id), () => ({ kind, id, value: read() }));
   }
 
-  /** See {@linkcode Journal.taskAdded}. */
   taskAdded(ts: TaskState, details: TaskDetails): void { // hot: per task
     this.#pages.add(ts, details, this.isRestoring);
     if (this.#next.deletedKeys.has(ts.key)) this.#holdCommandsUntil(this.#next);
@@ -110,7 +104,6 @@ export class Commits implements Journal {
     this.#freeNow(ts.key);
   }
 
-  /** See {@linkcode Journal.taskMoved}. */
   taskMoved(ts: TaskState, start: State): void { // hot: per transition
     if (ts.state === State.FORGOTTEN) {
       if (this.#pages.remove(ts)) this.#next.deletedKeys.add(ts.key);
@@ -119,34 +112,28 @@ export class Commits implements Journal {
     else if (start === State.RELEASED) this.#freeNow(ts.key);
   }
 
-  /** See {@linkcode Journal.taskChanged}. */
   taskChanged(ts: TaskState): void { // hot: per task
     this.#pages.noteProgress(ts);
   }
 
-  /** See {@linkcode Journal.inputsChanged}. */
   inputsChanged(ts: TaskState): void {
     this.#pages.noteDefinition(ts);
   }
 
-  /** See {@linkcode Journal.clientChanged}. */
   clientChanged(cs: ClientState): void { // hot: per batch
     if (cs.session?.isJournaled === true) this.#next.clients.set(cs, 0);
   }
 
-  /** See {@linkcode Journal.workerChanged}. */
   workerChanged(ws: WorkerState): void {
     if (ws.info.mayRejoin !== true) return;
     this.record("worker", [ws.address], ws.hasLeft ? null : workerFact(ws));
     if (!ws.hasLeft) this.#commitSoon(); // a worker that the journal does not list can't rejoin
   }
 
-  /** See {@linkcode Journal.requestEnded}. */
   requestEnded(ask: number, outcome?: { readonly reply: unknown }): void {
     this.requests.ended(ask, outcome);
   }
 
-  /** See {@linkcode Journal.freesLater}. */
   freesLater(ts: TaskState, ws: WorkerState): boolean { // hot: per task
     if (ws.info.mayRejoin !== true || !this.#pages.isListed(ts)) return false;
     const { frees } = this.#next;
@@ -156,7 +143,6 @@ export class Commits implements Journal {
     return true;
   }
 
-  /** See {@linkcode Journal.valueReplaced}. */
   valueReplaced(key: Key, workers: readonly Address[]): void {
     for (const commit of [this.#inProgress, this.#next]) {
       const free = commit?.frees.get(key);
@@ -164,26 +150,22 @@ export class Commits implements Journal {
     }
   }
 
-  /** See {@linkcode Journal.reportLater}. */
   reportLater(ts: TaskState, result?: Uint8Array): void { // hot: per task
     this.#inProgress?.values.delete(ts);
     this.#next.values.set(ts, result);
     if (ts.whoWants.size > 0) this.#commitSoon();
   }
 
-  /** See {@linkcode Journal.isReportedLater}. */
   isReportedLater(ts: TaskState): boolean {
     return this.#next.values.has(ts) || this.#inProgress?.values.has(ts) === true;
   }
 
-  /** See {@linkcode Journal.holdCommands}. */
   holdCommands(): void {
     if (this.#failure !== undefined) return;
     this.gate.closeUntil(this.#next.number, "ended");
     this.#commitSoon();
   }
 
-  /** See {@linkcode Journal.hurry}. */
   hurry(cs: ClientState): void {
     if (this.#next.clients.has(cs)) this.#commitSoon();
   }
@@ -259,7 +241,6 @@ export class Commits implements Journal {
     for (const ask of commit.asks) this.#answer(ask);
   }
 
-  /** See {@linkcode Journal.setBack}. */
   setBack(seconds: number): void {
     this.#dueAt -= seconds;
   }

@@ -1,8 +1,6 @@
 /**
  * The entry point of this folder: handles the stimuli that concern the journal, and adds the journal's
  * effects.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

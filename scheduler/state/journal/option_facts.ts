@@ -1,8 +1,6 @@
 /**
  * Converts the options and errors of tasks to their stored forms, and back. Each field is copied by name, so
  * that a change of the state machine's types can't change the file format unnoticed.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * Converts the scheduler's counters, clients and workers to facts, and back.
- *
- * @module
- */
+/** Converts the scheduler's counters, clients and workers to facts, and back. */
 
 import { ClientState } from "../model/client_state.ts";
 import { clientAway } from "../handlers/client_reconnect.ts";

@@ -1,8 +1,6 @@
 /**
  * Makes it safe for a client to repeat a request whose reply it did not get. A client gives each request a
  * slot and a number. The last reply of each slot is committed together with the request's effect.
- *
- * @module
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
@@ -90,7 +88,6 @@ export class RepeatedRequests {
     return false;
   }
 
-  /** See `Journal.requestEnded`. */
   ended(ask: number, outcome: Slot["outcome"]): void {
     const slot = this.#byAsk.get(ask);
     if (slot === undefined) return;

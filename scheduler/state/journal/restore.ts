@@ -1,8 +1,4 @@
-/**
- * Rebuilds a scheduler's state from the facts of its journal.
- *
- * @module
- */
+/** Rebuilds a scheduler's state from the facts of its journal. */
 
 import { assert } from "../../../internal/assert.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";

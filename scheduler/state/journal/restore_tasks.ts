@@ -1,8 +1,6 @@
 /**
  * Creates the tasks that a journal lists, with their results, errors and assignments. The ordinary
  * transitions derive everything else, such as which tasks wait, and which are no longer needed.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

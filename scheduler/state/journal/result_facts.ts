@@ -1,8 +1,4 @@
-/**
- * Converts what the scheduler knows about a task's result to the flags of a `ProgressFact`, and back.
- *
- * @module
- */
+/** Converts what the scheduler knows about a task's result to the flags of a `ProgressFact`, and back. */
 
 import { noteSeen } from "../model/exposure.ts";
 import { type ProgressFact, RESULT_FLAGS } from "../model/journal_facts.ts";

@@ -2,8 +2,6 @@
  * Turns tasks into facts. Tasks with consecutive numbers share a page, because one row per task would cost
  * more than running a short task. A page has two facts: the definitions, and the progress, which is smaller
  * and changes more often.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * The scheduler's record of one client (`distributed/scheduler.py`, `ClientState`).
- *
- * @module
- */
+/** The scheduler's record of one client (`distributed/scheduler.py`, `ClientState`). */
 
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { ClientId, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";

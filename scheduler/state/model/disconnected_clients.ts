@@ -1,8 +1,6 @@
 /**
  * Indexes disconnected clients by deadline and by host. Each task can have a client, so thousands can
  * disconnect at once.
- *
- * @module
  */
 
 import { Heap } from "../../../internal/collections/heap.ts";

@@ -1,8 +1,6 @@
 /**
  * Effects of a scheduler's state machine: messages to send, requests to answer, events to log, and the next
  * deadline.
- *
- * @module
  */
 
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";

@@ -1,8 +1,4 @@
-/**
- * Errors with which the scheduler itself fails a task.
- *
- * @module
- */
+/** Errors with which the scheduler itself fails a task. */
 
 import { bytesText } from "../../../internal/units.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";

@@ -1,7 +1,5 @@
 /**
  * Records which results a program may have seen, so that they don't change (`handlers/changed_results.ts`).
- *
- * @module
  */
 
 import type { SchedulerMachine } from "./state_machine_data.ts";

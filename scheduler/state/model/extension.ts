@@ -2,8 +2,6 @@
  * The interface for extensions of the scheduler's state machine. An extension has its own operations and
  * state; hooks notify it when tasks, clients and workers come and go. Extensions are passed to the
  * constructor, and never register themselves.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
@@ -182,12 +180,10 @@ export class Extensions {
     m.refuse(ask, new RequestError("RuntimeError", `No extension of this scheduler answers "${request.op}"`));
   }
 
-  /** See {@linkcode Extension.logEvent}. */
   logEvent(m: SchedulerMachine, topics: readonly string[], msg: unknown): void {
     for (const extension of this.#all) extension.logEvent?.(m, topics, msg);
   }
 
-  /** See {@linkcode Extension.copiesChanged}. */
   copiesChanged(m: SchedulerMachine): void { // hot: per batch
     for (const extension of this.#copying) extension.copiesChanged?.(m);
   }
@@ -202,17 +198,14 @@ export class Extensions {
     return new Set(this.#all.values().flatMap((extension) => extension.copying?.() ?? []));
   }
 
-  /** See {@linkcode Extension.fetched}. */
   fetched(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per copy
     for (const extension of this.#fetching) extension.fetched?.(m, ts, ws);
   }
 
-  /** See {@linkcode Extension.notFetched}. */
   notFetched(ts: TaskState, ws: WorkerState): void {
     for (const extension of this.#all) extension.notFetched?.(ts, ws);
   }
 
-  /** See {@linkcode Extension.keysAppeared}. */
   keysAppeared(m: SchedulerMachine, keys: readonly Key[]): void {
     assert(keys.length > 0, "`keysAppeared` was called without keys");
     for (const extension of this.#all) extension.keysAppeared?.(m, keys);
@@ -233,12 +226,10 @@ export class Extensions {
     }
   }
 
-  /** See {@linkcode Extension.setBack}. */
   setBack(seconds: number): void {
     for (const extension of this.#all) extension.setBack?.(seconds);
   }
 
-  /** See {@linkcode Extension.graphArrived}. */
   graphArrived(m: SchedulerMachine, cs: ClientState | null, message: Pick<UpdateGraph, "functions">): void {
     for (const extension of this.#arriving) extension.graphArrived?.(m, cs, message);
   }
@@ -257,7 +248,6 @@ export class Extensions {
     return this.#all.map((extension) => extension.functionBody?.(hash)).find((body) => body !== undefined);
   }
 
-  /** See {@linkcode Extension.taskPlaced}. */
   taskPlaced(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
     assert(
       ts.processingOn === (ts.sentAheadTo !== null ? null : ws),
@@ -266,7 +256,6 @@ export class Extensions {
     for (const extension of this.#placing) extension.taskPlaced?.(m, ts, ws);
   }
 
-  /** See {@linkcode Extension.taskRan}. */
   taskRan( // hot: per task
     m: SchedulerMachine,
     ts: TaskState,
@@ -276,30 +265,25 @@ export class Extensions {
     for (const extension of this.#recording) extension.taskRan?.(m, ts, ws, message);
   }
 
-  /** See {@linkcode Extension.taskRetried}. */
   taskRetried(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
     for (const extension of this.#all) extension.taskRetried?.(m, ts, ws, message);
   }
 
-  /** See {@linkcode Extension.taskChanged}. */
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
     assert(m.watched.has(ts), "`taskChanged` was called for a task that is not watched");
     for (const extension of this.#all) extension.taskChanged?.(m, ts);
   }
 
-  /** See {@linkcode Extension.groupEnded}. */
   groupEnded(m: SchedulerMachine, group: TaskGroup): void {
     assert(group.taskCount === 0, "`groupEnded` was called for a group that still has tasks");
     for (const extension of this.#ending) extension.groupEnded?.(m, group);
   }
 
-  /** See {@linkcode Extension.clientLeft}. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     assert(cs.hasLeft, "`clientLeft` was called for a client that has not left");
     for (const extension of this.#all) extension.clientLeft?.(m, cs);
   }
 
-  /** See {@linkcode Extension.workerReported}. */
   workerReported(
     m: SchedulerMachine,
     ws: WorkerState,
@@ -315,18 +299,15 @@ export class Extensions {
     return this.#all.some((extension) => extension.needsWorker?.(ws) === true);
   }
 
-  /** See {@linkcode Extension.workerLeft}. */
   workerLeft(m: SchedulerMachine, ws: WorkerState): void {
     assert(ws.hasLeft, "`workerLeft` was called for a worker that has not left");
     for (const extension of this.#all) extension.workerLeft?.(m, ws);
   }
 
-  /** See {@linkcode Extension.restore}. */
   restore(m: SchedulerMachine, facts: StoredFacts): void {
     for (const extension of this.#all) extension.restore?.(m, facts);
   }
 
-  /** See {@linkcode Extension.validate}. */
   validate(m: SchedulerMachine, check: Check): void {
     for (const extension of this.#all) extension.validate?.(m, check);
   }

@@ -1,8 +1,4 @@
-/**
- * Requests that extensions answer: immediately, or later, when a condition is met or a timeout expires.
- *
- * @module
- */
+/** Requests that extensions answer: immediately, or later, when a condition is met or a timeout expires. */
 
 import { assert } from "../../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";

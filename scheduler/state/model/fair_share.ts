@@ -12,8 +12,6 @@
  *
  * The first subtasks that a task submits get negative positions, ahead of the rest of its generation. So
  * recursion proceeds depth-first, and few parent tasks wait at a time.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,6 @@
 /**
  * The tasks that must run alone on a worker, and the tasks that wait because of them. The rule is in
  * `placement/suspects.ts`.
- *
- * @module
  */
 
 import type { TaskState } from "./task_state.ts";

@@ -1,8 +1,6 @@
 /**
  * What handlers, transitions and extensions tell a scheduler's journal. `scheduler/state/journal/` implements
  * it. Without a journal, `SchedulerMachine.journal` is null.
- *
- * @module
  */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -5,8 +5,6 @@
  *
  * An older release refuses a kind that it does not know, and ignores such a field. For any other change, and
  * for a field that must not be ignored, raise `SCHEMA_VERSION` in `scheduler/journal/sqlite_format.ts`.
- *
- * @module
  */
 
 import type {

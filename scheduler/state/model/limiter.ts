@@ -7,8 +7,6 @@
  * contains more real starts than the rate allows, even if delayed tasks start together.
  *
  * A journal stores one time for a rate, {@linkcode Limiter.resumesAt}, instead of all starts of a period.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
@@ -36,7 +34,6 @@ interface Permit {
 
 /** The state of one limit. Times are in seconds since the epoch. */
 export class Limiter {
-  /** See {@linkcode LimitSpec.id}. */
   readonly id: string;
   /** Ready tasks without a permit. */
   readonly waiting: TaskQueue = new TaskQueue();

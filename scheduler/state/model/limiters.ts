@@ -1,7 +1,5 @@
 /**
  * All limits on the starts of tasks: finds a task's limiter, and knows when each may grant its next permit.
- *
- * @module
  */
 
 import { Heap } from "../../../internal/collections/heap.ts";
@@ -60,13 +58,11 @@ export class Limiters implements Iterable<Limiter> {
     this.#schedule(limiter, -Infinity);
   }
 
-  /** See {@linkcode Limiter.restorePermit}. */
   restorePermit(ts: TaskState, spec: LimitSpec, hasStarted: boolean): void {
     this.add(ts, spec);
     this.of(ts)?.restorePermit(ts, hasStarted);
   }
 
-  /** See {@linkcode Limiter.restore}. */
   restore(id: string, resumesAt: number): void {
     const limiter = this.#byId.get(id) ?? new Limiter(id);
     this.#byId.set(id, limiter);
@@ -74,7 +70,6 @@ export class Limiters implements Iterable<Limiter> {
     this.#schedule(limiter, -Infinity);
   }
 
-  /** See {@linkcode Limiter.noteStart}. */
   noteStart(ts: TaskState, at: number): void {
     const limiter = this.of(ts);
     if (limiter?.noteStart(ts, at) !== true) return;
@@ -83,7 +78,6 @@ export class Limiters implements Iterable<Limiter> {
     this.#schedule(limiter, -Infinity);
   }
 
-  /** See {@linkcode Limiter.remove}. */
   remove(ts: TaskState): void {
     const limiter = this.of(ts);
     if (limiter === undefined || ts.limit === null) return;

@@ -1,8 +1,6 @@
 /**
  * Tracks lost scattered values. Such a value can't be recomputed, so its dependents can't run either. Clients
  * are told which value was lost, and which worker held it.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

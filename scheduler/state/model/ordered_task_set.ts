@@ -1,8 +1,4 @@
-/**
- * An insertion-ordered set of tasks.
- *
- * @module
- */
+/** An insertion-ordered set of tasks. */
 
 import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { TaskState } from "./task_state.ts";

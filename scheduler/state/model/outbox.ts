@@ -1,8 +1,6 @@
 /**
  * Collects the state machine's outgoing messages, in order for each recipient. The scheduler's I/O layer
  * sends them.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

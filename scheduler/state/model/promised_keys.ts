@@ -1,8 +1,6 @@
 /**
  * Keys of Python graphs that wait for a worker to turn them into tasks. Dask's scheduler has these tasks at
  * once, so clients may already share their Futures through variables, queues and datasets.
- *
- * @module
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";

@@ -2,8 +2,6 @@
  * Tracks which workers can't fetch results from which others, although the scheduler is connected to both: an
  * address is unroutable, a certificate is refused, or a worker does not answer. Without this, a task would
  * wait for its input forever (`unreachable_inputs.ts` reroutes it instead).
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

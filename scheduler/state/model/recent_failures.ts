@@ -1,8 +1,6 @@
 /**
  * The most recent task errors (`distributed/scheduler.py`, `erred_tasks`). They are kept even after their
  * tasks are forgotten or retried.
- *
- * @module
  */
 
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";

@@ -1,8 +1,4 @@
-/**
- * Tracks the replicas that were requested to drain a retiring worker.
- *
- * @module
- */
+/** Tracks the replicas that were requested to drain a retiring worker. */
 
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";

@@ -1,8 +1,4 @@
-/**
- * Decides when requests for replicas that have not arrived are repeated.
- *
- * @module
- */
+/** Decides when requests for replicas that have not arrived are repeated. */
 
 /**
  * Seconds between two renewals, as in Dask's `retire_workers`. A renewal is a check of whether the requests

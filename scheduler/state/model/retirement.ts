@@ -1,7 +1,5 @@
 /**
  * Records of workers that are being drained, and of requests that wait for them. `retire.ts` has the logic.
- *
- * @module
  */
 
 import type { Address, WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Retries failed tasks, immediately or after a backoff delay. Dask always retries immediately.
- *
- * @module
- */
+/** Retries failed tasks, immediately or after a backoff delay. Dask always retries immediately. */
 
 import { assert } from "../../../internal/assert.ts";
 import { Heap } from "../../../internal/collections/heap.ts";

@@ -1,8 +1,6 @@
 /**
  * Spans: tasks that user code has grouped under a common name (`distributed/spans.py`). Workers get the span
  * id, and tag their metrics with it. As in Dask, clients can't query spans; they appear only in state dumps.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * The data and options of the scheduler's state machine. All modules in `scheduler/state/` operate on it.
- *
- * @module
- */
+/** The data and options of the scheduler's state machine. All modules in `scheduler/state/` operate on it. */
 
 import { assert, assertTask } from "../../../internal/assert.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
@@ -165,35 +161,20 @@ const NONE: readonly never[] = [];
 
 /** The scheduler's state. */
 export class SchedulerMachine {
-  /** See {@linkcode SchedulerStateOptions.validate}. */
   readonly validate: boolean;
-  /** See {@linkcode SchedulerStateOptions.workerSaturation}. */
   readonly workerSaturation: number;
-  /** See {@linkcode SchedulerStateOptions.workerQueueTime}. */
   readonly workerQueueTime: number;
-  /** See {@linkcode SchedulerStateOptions.allowedFailures}. */
   readonly allowedFailures: number;
-  /** See {@linkcode SchedulerStateOptions.stealingInterval}. */
   readonly stealingInterval: number;
-  /** See {@linkcode SchedulerStateOptions.transitionCounterMax}. */
   readonly transitionCounterMax: number;
-  /** See {@linkcode SchedulerStateOptions.memoryMeasure}. */
   readonly memoryMeasure: MemoryMeasure;
-  /** See {@linkcode SchedulerStateOptions.recentToOldTime}. */
   readonly recentToOldTime: number;
-  /** See {@linkcode SchedulerStateOptions.workerTtl}. */
   readonly workerTtl: number;
-  /** See {@linkcode SchedulerStateOptions.idleTimeout}. */
   readonly idleTimeout: number;
-  /** See {@linkcode SchedulerStateOptions.restoredClientTtl}. */
   readonly restoredClientTtl: number | undefined;
-  /** See {@linkcode SchedulerStateOptions.awayPerHost}. */
   readonly awayPerHost: number;
-  /** See {@linkcode SchedulerStateOptions.followersMax}. */
   readonly followersMax: number;
-  /** See {@linkcode SchedulerStateOptions.manyInputs}. */
   readonly manyInputs: number;
-  /** See {@linkcode SchedulerStateOptions.encodeError}. */
   readonly encodeError: (error: Error) => ErrorPayload;
 
   /** All known tasks. */

@@ -1,8 +1,4 @@
-/**
- * Estimates the cost of moving a task to another worker (`distributed/stealing.py`, `steal_time_ratio`).
- *
- * @module
- */
+/** Estimates the cost of moving a task to another worker (`distributed/stealing.py`, `steal_time_ratio`). */
 
 import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "./state_machine_data.ts";

@@ -6,8 +6,6 @@
  *   duration and prefer no worker. For tasks of a few milliseconds, a periodic scan would come too late.
  *
  * Each scan is followed by a pause in proportion to its work, so scans take a small share of the CPU.
- *
- * @module
  */
 
 /** Maximum seconds from an imbalance to the first periodic scan, however long the interval is. */

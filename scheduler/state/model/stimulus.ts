@@ -4,8 +4,6 @@
  *
  * A stimulus with an `ask` id is answered in {@linkcode Effects.answers} under that id, by the same call of
  * `handle` or by a later one.
- *
- * @module
  */
 
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";

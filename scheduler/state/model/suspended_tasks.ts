@@ -1,8 +1,6 @@
 /**
  * Tracks the unfinished tasks that only disconnected clients need, directly or through dependents. They are
  * called suspended. The set is updated incrementally, and costs nothing while all clients are connected.
- *
- * @module
  */
 
 import type { DisconnectedClients } from "./disconnected_clients.ts";

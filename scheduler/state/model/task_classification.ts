@@ -1,8 +1,6 @@
 /**
  * Classifies tasks for placement: whether a task is unconstrained or root-ish. These tests need only
  * the task itself; `placement/constraints.ts` matches tasks with workers.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * Groups of similar tasks, for placement (`distributed/scheduler.py`, `TaskGroup`).
- *
- * @module
- */
+/** Groups of similar tasks, for placement (`distributed/scheduler.py`, `TaskGroup`). */
 
 import { assert } from "../../../internal/assert.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";

@@ -5,8 +5,6 @@
  * the token in their key. So two anonymous functions are two groups with separate durations, and so are two
  * maps with different `key` options. Tasks whose whole keys the user chose form one group per function,
  * because each of them may have a different name.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

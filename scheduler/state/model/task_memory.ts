@@ -7,8 +7,6 @@
  * The bytes are estimated from the tasks, because the heap's size includes garbage, names no program, and
  * would make the state machine depend on more than its stimuli. `tests/failures/full_scheduler_test.ts`
  * checks the estimates against a real heap.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

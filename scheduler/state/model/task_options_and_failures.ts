@@ -1,7 +1,5 @@
 /**
  * The fields of a task that most tasks of a graph share, copy-on-write: its options and its failure history.
- *
- * @module
  */
 
 import {

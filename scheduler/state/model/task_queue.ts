@@ -1,8 +1,4 @@
-/**
- * The priority queue of ready tasks.
- *
- * @module
- */
+/** The priority queue of ready tasks. */
 
 import { assert } from "../../../internal/assert.ts";
 import { Heap } from "../../../internal/collections/heap.ts";

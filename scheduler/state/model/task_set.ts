@@ -1,8 +1,4 @@
-/**
- * Sets of tasks that stay fast with millions of members.
- *
- * @module
- */
+/** Sets of tasks that stay fast with millions of members. */
 
 import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { TaskState } from "./task_state.ts";

@@ -1,8 +1,4 @@
-/**
- * The scheduler's record of one task (`distributed/scheduler.py`, `TaskState`).
- *
- * @module
- */
+/** The scheduler's record of one task (`distributed/scheduler.py`, `TaskState`). */
 
 import type { TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * The tasks that no worker can run, and the Python graphs that no worker can turn into tasks. They start as
  * soon as a suitable worker joins. `handlers/stall_warnings.ts` warns their clients.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

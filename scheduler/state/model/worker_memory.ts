@@ -1,8 +1,4 @@
-/**
- * Breaks down the memory use of workers (`distributed/scheduler.py`, `MemoryState`).
- *
- * @module
- */
+/** Breaks down the memory use of workers (`distributed/scheduler.py`, `MemoryState`). */
 
 import { assert, unreachable } from "../../../internal/assert.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";

@@ -4,8 +4,6 @@
  * Names can be numbers, as in Dask's `LocalCluster`. In Python, 7 and "7" are different names, so a number is
  * stored in its canonical form (`protocol/msgpack/canonical_keys.ts`). TypeScript clients and command lines
  * have only strings, so "7" also finds the worker named 7, unless another worker is named "7".
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

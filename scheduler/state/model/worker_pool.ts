@@ -1,8 +1,4 @@
-/**
- * Workers of one runtime, and the tasks that wait for them.
- *
- * @module
- */
+/** Workers of one runtime, and the tasks that wait for them. */
 
 import { assert } from "../../../internal/assert.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";

@@ -1,8 +1,4 @@
-/**
- * A set of workers with a fast membership test.
- *
- * @module
- */
+/** A set of workers with a fast membership test. */
 
 import { assert } from "../../../internal/assert.ts";
 import type { Pool } from "./worker_pool.ts";

@@ -1,8 +1,4 @@
-/**
- * The scheduler's record of one worker (`distributed/scheduler.py`, `WorkerState`).
- *
- * @module
- */
+/** The scheduler's record of one worker (`distributed/scheduler.py`, `WorkerState`). */
 
 import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";

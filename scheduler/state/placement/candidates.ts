@@ -1,8 +1,6 @@
 /**
  * Chooses among workers by the estimate of `start_time.ts`: which workers are compared for a task, which of
  * them is best, and whether it is enough better to move the task there.
- *
- * @module
  */
 
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

@@ -8,8 +8,6 @@
  * then.
  *
  * The other functions here narrow down the candidates by what a task declares: worker names and resources.
- *
- * @module
  */
 
 import { assertTask } from "../../../internal/assert.ts";

@@ -4,8 +4,6 @@
  * Suppose that a queued `load` task is sent to the worker that runs the fold, and waits there. It then takes
  * the thread as soon as one step of the fold ends, before the next step arrives. So the fold advances by only
  * one step for each `load` on that thread, while all threads keep producing inputs, which pile up.
- *
- * @module
  */
 
 import type { TaskState } from "../model/task_state.ts";

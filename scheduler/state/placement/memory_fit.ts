@@ -2,8 +2,6 @@
  * Compares the size of a task with the memory limits of workers. The scheduler fails a task only if it can't
  * fit anywhere. Closer to the limit, the worker decides, because it knows whether the function needs a copy
  * of its inputs. The scheduler then only makes sure that no larger worker could have run the task.
- *
- * @module
  */
 
 import { inputBytes, type TaskState } from "../model/task_state.ts";

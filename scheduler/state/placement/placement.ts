@@ -6,8 +6,6 @@
  * another worker if that would start it clearly earlier, and its inputs are small. Large inputs move only by
  * work stealing, which runs after all ready tasks are placed. Before that, a worker may look idle only
  * because the tasks for its own results come later.
- *
- * @module
  */
 
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

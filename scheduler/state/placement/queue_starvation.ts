@@ -3,8 +3,6 @@
  *
  * Tasks that are not root-ish are all sent to workers immediately. Those workers have no room until nearly
  * all of these tasks are done, so queued tasks would not get their fair share (`model/fair_share.ts`).
- *
- * @module
  */
 
 import { mayRun } from "./constraints.ts";

@@ -1,8 +1,6 @@
 /**
  * Chooses a worker for a root-ish task, which waits in the scheduler's queue while all workers are full
  * (`distributed/scheduler.py`, `decide_worker_rootish_*`).
- *
- * @module
  */
 
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

@@ -4,8 +4,6 @@
  *
  * A batch to a worker and its reply cost the scheduler as much as several tasks do. If tasks were distributed
  * one by one among many workers, each task would need its own batch.
- *
- * @module
  */
 
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

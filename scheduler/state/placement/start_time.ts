@@ -4,8 +4,6 @@
  *     start = max(wait for a thread, wait for resources) + time to fetch the missing inputs
  *
  * All times are seconds from now.
- *
- * @module
  */
 
 import { Demand, roundsOf } from "../model/load/resource_demand.ts";

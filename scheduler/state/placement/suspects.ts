@@ -9,8 +9,6 @@
  * worker is limited. After it, the suspect joins the tasks of a worker, which still takes no further ones.
  *
  * `constraints.ts` enforces the rule. This module tracks the workers and the waiting tasks.
- *
- * @module
  */
 
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

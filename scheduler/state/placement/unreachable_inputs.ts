@@ -2,8 +2,6 @@
  * Reroutes tasks whose inputs are on workers that others can't reach (`reachability.ts`). A task runs on a
  * worker that can get all of its inputs. If there is none, the inputs are recomputed elsewhere. If that is
  * impossible too, the task fails with the reason, so that no task waits forever.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

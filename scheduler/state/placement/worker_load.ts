@@ -1,8 +1,6 @@
 /**
  * Measures and classifies the load of workers: whether one is idle, saturated, or too full for another queued
  * task (`distributed/scheduler.py`, `check_idle_saturated`, `_worker_full`).
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

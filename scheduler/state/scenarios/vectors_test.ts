@@ -1,8 +1,6 @@
 /**
  * Replays what Dask's scheduler did (`tests/vectors/scheduler-state.json`), stimulus by stimulus, and
  * compares messages, transitions and the state afterwards.
- *
- * @module
  */
 
 import { assert, assertEquals } from "@std/assert";

@@ -6,8 +6,6 @@
  * As in Dask, the tasks that are cheapest to move go first, and the worker has the last word: it gives back
  * only tasks that it has not started, so none runs twice. Unlike in Dask, the new worker is chosen when the
  * task is given back, because more is known then.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

@@ -1,8 +1,4 @@
-/**
- * Transitions towards a result: placing a task, and registering its result.
- *
- * @module
- */
+/** Transitions towards a result: placing a task, and registering its result. */
 
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { assert, assertTask } from "../../../internal/assert.ts";

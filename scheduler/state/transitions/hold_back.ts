@@ -7,8 +7,6 @@
  * - Its limit has no room (`model/limiter.ts`).
  *
  * Such a task is in the state `waiting`, and no worker has it.
- *
- * @module
  */
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";

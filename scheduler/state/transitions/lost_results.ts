@@ -6,8 +6,6 @@
  * - Even then it does not run if the result was small enough to reach the scheduler, whose copy goes to a
  *   worker instead. That happens as late as possible: until then, the copy does not keep the inputs of its
  *   task from changing (`handlers/changed_results.ts`).
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

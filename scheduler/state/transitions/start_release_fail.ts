@@ -1,8 +1,4 @@
-/**
- * Transitions that start a task, release it, fail it, or forget it.
- *
- * @module
- */
+/** Transitions that start a task, release it, fail it, or forget it. */
 
 import { assert, assertTask } from "../../../internal/assert.ts";
 import { ActorLost } from "../model/errors.ts";

@@ -3,8 +3,6 @@
  *
  * A transition changes one task, recommends transitions of other tasks, and puts messages into the outbox. A
  * pair of states that is not in the table goes through `released`.
- *
- * @module
  */
 
 import { assert, AssertionError } from "../../../internal/assert.ts";

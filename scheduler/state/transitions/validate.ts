@@ -1,8 +1,4 @@
-/**
- * Invariants that hold between two stimuli (`distributed/scheduler.py`, `validate_*`).
- *
- * @module
- */
+/** Invariants that hold between two stimuli (`distributed/scheduler.py`, `validate_*`). */
 
 import { AssertionError } from "../../../internal/assert.ts";
 import { sum } from "../../../internal/sum.ts";

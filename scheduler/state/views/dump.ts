@@ -1,8 +1,6 @@
 /**
  * Dumps the whole state in Dask's format (`distributed/scheduler.py`, `_to_dict`), for Dask's tools. Field
  * names and types are Dask's, and references to other objects are written as their Python `repr`.
- *
- * @module
  */
 
 import { keyText, rawKey } from "../../../protocol/msgpack/canonical_keys.ts";

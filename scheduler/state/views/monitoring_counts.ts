@@ -1,8 +1,4 @@
-/**
- * Counts workers and tasks for monitoring, as `distributed/http/scheduler/prometheus/core.py` does.
- *
- * @module
- */
+/** Counts workers and tasks for monitoring, as `distributed/http/scheduler/prometheus/core.py` does. */
 
 import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

@@ -1,8 +1,6 @@
 /**
  * Snapshots of the state as plain data, for queries, replays and dumps. Their order depends only on the
  * stimuli.
- *
- * @module
  */
 
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";

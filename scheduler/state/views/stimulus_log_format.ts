@@ -2,8 +2,6 @@
  * The format of a debug recording of a scheduler: JSON lines with the machine's options, and all stimuli with
  * their times. A new machine that replays the stimuli reaches the same state. A recording is not a durable
  * log.
- *
- * @module
  */
 
 import { type BytesCodec, fromTagged, toTagged } from "../../../protocol/values/tagged_json.ts";

@@ -1,8 +1,4 @@
-/**
- * Describes one task, for people who inspect it.
- *
- * @module
- */
+/** Describes one task, for people who inspect it. */
 
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { SchedulerMachine } from "../model/state_machine_data.ts";

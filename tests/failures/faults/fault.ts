@@ -1,8 +1,6 @@
 /**
  * The type of a known fault: a bug found in real use, with its regression tests. Each kind of fault has a
  * file.
- *
- * @module
  */
 
 /** A fault, and what guards against its kind. */

@@ -1,8 +1,4 @@
-/**
- * Whole clusters inside a test: real connections, real threads, states validated after every stimulus.
- *
- * @module
- */
+/** Whole clusters inside a test: real connections, real threads, states validated after every stimulus. */
 
 import { Client, Scheduler, Security, type TlsRole, Worker, type WorkerOptions } from "../../../mod.ts";
 

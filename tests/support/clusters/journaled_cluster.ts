@@ -1,8 +1,4 @@
-/**
- * A cluster whose scheduler has a journal, and can be stopped and started again at the same address.
- *
- * @module
- */
+/** A cluster whose scheduler has a journal, and can be stopped and started again at the same address. */
 
 import { existsSync } from "node:fs";
 import { Client, type ClientOptions, Scheduler, Worker, type WorkerOptions } from "../../../mod.ts";

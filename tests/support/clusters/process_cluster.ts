@@ -1,8 +1,4 @@
-/**
- * Whole clusters of real processes over mutual TLS, for tests that end them in every way.
- *
- * @module
- */
+/** Whole clusters of real processes over mutual TLS, for tests that end them in every way. */
 
 import { Client, type Security } from "../../../mod.ts";
 import { TestCa } from "../pki/pki.ts";

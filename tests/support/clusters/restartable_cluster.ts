@@ -1,7 +1,5 @@
 /**
  * A cluster of real processes over mutual TLS, whose scheduler has a journal and can be killed and restarted.
- *
- * @module
  */
 
 import { Client } from "../../../mod.ts";

@@ -1,8 +1,4 @@
-/**
- * The public API as `deno doc` describes it.
- *
- * @module
- */
+/** The public API as `deno doc` describes it. */
 
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";

@@ -3,8 +3,6 @@
  *
  * A block's language says what happens to it. `ts`, `py` and `sh` are run, and `output` is compared with what
  * the previous command printed. Others, such as `typescript` and `bash`, are not run.
- *
- * @module
  */
 
 import { assert } from "@std/assert";

@@ -1,8 +1,4 @@
-/**
- * Programs and commands in Markdown files, run as a reader would run them.
- *
- * @module
- */
+/** Programs and commands in Markdown files, run as a reader would run them. */
 
 import { assert, assertEquals } from "@std/assert";
 import { runToEnd, TestProcess } from "../processes.ts";

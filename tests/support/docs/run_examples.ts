@@ -1,8 +1,4 @@
-/**
- * Runs self-contained example programs against this checkout.
- *
- * @module
- */
+/** Runs self-contained example programs against this checkout. */
 
 import { fileURLToPath } from "node:url";
 import { root } from "../../../tools/common/package.ts";

@@ -1,8 +1,4 @@
-/**
- * Temporary folders, and reading a source without a cluster, for the tests of storage and file formats.
- *
- * @module
- */
+/** Temporary folders, and reading a source without a cluster, for the tests of storage and file formats. */
 
 import type { SinkOptions, SkippedRow, SourceOptions, Split } from "../../../bag/formats/common/format.ts";
 import { sinkOf, sourceOf } from "../../../bag/formats/options.ts";

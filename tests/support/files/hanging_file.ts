@@ -1,8 +1,4 @@
-/**
- * A file whose read hangs, as on a network drive that is out. It needs named pipes, which Windows lacks.
- *
- * @module
- */
+/** A file whose read hangs, as on a network drive that is out. It needs named pipes, which Windows lacks. */
 
 /** A file in a temporary folder of its own. */
 export class HangingFile implements AsyncDisposable {

@@ -1,7 +1,5 @@
 /**
  * Writes Parquet files with one large page of version 1, as DuckDB does. hyparquet-writer has only version 2.
- *
- * @module
  */
 
 import { ByteWriter, ParquetWriter } from "hyparquet-writer";

@@ -1,8 +1,6 @@
 /**
  * Amplification messages, which try to make a role do or keep far more than their size: repeated references
  * to one frame, oversized fields, and values that declare more data than they contain.
- *
- * @module
  */
 
 import { isRecord } from "../../../protocol/messages/types/field_validators.ts";

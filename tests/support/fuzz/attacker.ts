@@ -2,8 +2,6 @@
  * A process of hostile peers for a live role: opens connections in every way, sends damaged input, and
  * reports how far each got. Started by `live.ts`; its one argument is an {@linkcode Attack} as JSON, its
  * output a {@linkcode AttackReport}.
- *
- * @module
  */
 
 import type { ByteStream } from "../../../comm/transport/byte_stream.ts";

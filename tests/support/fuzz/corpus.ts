@@ -1,8 +1,4 @@
-/**
- * The fuzzer's corpus: every message captured from Dask, and those of our own roles.
- *
- * @module
- */
+/** The fuzzer's corpus: every message captured from Dask, and those of our own roles. */
 
 import { createHash } from "node:crypto";
 import { encodeFrames, FrameReader } from "../../../protocol/framing/frames.ts";

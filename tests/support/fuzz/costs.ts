@@ -1,8 +1,6 @@
 /**
  * Measures what input costs a role: decoded values, heap bytes, and memory retained while a peer stays
  * connected. Everything is counted rather than timed, so that a busy machine makes no difference.
- *
- * @module
  */
 
 import {

@@ -1,8 +1,4 @@
-/**
- * Reports the fuzzer's line and branch coverage of the code that a peer's bytes reach, as a table.
- *
- * @module
- */
+/** Reports the fuzzer's line and branch coverage of the code that a peer's bytes reach, as a table. */
 
 import { runToEnd } from "../processes.ts";
 

@@ -1,8 +1,4 @@
-/**
- * A thread that sends batches to an address without ever stopping, or reading.
- *
- * @module
- */
+/** A thread that sends batches to an address without ever stopping, or reading. */
 
 import { connect } from "../../../comm/core/connect.ts";
 import { commOptions } from "../../../comm/core/options_from_config.ts";

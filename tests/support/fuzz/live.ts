@@ -1,8 +1,6 @@
 /**
  * Damaged input against live roles: hostile peers in a process of their own, and an honest client that works
  * all the time.
- *
- * @module
  */
 
 import { systemClock } from "../../../internal/async/clock.ts";

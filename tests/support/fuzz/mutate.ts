@@ -1,8 +1,4 @@
-/**
- * Seeded mutations of bytes and messages.
- *
- * @module
- */
+/** Seeded mutations of bytes and messages. */
 
 import type { Random } from "../../../internal/random.ts";
 

@@ -1,8 +1,6 @@
 /**
  * The single-process part of the fuzzer, as a program: `offline.ts SEED INPUTS`. It prints a
  * {@linkcode FuzzReport}, or prints a finding and exits with 1.
- *
- * @module
  */
 
 import { corpus } from "./corpus.ts";

@@ -2,8 +2,6 @@
  * Helps mutated messages reach deep code: replaces recorded keys and run ids by ones that the state machine
  * knows, and completes the instructions of a worker's machine. Otherwise every message would be stale or
  * unknown.
- *
- * @module
  */
 
 import type { Address, Key, RawMessage } from "../../../protocol/messages/types/field_validators.ts";

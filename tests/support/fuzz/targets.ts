@@ -1,8 +1,4 @@
-/**
- * The fuzzer's targets: everything between the socket and the state machines, in one process.
- *
- * @module
- */
+/** The fuzzer's targets: everything between the socket and the state machines, in one process. */
 
 import { negotiate, parseHandshake } from "../../../comm/core/handshake.ts";
 import { parseClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";

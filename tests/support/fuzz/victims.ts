@@ -1,8 +1,4 @@
-/**
- * The roles that the live fuzzer targets: a scheduler and a worker as processes, monitored from outside.
- *
- * @module
- */
+/** The roles that the live fuzzer targets: a scheduler and a worker as processes, monitored from outside. */
 
 import { Inspector, waitFlag } from "../../../bench/inspector.ts";
 import { Client } from "../../../mod.ts";

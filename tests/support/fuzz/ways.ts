@@ -1,8 +1,4 @@
-/**
- * The ways in which hostile peers send input to a live role, and what they send by each.
- *
- * @module
- */
+/** The ways in which hostile peers send input to a live role, and what they send by each. */
 
 import { isRecord, type RawMessage } from "../../../protocol/messages/types/field_validators.ts";
 import { CLIENT_STREAM } from "../../../protocol/messages/streams/client_to_scheduler.ts";

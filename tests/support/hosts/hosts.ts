@@ -2,8 +2,6 @@
  * Several hosts on one Linux machine, in network and mount namespaces. Each has its own disk, home folder and
  * Deno cache at the same paths, and none sees the checkout: they install the package from the registries in
  * `registries.ts`. The network has no route out.
- *
- * @module
  */
 
 import { dirname } from "node:path";

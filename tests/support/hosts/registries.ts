@@ -8,8 +8,6 @@
  * - `corp` has a private `@corp/rates`, whose name and version somebody has also published.
  *
  * Each test package exports a list: its own name and version, and what its dependencies export.
- *
- * @module
  */
 
 import { TextLineStream } from "@std/streams/text-line-stream";

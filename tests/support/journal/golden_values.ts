@@ -1,8 +1,4 @@
-/**
- * The values in the golden journals. The existing files can't change, so neither can these values.
- *
- * @module
- */
+/** The values in the golden journals. The existing files can't change, so neither can these values. */
 
 import { EnumMember, Float, Pickled, Serialized } from "../../../protocol/msgpack/serialized.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Test fixture: a scheduler's state machine with a journal in memory. A test decides when commits end, and
  * when the scheduler restarts.
- *
- * @module
  */
 
 import { assert } from "../../../internal/assert.ts";

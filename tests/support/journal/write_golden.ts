@@ -3,8 +3,6 @@
  * it after raising a version in `scheduler/journal/sqlite_format.ts`. It never replaces a file. For a new
  * kind of fact in the same format, add an example below, and give the name of an additional file as the
  * argument.
- *
- * @module
  */
 
 import { fileURLToPath, pathToFileURL } from "node:url";

@@ -2,8 +2,6 @@
  * Runs a workload on a cluster of processes, and kills the scheduler three times with `SIGKILL`: during the
  * submission, in the middle of the work, and during the recovery from one of these. A seed chooses the
  * moments.
- *
- * @module
  */
 
 import { assertEquals } from "@std/assert";

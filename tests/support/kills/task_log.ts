@@ -1,8 +1,4 @@
-/**
- * A file in which tasks note each of their runs, and the count of those that ran twice.
- *
- * @module
- */
+/** A file in which tasks note each of their runs, and the count of those that ran twice. */
 
 /**
  * A task that takes `ms` milliseconds, notes its start and its end in the file `log`, and returns `value`.

@@ -1,8 +1,6 @@
 /**
  * The jobs during which the scheduler is killed. Each takes about three seconds on two threads, mostly
  * asleep, and checks its results.
- *
- * @module
  */
 
 import { assertEquals } from "@std/assert";

@@ -1,8 +1,6 @@
 /**
  * Runs our ends of the TLS matrix's connections in a separate process: reads commands and reports events as
  * lines of JSON.
- *
- * @module
  */
 
 import type { Security } from "../../../security/security.ts";

@@ -1,8 +1,4 @@
-/**
- * Controls processes that read commands and report events as lines of JSON.
- *
- * @module
- */
+/** Controls processes that read commands and report events as lines of JSON. */
 
 /** What a process told. */
 export interface Told {

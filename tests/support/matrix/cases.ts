@@ -1,8 +1,4 @@
-/**
- * The cases of the matrix: their product, what is expected of each, and a pairwise choice.
- *
- * @module
- */
+/** The cases of the matrix: their product, what is expected of each, and a pairwise choice. */
 
 import { HEARD, KINDS, LINKS, PARTIES, VERSIONS } from "./expected.ts";
 import { type End, type Holding, isElsewhere, isOurs, type Kind, type Party } from "./kind.ts";

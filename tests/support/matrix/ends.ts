@@ -1,8 +1,4 @@
-/**
- * Types for one end of a connection in the TLS matrix: its credentials, and the observed outcome.
- *
- * @module
- */
+/** Types for one end of a connection in the TLS matrix: its credentials, and the observed outcome. */
 
 import type { Role } from "./roles.ts";
 

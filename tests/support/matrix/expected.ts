@@ -1,8 +1,4 @@
-/**
- * The expected outcome of each case of the TLS matrix, as a table without logic.
- *
- * @module
- */
+/** The expected outcome of each case of the TLS matrix, as a table without logic. */
 
 import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../pki/strict_tls.ts";
 import { FILE_KINDS } from "./expected_files.ts";

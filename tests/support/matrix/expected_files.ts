@@ -1,8 +1,6 @@
 /**
  * The expected outcomes for valid certificates and keys in every file format. Only our own roles read these
  * files, so both ends of the connection are ours.
- *
- * @module
  */
 
 import { type Holding, isOurs, type Kind, type Spot } from "./kind.ts";

@@ -1,8 +1,4 @@
-/**
- * The same certificates and keys in all the ways in which files can hold them, right and wrong.
- *
- * @module
- */
+/** The same certificates and keys in all the ways in which files can hold them, right and wrong. */
 
 import { openssl } from "./openssl.ts";
 import type { KeyType, MatrixPki } from "./pki.ts";

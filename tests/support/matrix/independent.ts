@@ -1,8 +1,4 @@
-/**
- * An independent dialler: Deno's own TLS with a client certificate. Reads commands as `agent.ts` does.
- *
- * @module
- */
+/** An independent dialler: Deno's own TLS with a client certificate. Reads commands as `agent.ts` does. */
 
 interface Order {
   readonly id: number;

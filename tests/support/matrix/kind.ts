@@ -1,8 +1,4 @@
-/**
- * The type of a row of the TLS matrix: who holds which credentials, and the expected outcome.
- *
- * @module
- */
+/** The type of a row of the TLS matrix: who holds which credentials, and the expected outcome. */
 
 /**
  * Who is at one end of a link. `program` is ours as well: a command with flags; `node` and `bun` are

@@ -1,8 +1,4 @@
-/**
- * The `openssl` command.
- *
- * @module
- */
+/** The `openssl` command. */
 
 import { runToEnd } from "../processes.ts";
 

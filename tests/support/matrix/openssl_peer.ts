@@ -1,8 +1,4 @@
-/**
- * `openssl s_client` and `s_server` at an end of a connection.
- *
- * @module
- */
+/** `openssl s_client` and `s_server` at an end of a connection. */
 
 import { type Dialled, type EndOptions, type Listening, PATIENCE, type Seen } from "./ends.ts";
 import { answerOf, requestOf } from "./peer_scripts.ts";

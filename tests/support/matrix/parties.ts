@@ -1,8 +1,4 @@
-/**
- * The parties of the matrix, each of them able to listen and to dial with given credentials.
- *
- * @module
- */
+/** The parties of the matrix, each of them able to listen and to dial with given credentials. */
 
 import { Agent, type Told } from "./agents.ts";
 import { type Dialled, type EndOptions, type Listening, PATIENCE, type Seen } from "./ends.ts";

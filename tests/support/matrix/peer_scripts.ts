@@ -1,8 +1,6 @@
 /**
  * Scripts for TLS peers that know nothing of Dask: the bytes to send and to expect, so that our roles treat
  * them as ordinary peers.
- *
- * @module
  */
 
 import { PICKLE_PROTOCOL } from "../../../comm/core/handshake.ts";

@@ -1,8 +1,6 @@
 /**
  * Certificates of the TLS matrix: every kind, with EC, RSA and Ed25519 keys. Made by the `openssl` command,
  * so that they are independent of our own writer.
- *
- * @module
  */
 
 import { openssl } from "./openssl.ts";

@@ -1,8 +1,6 @@
 /**
  * Whole programs at the ends of a connection, started with flags as a user does: a scheduler that listens,
  * and a worker or `client.ts status` that dials it. Tests observe their output and exit codes.
- *
- * @module
  */
 
 import { rolePermissions, TestProcess } from "../processes.ts";

@@ -5,8 +5,6 @@
  * A connection to a worker needs a surrounding cluster. That runs on `inproc://`, so that the credentials
  * under test are used on one connection only. Its scheduler believes that the other end is one of its workers
  * and holds a result, because a stand-in registered with that end's address.
- *
- * @module
  */
 
 import { Config } from "../../../runtime/config/config.ts";

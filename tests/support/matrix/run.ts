@@ -9,8 +9,6 @@
  * Run by `deno task test matrix`; `--pairwise` runs a choice and all programs, `--rest` the same without the
  * pairs that `deno task test integration` has. `--without-python` leaves Python out, and any other word keeps
  * the cases whose title has it.
- *
- * @module
  */
 
 import { forgedKey } from "../pki/pki.ts";

@@ -1,8 +1,4 @@
-/**
- * Finds a free port, for servers whose port must be known before they listen.
- *
- * @module
- */
+/** Finds a free port, for servers whose port must be known before they listen. */
 
 /** Returns a port of the loopback that was free a moment ago. */
 export function freePort(): number {

@@ -1,8 +1,4 @@
-/**
- * A TCP forwarder that can be shut, to simulate a changed firewall rule.
- *
- * @module
- */
+/** A TCP forwarder that can be shut, to simulate a changed firewall rule. */
 
 import { addressHostPort } from "../../../comm/core/address.ts";
 

@@ -1,8 +1,4 @@
-/**
- * Network interfaces of other machines, for tests.
- *
- * @module
- */
+/** Network interfaces of other machines, for tests. */
 
 import { isIPv6 } from "node:net";
 import { runtime } from "../../../internal/js_runtime_compat.ts";

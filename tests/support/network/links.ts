@@ -1,8 +1,4 @@
-/**
- * Pairs of connected comms, and raw peers that misbehave, for tests.
- *
- * @module
- */
+/** Pairs of connected comms, and raw peers that misbehave, for tests. */
 
 import { parseAddress } from "../../../comm/core/address.ts";
 import type { Comm, Listener } from "../../../comm/core/comm.ts";

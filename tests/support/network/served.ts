@@ -1,8 +1,4 @@
-/**
- * Ad hoc operations for test servers that belong to no role.
- *
- * @module
- */
+/** Ad hoc operations for test servers that belong to no role. */
 
 import type { Comm } from "../../../comm/core/comm.ts";
 import type { RawMessage } from "../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * A TCP proxy that can fall silent, like a network that fails, or a tunnel that lost its other end. It can
  * also cut its connections, and be slow.
- *
- * @module
  */
 
 import { formatAddress, parseAddress } from "../../../comm/core/address.ts";

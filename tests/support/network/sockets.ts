@@ -1,8 +1,4 @@
-/**
- * Open TCP sockets of this process, as the operating system counts them.
- *
- * @module
- */
+/** Open TCP sockets of this process, as the operating system counts them. */
 
 import { assertEquals } from "@std/assert";
 

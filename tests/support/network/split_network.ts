@@ -1,8 +1,6 @@
 /**
  * Simulates two machines with Linux network namespaces and a router that can stop forwarding. Packets are
  * then really lost, and neither end is notified.
- *
- * @module
  */
 
 import { rolePermissions, TestProcess } from "../processes.ts";

@@ -1,8 +1,4 @@
-/**
- * Both ends of real TLS connections, for tests.
- *
- * @module
- */
+/** Both ends of real TLS connections, for tests. */
 
 import type { ByteStream } from "../../../comm/transport/byte_stream.ts";
 import { loadTlsContext } from "../../../security/live/tls_context.ts";

@@ -1,8 +1,4 @@
-/**
- * A comm listener that reports the outcome of each incoming connection.
- *
- * @module
- */
+/** A comm listener that reports the outcome of each incoming connection. */
 
 import { assertEquals } from "@std/assert";
 import type { Comm } from "../../../comm/core/comm.ts";

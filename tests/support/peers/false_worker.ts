@@ -1,8 +1,4 @@
-/**
- * A fake worker that registers normally, and then sends, answers and holds whatever a test scripts.
- *
- * @module
- */
+/** A fake worker that registers normally, and then sends, answers and holds whatever a test scripts. */
 
 import type { Comm, Listener } from "../../../comm/core/comm.ts";
 import { connect } from "../../../comm/core/connect.ts";

@@ -1,8 +1,4 @@
-/**
- * A scheduler that finishes every task at once, to measure what a client costs by itself.
- *
- * @module
- */
+/** A scheduler that finishes every task at once, to measure what a client costs by itself. */
 
 import type { Comm } from "../../../comm/core/comm.ts";
 

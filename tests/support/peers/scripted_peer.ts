@@ -1,8 +1,4 @@
-/**
- * A peer whose messages a test scripts, such as a scheduler that gives wrong information.
- *
- * @module
- */
+/** A peer whose messages a test scripts, such as a scheduler that gives wrong information. */
 
 import type { Comm, Listener } from "../../../comm/core/comm.ts";
 import { connect } from "../../../comm/core/connect.ts";

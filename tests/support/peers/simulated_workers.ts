@@ -1,8 +1,6 @@
 /**
  * Fake workers, hundreds of which fit in one process. They register over real connections, accept tasks, and
  * report each as finished after its duration without running it.
- *
- * @module
  */
 
 import type { Comm } from "../../../comm/core/comm.ts";

@@ -1,8 +1,6 @@
 /**
  * Parses DER into a tree, to mutate it while keeping all lengths valid. A parser is more likely to accept
  * that than flipped bits.
- *
- * @module
  */
 
 import { der, DerReader, Tag } from "../../../security/x509/der.ts";

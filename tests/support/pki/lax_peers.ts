@@ -1,8 +1,4 @@
-/**
- * TLS peers that follow none of our rules, and are as lax as `node:tls` allows.
- *
- * @module
- */
+/** TLS peers that follow none of our rules, and are as lax as `node:tls` allows. */
 
 import { connect, createServer, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";

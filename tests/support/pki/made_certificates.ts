@@ -1,8 +1,4 @@
-/**
- * Certificates that other people's tools made, from `tests/vectors/certificates.json`.
- *
- * @module
- */
+/** Certificates that other people's tools made, from `tests/vectors/certificates.json`. */
 
 import type { Security } from "../../../security/security.ts";
 import type { TlsRole } from "../../../security/roles.ts";

@@ -1,8 +1,6 @@
 /**
  * Builds certificates of any shape, field by field, including ones that `security/x509/issue_certificate.ts`
  * would not write.
- *
- * @module
  */
 
 import { der, derBitString, derOid, DerReader, Tag } from "../../../security/x509/der.ts";
@@ -54,7 +52,6 @@ const encoder = new TextEncoder();
 export const ECDSA_SHA256: Uint8Array = der(Tag.sequence, derOid("1.2.840.10045.4.3.2"));
 /** Object identifiers of two usages. */
 export const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
-/** See {@linkcode SERVER_AUTH}. */
 export const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 /** `NULL`: two bytes that fit anywhere, and belong nowhere. */
 export const NULL: Uint8Array = Uint8Array.of(5, 0);

@@ -1,8 +1,6 @@
 /**
  * Subtly malformed certificates of one role, each with its expected outcome. They are made by a CA that signs
  * anything, or by an attacker who has the certificate but neither key.
- *
- * @module
  */
 
 import { der, derBitString, derOid, Tag } from "../../../security/x509/der.ts";

@@ -1,8 +1,4 @@
-/**
- * Certificates for tests, made when a test runs: good ones and every kind of bad one.
- *
- * @module
- */
+/** Certificates for tests, made when a test runs: good ones and every kind of bad one. */
 
 import { der, derOid, DerReader, Tag } from "../../../security/x509/der.ts";
 import {

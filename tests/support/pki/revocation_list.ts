@@ -1,8 +1,4 @@
-/**
- * Makes revocation lists.
- *
- * @module
- */
+/** Makes revocation lists. */
 
 import { fromHex } from "../../../internal/bytes.ts";
 import { der, derInteger, Tag } from "../../../security/x509/der.ts";

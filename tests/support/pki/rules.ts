@@ -1,8 +1,4 @@
-/**
- * A test cluster's certificates with `authorization` rules that assign roles by organizational unit.
- *
- * @module
- */
+/** A test cluster's certificates with `authorization` rules that assign roles by organizational unit. */
 
 import type { Authorization } from "../../../security/authorization.ts";
 import type { Security } from "../../../security/security.ts";

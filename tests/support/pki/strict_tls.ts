@@ -4,8 +4,6 @@
  * The TLS layer of Deno 2.9.6 accepts such a server, and this package then refuses it and names the fault.
  * That of Deno 2.9.10 refuses it itself and does not hand out the certificates, so the error can only list
  * the possible faults and refer to `client.ts check`.
- *
- * @module
  */
 
 import { connect } from "node:tls";

@@ -1,8 +1,6 @@
 /**
  * Two CAs, the cluster's and a foreign one, each with a certificate and key in files. For tests that a
  * foreign peer is refused.
- *
- * @module
  */
 
 import { TestCa, type TestPair } from "./pki.ts";

@@ -1,8 +1,4 @@
-/**
- * Runs programs with real clients of a real cluster.
- *
- * @module
- */
+/** Runs programs with real clients of a real cluster. */
 
 import { setImmediate } from "node:timers/promises";
 import { CancelledError, type Client, type Future, TaskError } from "../../../mod.ts";

@@ -1,8 +1,6 @@
 /**
  * Runs programs on the state machines of a scheduler and of clients, with messages that travel in a random
  * order. Fast: for very many programs.
- *
- * @module
  */
 
 import { ClientState } from "../../../client/state/client_state.ts";

@@ -3,8 +3,6 @@
  *
  * A Future is cancelled exactly if its task, or one that it needs, was cancelled after it was submitted: by
  * its own client, or by another one with `force`.
- *
- * @module
  */
 
 import type { Argument, FunctionName } from "./program.ts";

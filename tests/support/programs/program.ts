@@ -1,8 +1,6 @@
 /**
  * Random programs that submit, cancel, release and submit again, with the expected outcome of each Future.
  * They are plain data: `machines.ts` runs them on the state machines, `clients.ts` on a real cluster.
- *
- * @module
  */
 
 import { Random } from "../../../internal/random.ts";

@@ -1,8 +1,4 @@
-/**
- * Bodies of the family `javascript`, written by hand (`protocol/values/clone/format.ts`).
- *
- * @module
- */
+/** Bodies of the family `javascript`, written by hand (`protocol/values/clone/format.ts`). */
 
 import { CloneKind } from "../../../protocol/values/clone/format.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";

@@ -1,8 +1,6 @@
 /**
  * Field types for tests that cover whole operation tables: for each type, accepted values with their parsed
  * results, and refused values.
- *
- * @module
  */
 
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";

@@ -1,8 +1,4 @@
-/**
- * Runs programs that use V8's native syntax to inspect how a value is stored.
- *
- * @module
- */
+/** Runs programs that use V8's native syntax to inspect how a value is stored. */
 
 import { assertEquals } from "@std/assert";
 

@@ -1,8 +1,4 @@
-/**
- * Golden vectors that Dask made (`tests/vectors/README.md`), as values of this package.
- *
- * @module
- */
+/** Golden vectors that Dask made (`tests/vectors/README.md`), as values of this package. */
 
 import { EnumMember, Float, Serialized } from "../../../protocol/msgpack/serialized.ts";
 

@@ -2,8 +2,6 @@
  * Runs a scheduler and a worker with the command lines, variables and probes that Dask's Helm chart
  * (dask/helm-chart, June 2026) and Kubernetes operator (dask/dask-kubernetes) derive from a user's file. Only
  * the ports, the scheduler's host and the journal's folder are replaced.
- *
- * @module
  */
 
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";

@@ -1,8 +1,6 @@
 /**
  * An example of each request and message of Python's clients that has no counterpart in this package's own
  * client, with the fields that they send.
- *
- * @module
  */
 
 import type { RawMessage } from "../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Python's Dask for tests, with certificates in files as it wants them.
- *
- * @module
- */
+/** Python's Dask for tests, with certificates in files as it wants them. */
 
 import { assert } from "@std/assert";
 import { Security } from "../../../security/security.ts";

@@ -1,8 +1,4 @@
-/**
- * TLS 1.3 and 1.2 handshakes that present any certificates and sign with any key. See `raw_tls.ts`.
- *
- * @module
- */
+/** TLS 1.3 and 1.2 handshakes that present any certificates and sign with any key. See `raw_tls.ts`. */
 
 import {
   concat,

@@ -1,8 +1,6 @@
 /**
  * A registry for npm and bun on the loopback: what users install from JSR can be installed before it is
  * published. Packages of other scopes come from where they always come from.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

@@ -1,8 +1,6 @@
 /**
  * A registry of packages on the loopback that `jsr:` specifiers load from when `JSR_URL` names it: what users
  * run from JSR can be run before it is published.
- *
- * @module
  */
 
 import ts from "typescript";

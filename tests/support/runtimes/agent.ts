@@ -1,8 +1,6 @@
 /**
  * A client on Node or Bun at one end of the TLS matrix's connections: reads commands and reports events as
  * lines of JSON, as `tests/support/matrix/agent.ts` does on Deno.
- *
- * @module
  */
 
 import { Client, type Security, SecurityError } from "../../../mod.ts";

@@ -1,8 +1,4 @@
-/**
- * Node and Bun with this package, installed as users do it: from a registry, into an empty folder.
- *
- * @module
- */
+/** Node and Bun with this package, installed as users do it: from a registry, into an empty folder. */
 
 import { npmPackages } from "../../../tools/release/npm.ts";
 import { cacheFolder } from "../../../tools/suites/interop.ts";

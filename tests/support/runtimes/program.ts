@@ -1,8 +1,6 @@
 /**
  * One program for Deno, Node and Bun: what a client does, printed so that it is the same everywhere. Takes
  * the scheduler's address, and for `tls://` the folder of the certificates.
- *
- * @module
  */
 
 import {

@@ -1,8 +1,6 @@
 /**
  * Test fixture: a scheduler's state machine with all extensions, two clients and a worker, and helpers for
  * requests.
- *
- * @module
  */
 
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";

@@ -1,8 +1,4 @@
-/**
- * Random shapes of graphs, for tests of their order.
- *
- * @module
- */
+/** Random shapes of graphs, for tests of their order. */
 
 import fc from "fast-check";
 

@@ -1,8 +1,6 @@
 /**
  * Drives a scheduler's state machine in tests, one stimulus per call, and buffers its outgoing messages until
  * the test takes them. Also gives access to the machine's internals.
- *
- * @module
  */
 
 import { Config } from "../../../runtime/config/config.ts";

@@ -1,8 +1,4 @@
-/**
- * Test fixture: a scheduler state with two clients, and helpers that send it stimuli.
- *
- * @module
- */
+/** Test fixture: a scheduler state with two clients, and helpers that send it stimuli. */
 
 import { assert } from "../../../internal/assert.ts";
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";

@@ -1,8 +1,4 @@
-/**
- * A receiver of OpenTelemetry's protocol, OTLP over HTTP with JSON, for processes that tests start.
- *
- * @module
- */
+/** A receiver of OpenTelemetry's protocol, OTLP over HTTP with JSON, for processes that tests start. */
 
 /** A span, as far as tests look at it. */
 export interface ReceivedSpan {

@@ -1,8 +1,4 @@
-/**
- * A real S3 server on loopback: rclone, which `tools/setup/prepare.ts` installs. It checks signatures.
- *
- * @module
- */
+/** A real S3 server on loopback: rclone, which `tools/setup/prepare.ts` installs. It checks signatures. */
 
 import { existsSync } from "node:fs";
 import { cacheFolder } from "../../../tools/suites/interop.ts";

@@ -1,8 +1,4 @@
-/**
- * A real SSH server on loopback, with keys of its own, for this user account.
- *
- * @module
- */
+/** A real SSH server on loopback, with keys of its own, for this user account. */
 
 import type { SSHConnectOptions } from "../../../mod.ts";
 import { runToEnd, TestProcess } from "../processes.ts";

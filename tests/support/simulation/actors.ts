@@ -1,8 +1,6 @@
 /**
  * Programs that call actors while workers die, freeze and are cut off. At each call an actor returns the
  * calls that it has seen, which are compared with those of one object called in order.
- *
- * @module
  */
 
 import { ActorLostError, type Client } from "../../../mod.ts";

@@ -1,8 +1,6 @@
 /**
  * An adaptive cluster in virtual time, with the real scheduler, workers, client and cluster. No faults are
  * injected.
- *
- * @module
  */
 
 import { silenceLogs } from "../../../runtime/config/logging.ts";

@@ -1,8 +1,6 @@
 /**
  * Invariants of an idle cluster: all roles agree on who has and wants each key, and nothing is left after
  * everything was released.
- *
- * @module
  */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";

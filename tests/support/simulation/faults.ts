@@ -1,8 +1,4 @@
-/**
- * Injects network faults into the messages and connections of a run, and reports traffic to observers.
- *
- * @module
- */
+/** Injects network faults into the messages and connections of a run, and reports traffic to observers. */
 
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";

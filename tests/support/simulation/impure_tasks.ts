@@ -1,8 +1,6 @@
 /**
  * Tasks of a simulated program that are not pure, and that other programs never see: graphs with random
  * results, and calls with a side effect that nobody waits for.
- *
- * @module
  */
 
 import { CancelledError, SchedulerClosed, TaskError } from "../../../client/futures/errors.ts";

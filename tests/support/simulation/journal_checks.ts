@@ -1,8 +1,6 @@
 /**
  * Checks what a journal promises about tasks, workers and its own content. `shared_primitives.ts` checks the
  * promises about locks, queues and variables.
- *
- * @module
  */
 
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -2,8 +2,6 @@
  * Runs tasks with a `rate` or a `concurrency` through crashes of the scheduler, and checks on the workers'
  * threads that the limit holds and goes on. No other fault may happen meanwhile, because a cancelled task and
  * the task of a lost worker stop counting while they still run.
- *
- * @module
  */
 
 import type { Session } from "../../../client/session/session.ts";

@@ -1,8 +1,4 @@
-/**
- * Kills, closes and restarts a simulated scheduler that has a journal, and fills its disk.
- *
- * @module
- */
+/** Kills, closes and restarts a simulated scheduler that has a journal, and fills its disk. */
 
 import { messageOf } from "../../../internal/errors.ts";
 import type { SchedulerMember } from "./scheduler_member.ts";

@@ -1,8 +1,4 @@
-/**
- * Planted bugs in actor calls; see `planted_bugs.ts`.
- *
- * @module
- */
+/** Planted bugs in actor calls; see `planted_bugs.ts`. */
 
 import { RemoteActor } from "../../../client/actors.ts";
 import { WORKER_OPERATIONS } from "../../../protocol/messages/requests/worker_operations.ts";

@@ -1,8 +1,4 @@
-/**
- * Planted bugs in the reconnection of clients; see `planted_bugs.ts`.
- *
- * @module
- */
+/** Planted bugs in the reconnection of clients; see `planted_bugs.ts`. */
 
 import { SentLog } from "../../../client/state/resend_buffer.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";

@@ -1,8 +1,6 @@
 /**
  * Bugs planted by replacing parts of a simulation. Each lists the number of seeds needed to find it, and the
  * expected failure message.
- *
- * @module
  */
 
 import { ClientState } from "../../../client/state/client_state.ts";

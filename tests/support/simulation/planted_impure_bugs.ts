@@ -1,8 +1,4 @@
-/**
- * Planted bugs in the handling of tasks that are not pure; see `planted_bugs.ts`.
- *
- * @module
- */
+/** Planted bugs in the handling of tasks that are not pure; see `planted_bugs.ts`. */
 
 import { UnawaitedTasks } from "../../../client/futures/unawaited_tasks.ts";
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";

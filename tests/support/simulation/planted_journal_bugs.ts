@@ -1,8 +1,4 @@
-/**
- * Planted bugs in the scheduler's journal; see `planted_bugs.ts`.
- *
- * @module
- */
+/** Planted bugs in the scheduler's journal; see `planted_bugs.ts`. */
 
 import { Driver } from "../../../scheduler/driver/driver.ts";
 import { Commits } from "../../../scheduler/state/journal/commits.ts";

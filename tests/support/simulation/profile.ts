@@ -1,8 +1,4 @@
-/**
- * Fault profiles: how often each kind of fault occurs in a run.
- *
- * @module
- */
+/** Fault profiles: how often each kind of fault occurs in a run. */
 
 import { Config } from "../../../runtime/config/config.ts";
 import { Random } from "../../../internal/random.ts";
@@ -35,15 +31,10 @@ export interface Profile {
   readonly endless: number;
   /** How often clients are lost. */
   readonly clientLosses: number;
-  /** See `SchedulerStateOptions`. */
   readonly allowedFailures: number;
-  /** See `SchedulerStateOptions`. */
   readonly workerSaturation: number;
-  /** See `SchedulerStateOptions`. */
   readonly manyInputs: number;
-  /** See `WorkerStateOptions`. */
   readonly transferMessageBytesLimit: number;
-  /** See `WorkerStateOptions`. */
   readonly transferIncomingBytesLimit: number;
   /** Share of workers that only the scheduler can reach, or that never give a result, also in peace. */
   readonly aloof: number;

@@ -1,8 +1,6 @@
 /**
  * A program that uses a simulated cluster: a real client session on a virtual platform. Every report is
  * checked against the expected result.
- *
- * @module
  */
 
 import { Scatterer } from "../../../client/fetch/scatter.ts";

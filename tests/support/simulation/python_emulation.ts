@@ -1,8 +1,6 @@
 /**
  * Emulates Python's roles. They use this package's shells, and their messages are translated here in both
  * directions.
- *
- * @module
  */
 
 import { isRecord } from "../../../protocol/messages/types/field_validators.ts";

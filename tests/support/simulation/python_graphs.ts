@@ -1,8 +1,6 @@
 /**
  * What a Python worker does with the function that a scheduler of this package sends it
  * (`scheduler/python/graph_reader/materialise.py`): it turns pickled graphs into rows.
- *
- * @module
  */
 
 import { isRecord, type Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * How a worker of Python's differs from those of this package: it runs Dask's tasks, turns graphs into rows,
  * and is asked for its tasks one by one.
- *
- * @module
  */
 
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";

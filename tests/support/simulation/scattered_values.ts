@@ -1,8 +1,4 @@
-/**
- * Tracks values that clients scatter directly to workers, and which roles know of them.
- *
- * @module
- */
+/** Tracks values that clients scatter directly to workers, and which roles know of them. */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";

@@ -1,8 +1,4 @@
-/**
- * The scheduler of a simulated cluster: the real one on a virtual platform, with invariant checks.
- *
- * @module
- */
+/** The scheduler of a simulated cluster: the real one on a virtual platform, with invariant checks. */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";

@@ -1,8 +1,4 @@
-/**
- * A simulated cluster with a journal, whose only faults are those that a test causes.
- *
- * @module
- */
+/** A simulated cluster with a journal, whose only faults are those that a test causes. */
 
 import { Session } from "../../../client/session/session.ts";
 import { isRecord } from "../../../protocol/messages/types/field_validators.ts";

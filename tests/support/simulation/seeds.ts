@@ -1,8 +1,4 @@
-/**
- * Which seeds tests simulate, and with which options.
- *
- * @module
- */
+/** Which seeds tests simulate, and with which options. */
 
 import type { SimulationOptions } from "./simulation.ts";
 

@@ -1,8 +1,6 @@
 /**
  * The state that all members of a simulated cluster share: the world, the network, the workload, and the
  * parts that tests replace.
- *
- * @module
  */
 
 import { ClientState, type ClientStateOptions } from "../../../client/state/client_state.ts";

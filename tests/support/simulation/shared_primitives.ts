@@ -2,8 +2,6 @@
  * The locks, queues, variables and events that the programs of a run share, and their invariants under any
  * failure: no lock has too many holders, no queue item is taken twice or out of order, and a variable returns
  * its last written value.
- *
- * @module
  */
 
 import type { Future } from "../../../client/futures/future.ts";

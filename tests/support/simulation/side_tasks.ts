@@ -1,8 +1,6 @@
 /**
  * Tasks of a simulated program that other programs never see, and that only a journal puts at risk: those
  * under a reused key, and fire-and-forget tasks.
- *
- * @module
  */
 
 import { CancelledError, TaskError } from "../../../client/futures/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * One simulation run, `runSimulation(seed)`: a phase with faults, a phase without, and shutdown.
- *
- * @module
- */
+/** One simulation run, `runSimulation(seed)`: a phase with faults, a phase without, and shutdown. */
 
 import { setLogLevel } from "../../../runtime/config/logging.ts";
 import {

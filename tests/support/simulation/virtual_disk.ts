@@ -1,7 +1,5 @@
 /**
  * The journal of a simulated scheduler: rows that outlive its process, and commits that take virtual time.
- *
- * @module
  */
 
 import { decodeRows } from "../../../scheduler/journal/rows.ts";

@@ -1,8 +1,4 @@
-/**
- * Advances virtual time: for a duration, until an event, or until a condition holds.
- *
- * @module
- */
+/** Advances virtual time: for a duration, until an event, or until a condition holds. */
 
 import { check, SimulationFailure, type World } from "../../../testing/world/simulation_loop.ts";
 

@@ -1,8 +1,6 @@
 /**
  * A worker of a simulated cluster: the real one on a virtual platform with virtual threads, and the faults
  * that can hit it.
- *
- * @module
  */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";

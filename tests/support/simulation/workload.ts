@@ -1,7 +1,5 @@
 /**
  * The workload of simulated programs: random graphs of known shapes, with the expected result of each task.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

@@ -1,8 +1,6 @@
 /**
  * Counts bytes of large copies in the thread that imports it. Executor threads of tests run it as their
  * entry.
- *
- * @module
  */
 
 import { isMainThread } from "node:worker_threads";

@@ -1,8 +1,4 @@
-/**
- * Tasks that never end, for tests of what goes on beside them.
- *
- * @module
- */
+/** Tasks that never end, for tests of what goes on beside them. */
 
 import type { Future, Submitter } from "../../../mod.ts";
 import { waitForFile } from "./executor_harness.ts";

@@ -1,8 +1,4 @@
-/**
- * Benchmarks that all executors share.
- *
- * @module
- */
+/** Benchmarks that all executors share. */
 
 import { functionBody } from "../../../client/functions/function_source.ts";
 import { sharedMemory } from "../../../internal/v8/shared_memory.ts";

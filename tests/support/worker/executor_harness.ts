@@ -1,8 +1,4 @@
-/**
- * A real executor for tests.
- *
- * @module
- */
+/** A real executor for tests. */
 
 import { assert } from "@std/assert";
 import { functionBody } from "../../../client/functions/function_source.ts";

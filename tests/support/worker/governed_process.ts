@@ -1,8 +1,4 @@
-/**
- * A memory governor whose process is a few numbers that a test sets.
- *
- * @module
- */
+/** A memory governor whose process is a few numbers that a test sets. */
 
 import { type Clock, systemClock } from "../../../internal/async/clock.ts";
 import { Ledger } from "../../../runtime/memory/ledger.ts";

@@ -1,8 +1,6 @@
 /**
  * A result store that simulates a slower tier: it answers when the test says so, and tracks which results are
  * held.
- *
- * @module
  */
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";

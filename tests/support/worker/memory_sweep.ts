@@ -2,8 +2,6 @@
  * Runs data of one size in many shapes through a worker with a nanny, and measures the worker's peak memory.
  * Needs Linux. `deno run -A tests/support/worker/memory_sweep.ts [PATTERN]` runs the whole sweep with a limit
  * of 1 GiB (500 MiB for Bags), or the cases whose names match. `tests/failures/memory_test.ts` runs a sample.
- *
- * @module
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";

@@ -1,8 +1,4 @@
-/**
- * The files and jobs of the memory sweep's Bags; see `memory_sweep.ts`.
- *
- * @module
- */
+/** The files and jobs of the memory sweep's Bags; see `memory_sweep.ts`. */
 
 import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";

@@ -1,8 +1,4 @@
-/**
- * Tasks that leave state in their thread, and that report it.
- *
- * @module
- */
+/** Tasks that leave state in their thread, and that report it. */
 
 // deno-lint-ignore-file no-process-global -- functions that are sent as source can't use imports
 

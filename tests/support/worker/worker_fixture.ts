@@ -1,8 +1,4 @@
-/**
- * Test fixture: a worker's state machine, and helpers that send it stimuli.
- *
- * @module
- */
+/** Test fixture: a worker's state machine, and helpers that send it stimuli. */
 
 import { assert, assertEquals } from "@std/assert";
 import type { Address, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";

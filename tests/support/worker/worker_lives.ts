@@ -1,8 +1,4 @@
-/**
- * Runs tasks through their whole lifecycle in a worker's state machine, to measure the cost.
- *
- * @module
- */
+/** Runs tasks through their whole lifecycle in a worker's state machine, to measure the cost. */
 
 import type { Address, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../../protocol/messages/types/run_spec.ts";

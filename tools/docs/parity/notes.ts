@@ -1,8 +1,6 @@
 /**
  * The equivalent here of each public member of Dask's classes. `tools/docs/parity.ts` generates a page from
  * these notes, and fails if a name of the installed Python package has none.
- *
- * @module
  */
 
 /**

@@ -2,8 +2,6 @@
  * Lists the recorded scenarios of `tests/vectors/scheduler-state.json` and `worker-state.json` in which this
  * package behaves differently from Dask. Tests replay the other scenarios exactly; `docs/parity.md` shows
  * these differences.
- *
- * @module
  */
 
 /** The fields of a recording that are compared after each step. */

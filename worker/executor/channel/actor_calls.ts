@@ -1,8 +1,6 @@
 /**
  * Carries actor calls from tasks to the worker's main thread, and the replies back. Calls are packed like
  * tasks, so large frames are shared or transferred between threads, not copied.
- *
- * @module
  */
 
 import { processLedger } from "../../../runtime/memory/ledger.ts";
@@ -52,7 +50,6 @@ export class CallSender<Large> {
     this.#end = end;
   }
 
-  /** See `TaskActorsParts.send`. */
   send({ worker, actor, calls }: TaskCalls, onPart: (part: ActorReplies) => boolean): void {
     const packer = this.#packer ??= new Packer(this.#end.large);
     const request: Request = [++this.#count, worker, actor, calls.map((args) => pack(packer, args))];

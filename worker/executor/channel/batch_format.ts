@@ -5,8 +5,6 @@
  * ms for 1 MB), and clones small objects slowly. So a batch consists of one JSON string, one transferred
  * `ArrayBuffer` with all small frames (the arena), and one shared buffer per large frame. Once the arena of a
  * task batch reaches 4 MiB, small frames get their own buffers too.
- *
- * @module
  */
 
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * The commands that an executor sends to a thread or process, and the reports that come back.
- *
- * @module
- */
+/** The commands that an executor sends to a thread or process, and the reports that come back. */
 
 import type { MessagePort } from "node:worker_threads";
 import type { LedgerMemory } from "../../../runtime/memory/ledger.ts";
@@ -60,7 +56,6 @@ export type ThreadCommand =
     readonly message: ProxyMessage;
   }
   | {
-    /** See `Executor.collectGarbage`. */
     readonly op: "collect-garbage";
     /** Whether memory is tight. */
     readonly isTight: boolean;

@@ -1,8 +1,6 @@
 /**
  * Shared memory between an executor and one thread, with each task's state, start time and stop request.
  * Unlike messages, it works while the thread is busy in a loop.
- *
- * @module
  */
 
 /** State of a task in the shared `Slots`. Both threads change it with compare-and-exchange. */

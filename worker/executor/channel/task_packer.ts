@@ -1,7 +1,5 @@
 /**
  * The executor's side of the batch codec: packs tasks for a thread or process, and unpacks their outcomes.
- *
- * @module
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";

@@ -1,8 +1,6 @@
 /**
  * The channel between the main thread and an executor thread. A `MessagePort` can carry any message. Small
  * batches use a shared-memory mailbox in each direction instead, which wakes the receiver in half the time.
- *
- * @module
  */
 
 import type { MessagePort } from "node:worker_threads";

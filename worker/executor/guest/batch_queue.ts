@@ -1,8 +1,6 @@
 /**
  * A queue of task batches that the thread has not unpacked yet. Batches can arrive while an asynchronous task
  * is running, so it is a linked list that uses no built-in method which the task could have replaced.
- *
- * @module
  */
 
 import type { RunTasks } from "../channel/messages.ts";

@@ -1,8 +1,4 @@
-/**
- * Redirects the console output of tasks to the worker's log, with a rate limit.
- *
- * @module
- */
+/** Redirects the console output of tasks to the worker's log, with a rate limit. */
 
 import { Console } from "node:console";
 import type { LineLevel } from "../executor.ts";

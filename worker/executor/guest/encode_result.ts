@@ -1,8 +1,4 @@
-/**
- * Serializes a task's result for the worker, with as few copies as possible.
- *
- * @module
- */
+/** Serializes a task's result for the worker, with as few copies as possible. */
 
 import { sum } from "../../../internal/sum.ts";
 import { bytesText } from "../../../internal/units.ts";

@@ -5,8 +5,6 @@
  * Tasks may do anything in this thread: replace globals, remove listeners, or leave timers running. So the
  * code in this folder captures the platform functions that it needs before the first task runs, uses a
  * private channel to the main thread, and relies on {@linkcode Builtins} to restore the language's built-ins.
- *
- * @module
  */
 
 import process from "node:process";

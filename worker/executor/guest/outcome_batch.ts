@@ -1,8 +1,4 @@
-/**
- * Buffers the task outcomes of an executor thread until they are reported as a batch.
- *
- * @module
- */
+/** Buffers the task outcomes of an executor thread until they are reported as a batch. */
 
 import { encodeFailure } from "../../../protocol/values/errors/remote_error.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";

@@ -1,8 +1,6 @@
 /**
  * Makes the global object of a task thread look like that of a program. Libraries test for the globals of a
  * Web Worker, and take their browser code path if they find them.
- *
- * @module
  */
 
 import process from "node:process";

@@ -1,8 +1,4 @@
-/**
- * The tasks' side of the connections that the worker proxies for clients in this thread.
- *
- * @module
- */
+/** The tasks' side of the connections that the worker proxies for clients in this thread. */
 
 import type { SocketAddress } from "../../../internal/node_socket_adapter.ts";
 import type { ExpectedPeer, ProxiedStream } from "../../../runtime/task_client_interface.ts";
@@ -29,7 +25,6 @@ export class TaskConnections {
     };
   }
 
-  /** See {@linkcode TaskServices.open}. */
   async open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ProxiedStream> {
     const link = new TaskConnection(++this.#count, this.#post, () => void this.#links.delete(link.id));
     this.#links.set(link.id, link);

@@ -1,7 +1,5 @@
 /**
  * Sets up a thread or process to run tasks: the task loop, console capture, error handlers and the task API.
- *
- * @module
  */
 
 import { announceMemory } from "../../../runtime/memory/task_memory.ts";

@@ -1,8 +1,4 @@
-/**
- * A sampling profiler for the tasks in this thread. It uses V8's inspector, which needs `--allow-sys`.
- *
- * @module
- */
+/** A sampling profiler for the tasks in this thread. It uses V8's inspector, which needs `--allow-sys`. */
 
 import { Session } from "node:inspector";
 import { setInterval } from "node:timers";

@@ -1,8 +1,6 @@
 /**
  * The loop of an executor thread: it takes batches of tasks, runs them one after the other, and reports their
  * outcomes. Asynchronous tasks can overlap.
- *
- * @module
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
@@ -244,7 +242,6 @@ export class TaskLoop<Large> {
     this.#slots.setRunner(job?.isStoppable === true ? job.slot : NOBODY);
   }
 
-  /** See `TaskServices.noteClient`. */
   noteClient(): ClientTask {
     const job = this.caller();
     if (job === undefined) {
@@ -266,7 +263,6 @@ export class TaskLoop<Large> {
     };
   }
 
-  /** See `TaskServices.secede`. */
   secede(job: Job | undefined): void {
     if (job === undefined || job.hasSeceded || job.isEnded) return;
     if (this.#seceded.size >= SECEDED_MAX) throw tooManyWaiting();

@@ -1,8 +1,6 @@
 /**
  * Pauses a thread after a long task, so that the clients of seceded tasks in that thread can do their I/O.
  * Otherwise such a client would get one round trip per long task, and a `scatter` alone takes a dozen.
- *
- * @module
  */
 
 import { setTimeout } from "node:timers";

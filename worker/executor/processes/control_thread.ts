@@ -5,8 +5,6 @@
  * The thread must start without any permissions, which loading modules would need. So it imports nothing, and
  * gets its code as a string. If tasks have their own thread (`sandbox_entry.ts`), the main thread is the
  * relay.
- *
- * @module
  */
 
 import { parentPort } from "node:worker_threads";
@@ -23,7 +21,6 @@ import { IpcKind, type IpcMessage, IpcReader, writeIpcMessage } from "./ipc_fram
 
 /** The relay's start-up message from the task thread. */
 export interface RelayStart extends Pick<Slots, "states" | "stops"> {
-  /** See {@linkcode writeIpcMessage}. */
   readonly lock: Int32Array<SharedArrayBuffer>;
   /** Bytes of memory that the process may use; 0 for no limit. */
   readonly memoryBytes: number;

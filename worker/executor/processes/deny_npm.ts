@@ -1,8 +1,6 @@
 /**
  * Denies tasks access to npm. Deno has no permission for npm, and checks none for URLs in its npm cache, even
  * if `..%2f` escapes from the cache.
- *
- * @module
  */
 
 import { createRequire } from "node:module";

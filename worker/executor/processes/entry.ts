@@ -5,8 +5,6 @@
  * Tasks run in the main thread, or in the thread that `sandbox_entry.ts` starts. The process communicates
  * with the worker over stdin and stdout. So tasks see an empty stdin, and their stdout is redirected to
  * stderr.
- *
- * @module
  */
 
 import process from "node:process";

@@ -1,8 +1,6 @@
 /**
  * A task process's cache of large frames that many tasks use. A cached frame is not piped again. It is held
  * in shared memory, so tasks read or copy it as they would in a thread. The worker decides what is cached.
- *
- * @module
  */
 
 import { processLedger } from "../../../runtime/memory/ledger.ts";

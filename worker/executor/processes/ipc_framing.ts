@@ -4,8 +4,6 @@
  *
  * {@linkcode IpcReader} and {@linkcode writeIpcMessage} are also sent as source to a thread that can't import
  * modules (`control_thread.ts`), so they may use only JavaScript built-ins.
- *
- * @module
  */
 
 import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";

@@ -1,8 +1,4 @@
-/**
- * Encodes the task loop's commands and reports as IPC messages, and validates those from task processes.
- *
- * @module
- */
+/** Encodes the task loop's commands and reports as IPC messages, and validates those from task processes. */
 
 import { sum } from "../../../internal/sum.ts";
 import { CALLS_MAX } from "../../../protocol/messages/requests/actor_handles.ts";

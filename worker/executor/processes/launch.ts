@@ -1,7 +1,5 @@
 /**
  * Spawns the Deno processes that run tasks: builds their flags, and checks that this process may spawn them.
- *
- * @module
  */
 
 import { existsSync } from "node:fs";

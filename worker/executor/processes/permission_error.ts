@@ -1,8 +1,6 @@
 /**
  * The error for a task that requests permissions which its worker refuses. It has its own module so that
  * workers with threads can throw it without loading the rest of this folder.
- *
- * @module
  */
 
 /** A task requested more permissions than its worker allows. */

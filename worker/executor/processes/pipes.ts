@@ -1,8 +1,6 @@
 /**
  * The worker's end of the pipes to a process that runs tasks: stdin for commands, stdout for reports, and
  * stderr.
- *
- * @module
  */
 
 import type { Launched } from "./launch.ts";

@@ -1,8 +1,4 @@
-/**
- * The executor that runs tasks in child processes, which can be sandboxed and killed.
- *
- * @module
- */
+/** The executor that runs tasks in child processes, which can be sandboxed and killed. */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
 import { packageModule } from "../../../runtime/modules/package_files.ts";
@@ -174,7 +170,6 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     return executor;
   }
 
-  /** See {@linkcode Executor.readablePaths}. */
   get readablePaths(): readonly string[] | undefined {
     const { read = [] } = this.#default.permissions;
     return read === true ? undefined : read;
@@ -185,7 +180,6 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     return this.#processes.map((process) => process.pid);
   }
 
-  /** See {@linkcode Executor.usage}. */
   get usage(): ProcessUsage {
     let memory = 0;
     let cpuSeconds = this.#endedSeconds;
@@ -196,7 +190,6 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     return { memory, cpuSeconds };
   }
 
-  /** See {@linkcode Executor.execute}. */
   execute(batch: readonly ExecutionRequest[]): void {
     if (this.isClosing) return;
     if (this.#processes.length < this.nthreads) this.#startMissing();
@@ -217,7 +210,6 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     this.#feed();
   }
 
-  /** See {@linkcode Executor.withdraw}. */
   withdraw(keys: readonly Key[]): void {
     const begun = new Map<TaskProcess, Entry[]>();
     for (const key of keys) {
@@ -236,20 +228,17 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     for (const [process, entries] of begun) process.takeBack(entries);
   }
 
-  /** See {@linkcode Executor.runningFor}. */
   runningFor(key: Key): number | undefined {
     const entry = this.entries.get(key);
     return entry?.process?.runningFor(entry);
   }
 
-  /** See {@linkcode Executor.interrupt}. */
   interrupt(key: Key, reason: StopReason): void {
     this.withdraw([key]);
     const entry = this.entries.get(key);
     entry?.process?.stop(entry, reason);
   }
 
-  /** See {@linkcode Executor.abandon}. */
   abandon(key: Key, seconds: number): void {
     const entry = this.entries.get(key);
     if (entry === undefined || this.isClosing) return;
@@ -263,17 +252,14 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     process.end();
   }
 
-  /** See {@linkcode BaseExecutor.forget}. */
   protected override forget(hashes: readonly FunctionHash[]): void {
     for (const process of this.#active) process.forget(hashes);
   }
 
-  /** See {@linkcode Executor.collectGarbage}. */
   collectGarbage(isTight: boolean): void {
     for (const process of this.#processes) if (process.isIdle) process.collectGarbage(isTight);
   }
 
-  /** See {@linkcode BaseExecutor.end}. */
   protected override async end(): Promise<void> {
     clearInterval(this.#timer);
     this.#queues.clear();
@@ -310,7 +296,6 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     return new TaskProcess(number, sandbox, this.#options, this.#listener, this.programs);
   }
 
-  /** See {@linkcode BaseExecutor.replaceSpent}. */
   protected override replaceSpent(): void {
     const { tasksPerThread } = this.#options.settings;
     for (const process of this.#processes.filter((one) => one.isSpent && one.isReady)) {

@@ -1,8 +1,4 @@
-/**
- * How fast tasks pass through a process. Run with `deno bench -A worker/executor/processes/`.
- *
- * @module
- */
+/** How fast tasks pass through a process. Run with `deno bench -A worker/executor/processes/`. */
 
 import { benchExecutor } from "../../../tests/support/worker/executor_bench.ts";
 import { ProcessExecutor } from "./process_executor.ts";

@@ -2,8 +2,6 @@
  * Entry point of a task process with restricted read permissions. It runs `entry.ts` in a thread, because in
  * the main thread Deno checks no permissions for an ES module loaded by `require`, nor for that module's
  * imports.
- *
- * @module
  */
 
 import { once } from "node:events";

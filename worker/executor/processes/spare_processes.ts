@@ -1,8 +1,6 @@
 /**
  * A cache of idle processes that had to make room for a process with other permissions. Keeping them saves
  * time: starting a process takes tenths of a second, and tasks with different permissions often alternate.
- *
- * @module
  */
 
 import type { ProcessUsage } from "../executor.ts";

@@ -1,8 +1,4 @@
-/**
- * Permissions that a task process needs only to load this package. It revokes them before its first task.
- *
- * @module
- */
+/** Permissions that a task process needs only to load this package. It revokes them before its first task. */
 
 /** The location of this package, if the tasks' own permissions don't cover it. */
 export interface StartPermissions {

@@ -1,8 +1,4 @@
-/**
- * The worker's handle to one task process: sends it tasks, and tracks their progress from its reports.
- *
- * @module
- */
+/** The worker's handle to one task process: sends it tasks, and tracks their progress from its reports. */
 
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import { printOutput } from "../../../runtime/config/status_lines.ts";
@@ -426,7 +422,6 @@ export class TaskProcess {
     if (this.isIdle && hasNews) this.#pipes.write(encodeRun(this.#packer.pack([]), [], this.#frames));
   }
 
-  /** See `Executor.collectGarbage`. */
   collectGarbage(isTight: boolean): void {
     this.#send({ op: "collect-garbage", isTight });
   }

@@ -1,8 +1,4 @@
-/**
- * Rejects implausible resource usage reported by a task process, as a task could have forged the report.
- *
- * @module
- */
+/** Rejects implausible resource usage reported by a task process, as a task could have forged the report. */
 
 import type { ProcessUsage } from "../executor.ts";
 

@@ -1,8 +1,6 @@
 /**
  * Tracks threads whose task was abandoned. Most exit when asked to. Deno can't stop a thread that is in a
  * synchronous call, so such a thread counts as lost until the call returns.
- *
- * @module
  */
 
 import { getLogger } from "../../../runtime/config/logging.ts";

@@ -2,8 +2,6 @@
  * Starts executor threads. A process that runs a single worker can pre-start them, so that they load their
  * modules while the worker connects to its scheduler. They get their settings, which include the worker's
  * address, when an executor claims them.
- *
- * @module
  */
 
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";

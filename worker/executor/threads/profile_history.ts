@@ -1,8 +1,4 @@
-/**
- * Stores the profiler samples of a worker's tasks in one-second buckets.
- *
- * @module
- */
+/** Stores the profiler samples of a worker's tasks in one-second buckets. */
 
 import {
   mergeProfiles,

@@ -1,8 +1,4 @@
-/**
- * The thread executor's records of its requests.
- *
- * @module
- */
+/** The thread executor's records of its requests. */
 
 import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { ExecutionRequest, StopReason } from "../executor.ts";

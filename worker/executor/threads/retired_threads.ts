@@ -1,8 +1,4 @@
-/**
- * Tracks threads that were replaced in good order. Each finishes its remaining tasks, and is then closed.
- *
- * @module
- */
+/** Tracks threads that were replaced in good order. Each finishes its remaining tasks, and is then closed. */
 
 import type { ExecutorThread } from "./thread.ts";
 

@@ -1,8 +1,4 @@
-/**
- * The main thread's handle to one executor thread: sends it tasks, and handles its reports.
- *
- * @module
- */
+/** The main thread's handle to one executor thread: sends it tasks, and handles its reports. */
 
 import type { MessagePort, Worker } from "node:worker_threads";
 import { timeOrigin } from "../../../internal/async/clock.ts";
@@ -323,7 +319,6 @@ export class ExecutorThread {
     if (this.#packer.hasForgotten) this.#post();
   }
 
-  /** See `Executor.collectGarbage`. */
   collectGarbage(isTight: boolean): void {
     if (this.#isEnded) return;
     const command: ThreadCommand = { op: "collect-garbage", isTight };

@@ -1,8 +1,4 @@
-/**
- * The executor that runs tasks in threads of the worker's process.
- *
- * @module
- */
+/** The executor that runs tasks in threads of the worker's process. */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -61,9 +57,7 @@ export interface ThreadExecutorOptions extends ExecutorOptions {
  * asynchronous ones. If a task crashes its thread, only that task fails, and the thread is replaced.
  */
 export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
-  /** See {@linkcode Executor.runsSeries}. */
   readonly runsSeries: boolean;
-  /** See {@linkcode Executor.takesSpares}. */
   readonly takesSpares = true;
   readonly #onThreads: (threads: Threads) => void;
   readonly #threadOptions: ThreadOptions;
@@ -134,7 +128,6 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     return executor;
   }
 
-  /** See {@linkcode Executor.execute}. */
   execute(batch: readonly ExecutionRequest[]): void {
     if (this.isClosing) return;
     if (this.#startFailures >= START_FAILURES_MAX && this.#threads.length === 0) this.#startAgain();
@@ -149,7 +142,6 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     if (this.#backlog.length > 0) this.replaceSpent();
   }
 
-  /** See {@linkcode Executor.withdraw}. */
   withdraw(keys: readonly Key[]): void {
     for (const key of keys) {
       const entry = this.entries.get(key);
@@ -157,13 +149,11 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     }
   }
 
-  /** See {@linkcode Executor.runningFor}. */
   runningFor(key: Key): number | undefined {
     const entry = this.entries.get(key);
     return entry?.thread?.runningFor(entry);
   }
 
-  /** See {@linkcode Executor.interrupt}. */
   interrupt(key: Key, reason: StopReason): void {
     const entry = this.entries.get(key);
     if (entry === undefined || this.isClosing) return;
@@ -171,7 +161,6 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     if (entry.thread?.hasFinished(entry) === false) entry.thread.stop(entry, reason, false);
   }
 
-  /** See {@linkcode Executor.abandon}. */
   abandon(key: Key, seconds: number): void {
     const entry = this.entries.get(key);
     if (entry === undefined || this.isClosing) return;
@@ -188,13 +177,11 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     return [...this.#threads, ...this.#retired];
   }
 
-  /** See {@linkcode BaseExecutor.replaceSpent}. */
   protected override replaceSpent(): void {
     const { tasksPerThread } = this.#threadOptions.settings;
     this.#replace((thread) => thread.isSpent && thread.activeCount < tasksPerThread);
   }
 
-  /** See {@linkcode Executor.replaceIdle}. */
   replaceIdle(): boolean {
     return this.#replace((thread) => thread.isIdle && thread.tenancy.isUsed);
   }
@@ -226,17 +213,14 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     return true;
   }
 
-  /** See {@linkcode BaseExecutor.forget}. */
   protected override forget(hashes: readonly FunctionHash[]): void {
     for (const thread of this.#threads) thread.forget(hashes);
   }
 
-  /** See {@linkcode Executor.stacks}. */
   stacks(asked: Profiled): Profile | undefined {
     return this.#stacks?.between(asked);
   }
 
-  /** See {@linkcode Executor.collectGarbage}. */
   collectGarbage(isTight: boolean): void {
     for (const thread of this.#threads) if (thread.load === 0) thread.collectGarbage(isTight);
   }
@@ -446,7 +430,6 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     return this.failure(entry, error, thread.number, thread.runningFor(entry) ?? 0);
   }
 
-  /** See {@linkcode BaseExecutor.end}. */
   protected override async end(): Promise<void> {
     this.#backlog = [];
     this.#started.promise.catch(() => {}); // avoid an unhandled rejection if nobody is waiting

@@ -6,8 +6,6 @@
  *
  * Time is counted in ticks, one per second. A suspended nanny, as on a closed laptop, does not tick, so it
  * does not mistake that time for a hung worker.
- *
- * @module
  */
 
 /** An input event of the {@linkcode Supervisor}. */

@@ -1,8 +1,4 @@
-/**
- * A multiset that is optimized for holding a single kind of item.
- *
- * @module
- */
+/** A multiset that is optimized for holding a single kind of item. */
 
 import { assert } from "../../../../internal/assert.ts";
 

@@ -1,8 +1,6 @@
 /**
  * The tasks that a worker or a pool is busy with, and how long they will take
  * (`distributed/scheduler.py`, `_calc_occupancy`).
- *
- * @module
  */
 
 import { Counts } from "./multiset.ts";
@@ -98,7 +96,6 @@ export class Workload extends Counts<TaskPrefix> implements DurationSum {
     for (const [one] of this) one.removeSum(this);
   }
 
-  /** See {@linkcode DurationSum.correct}. */
   correct(prefix: TaskPrefix, more: number): void {
     this.#sum += more * this.of(prefix);
   }

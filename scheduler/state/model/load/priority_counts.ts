@@ -1,8 +1,4 @@
-/**
- * Counts the tasks of a worker by `urgency`, the negated user priority: smaller is more urgent.
- *
- * @module
- */
+/** Counts the tasks of a worker by `urgency`, the negated user priority: smaller is more urgent. */
 
 import { assert } from "../../../../internal/assert.ts";
 

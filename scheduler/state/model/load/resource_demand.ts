@@ -1,8 +1,6 @@
 /**
  * Tracks how much of a worker's abstract resources its tasks need. The worker itself makes tasks wait for
  * resources; the scheduler only estimates for how long.
- *
- * @module
  */
 
 import { RESOURCE_ROUNDING } from "../../../../protocol/messages/types/name_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * Durations of similar tasks (`distributed/scheduler.py`, `TaskPrefix`).
- *
- * @module
- */
+/** Durations of similar tasks (`distributed/scheduler.py`, `TaskPrefix`). */
 
 import { assert } from "../../../../internal/assert.ts";
 import { Histogram } from "../../../../internal/collections/histogram.ts";

@@ -1,8 +1,6 @@
 /**
  * Handles for the actors that tasks get as arguments. Their calls need no client, because the worker forwards
  * them.
- *
- * @module
  */
 
 import { DistributedError } from "../../../../internal/errors.ts";

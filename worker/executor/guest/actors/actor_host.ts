@@ -1,8 +1,4 @@
-/**
- * Hosts actor objects in the thread that created them, and runs their method calls in order.
- *
- * @module
- */
+/** Hosts actor objects in the thread that created them, and runs their method calls in order. */
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
 import { findTaskServices } from "../../../../runtime/task_client_interface.ts";

@@ -1,8 +1,6 @@
 /**
  * Detects timers, files, sockets and child processes that code has left in this thread. The executor calls
  * `unref` on its own lasting timers, so that they don't count.
- *
- * @module
  */
 
 import process from "node:process";

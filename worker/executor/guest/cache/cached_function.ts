@@ -8,8 +8,6 @@
  * A task's inputs may have been skipped for an entry that is damaged, was deleted since, or is on another
  * worker's disk. The task then finds markers among its inputs, and has the scheduler run those again
  * (`scheduler/state/handlers/skipped_inputs.ts`). No function of the user is ever called with a marker.
- *
- * @module
  */
 
 import { isolated } from "../../../../protocol/framing/payload_copies.ts";

@@ -1,8 +1,6 @@
 /**
  * Decides which tasks of a graph can be skipped. A result is needed if user code requested it, or if a needed
  * task without an entry takes it.
- *
- * @module
  */
 
 import type { GraphRow } from "../../../../protocol/messages/types/cached_tasks.ts";

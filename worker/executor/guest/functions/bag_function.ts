@@ -2,8 +2,6 @@
  * Imports the functions that bodies of kind `bag` and `own` refer to. They come from the worker's own copy of
  * this package, so client and worker may have it at different paths, and a worker without Bags never loads
  * them.
- *
- * @module
  */
 
 import { importModule } from "../../../../runtime/modules/import_module.ts";

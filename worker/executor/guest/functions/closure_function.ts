@@ -3,8 +3,6 @@
  * Each task gets its own copy of the values, unless it may share them as it would share an input. A task that
  * has changed a value that the client captured automatically fails, because its program would expect to see
  * the change.
- *
- * @module
  */
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";

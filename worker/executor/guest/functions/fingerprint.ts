@@ -1,8 +1,4 @@
-/**
- * Describes the contents of captured data, so that a change by a task can be detected.
- *
- * @module
- */
+/** Describes the contents of captured data, so that a change by a task can be detected. */
 
 import { crc32 } from "node:zlib";
 import { isBareArray, isPlainPrototype } from "../../../../protocol/msgpack/plain_data.ts";

@@ -1,8 +1,4 @@
-/**
- * A thread's cache of compiled task functions, with their recent run times.
- *
- * @module
- */
+/** A thread's cache of compiled task functions, with their recent run times. */
 
 import type { FunctionHash } from "../../../../protocol/messages/types/field_validators.ts";
 import {

@@ -7,8 +7,6 @@
  *   as in a module's cache. A later such step might modify that result, so it gets a copy.
  * - A typed array that covers only part of its buffer is copied, because an input from another task always
  *   covers its whole buffer.
- *
- * @module
  */
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";

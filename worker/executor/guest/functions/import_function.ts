@@ -1,8 +1,4 @@
-/**
- * Imports the functions that bodies of kind `module` refer to.
- *
- * @module
- */
+/** Imports the functions that bodies of kind `module` refer to. */
 
 import { importModule } from "../../../../runtime/modules/import_module.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,4 @@
-/**
- * The error of a task whose function can't be loaded.
- *
- * @module
- */
+/** The error of a task whose function can't be loaded. */
 
 /** A function body is invalid. */
 export class FunctionLoadError extends Error {

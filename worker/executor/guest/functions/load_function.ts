@@ -7,8 +7,6 @@
  *
  * Journals store function bodies, so every body that an earlier release wrote must still load: see
  * `PAYLOAD_VERSION` in `scheduler/journal/sqlite_format.ts`.
- *
- * @module
  */
 
 import util from "node:util";
@@ -228,7 +226,6 @@ function decodeBody(body: Uint8Array): Fields {
   throw new FunctionLoadError("Cannot load a function: its body is not a map");
 }
 
-/** See {@linkcode callImportedBy}. */
 let callLater = (): (fn: () => unknown) => unknown => (fn) => fn();
 
 /**

@@ -1,8 +1,4 @@
-/**
- * Replaces the bare specifiers in a function's source by what they mean in the client program.
- *
- * @module
- */
+/** Replaces the bare specifiers in a function's source by what they mean in the client program. */
 
 import { isStopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";

@@ -1,8 +1,6 @@
 /**
  * Corrects column numbers in the stack traces of task functions. Stop checks inserted into the source shift
  * the columns after them. Undoing that lets clients map each frame to the user's own file.
- *
- * @module
  */
 
 import { withoutOwnFrames } from "../../../../runtime/modules/stack_filter.ts";

@@ -5,8 +5,6 @@
  * Checks refer only to constant globals, which V8 embeds in the machine code. They throw inline, because a
  * call that might return to the loop keeps V8 from optimizing it: a matrix product would take two to three
  * times as long (`cancellation_checks_bench.ts`).
- *
- * @module
  */
 
 import { StopPoint, type StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";

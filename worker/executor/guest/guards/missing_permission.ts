@@ -1,8 +1,6 @@
 /**
  * Rewrites Deno's permission errors to say how to grant the permission to a task. Deno's message suggests its
  * own flags, but a task's permissions are set by its worker or client.
- *
- * @module
  */
 
 import { dirname } from "node:path";

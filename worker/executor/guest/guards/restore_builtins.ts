@@ -3,8 +3,6 @@
  *
  * This package's code shares its realm and built-ins with the tasks. A modified built-in could make it lose
  * results or hang, and could break the next task.
- *
- * @module
  */
 
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, isExtensible, ownKeys } = Reflect;

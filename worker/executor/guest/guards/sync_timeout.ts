@@ -1,8 +1,6 @@
 /**
  * Enforces a time-out on a synchronous call, through `node:vm`. This also stops code without stop checks,
  * such as imported modules, but not code that runs after an `await`.
- *
- * @module
  */
 
 import { Script } from "node:vm";
@@ -23,7 +21,6 @@ const now = performance.now.bind(performance);
 interface Guard {
   /** The deadline, as a `performance.now()` value. */
   readonly end: number;
-  /** See {@linkcode callWithin}. */
   readonly onTimeout: () => Error;
 }
 

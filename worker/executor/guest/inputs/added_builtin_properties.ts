@@ -2,8 +2,6 @@
  * Notices properties that tasks have added to the built-ins which the allow-list of
  * `analysis/functions/sharing_allow_list.ts` relies on. Libraries do that, and such additions stay. But an
  * added getter, or a method such as `Array.prototype.trim`, might change the input on which it is used.
- *
- * @module
  */
 
 import { Buffer } from "node:buffer";

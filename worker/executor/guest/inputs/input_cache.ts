@@ -1,8 +1,6 @@
 /**
  * The decoded inputs that a thread keeps for further tasks, such as a table in which each task looks
  * something up. This module owns only the memory budget; `shared_inputs.ts` decides who may use an entry.
- *
- * @module
  */
 
 import { setTimeout } from "node:timers";

@@ -1,8 +1,4 @@
-/**
- * Estimates the memory of a decoded input.
- *
- * @module
- */
+/** Estimates the memory of a decoded input. */
 
 import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";
 

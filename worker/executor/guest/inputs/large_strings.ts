@@ -2,8 +2,6 @@
  * A fast path for results that are one large string. They are encoded directly into shared memory and, if
  * ASCII, decoded directly from it. The MessagePack encoder and `TextDecoder` would each make an extra copy.
  * The bytes are the same.
- *
- * @module
  */
 
 import { Buffer, isAscii } from "node:buffer";

@@ -1,8 +1,6 @@
 /**
  * Detects a function whose tasks spend much of their time decoding the same inputs repeatedly, so that the
  * user can be warned. Nothing else would show why the tasks are slow.
- *
- * @module
  */
 
 /** Milliseconds of repeated decoding after which a thread warns. */

@@ -7,8 +7,6 @@
  *   marked functions never get the same value, so a wrong mark can harm only other marked functions. A
  *   function that is both counts as allow-listed.
  * - Views of the stored typed arrays, with no copy at all. Only allow-listed functions get those.
- *
- * @module
  */
 
 import { isDeepStrictEqual } from "node:util";

@@ -1,7 +1,5 @@
 /**
  * Writes task results into the spare buffers that the worker recycles (`worker/memory/buffer_recycler.ts`).
- *
- * @module
  */
 
 import { memoryFor, RECYCLED_BYTES_MIN } from "../../../../internal/v8/shared_memory.ts";

@@ -2,8 +2,6 @@
  * Decodes the arguments of a task, and puts the results of other tasks in their places.
  *
  * A task may change what it gets, so it gets copies. `shared_inputs.ts` has the exceptions.
- *
- * @module
  */
 
 import { crc32 } from "node:zlib";

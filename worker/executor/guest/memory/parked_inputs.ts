@@ -1,8 +1,4 @@
-/**
- * Reads the inputs that the worker has parked in a file (`worker/memory/input_parking.ts`).
- *
- * @module
- */
+/** Reads the inputs that the worker has parked in a file (`worker/memory/input_parking.ts`). */
 
 import { sum } from "../../../../internal/sum.ts";
 import { bytesText } from "../../../../internal/units.ts";

@@ -2,8 +2,6 @@
  * Passes a large result to the worker through a temporary file, so that it is in memory only once. The worker
  * needs it in shared memory, and the function's own arrays can't be moved there: the function may have kept
  * them. So the thread writes the result to disk, collects garbage, and reads the result back.
- *
- * @module
  */
 
 import { sum } from "../../../../internal/sum.ts";

@@ -2,8 +2,6 @@
  * The memory governor's part in an executor thread or task process. Only a thread itself can collect its
  * garbage and drop its caches, so it applies the policy (`runtime/memory/policy.ts`) between tasks, before
  * it copies a large value, and when a long task asks for it.
- *
- * @module
  */
 
 import { setTimeout } from "node:timers";
@@ -111,7 +109,6 @@ export class ThreadGovernor {
     if (this.#hasGrown(heapUsed + external, rss)) collectGarbageSync();
   }
 
-  /** See `TaskMemory.readAheadBytes`. */
   get readAheadBytes(): number {
     return readAheadBudget(this.ledger.limit, this.#threads);
   }

@@ -1,8 +1,6 @@
 /**
  * Prefetches packages and modules without running them. Import hooks are synchronous, and can't fetch
  * anything themselves.
- *
- * @module
  */
 
 import { importModule, moduleUrl } from "../../../../runtime/modules/import_module.ts";

@@ -1,8 +1,6 @@
 /**
  * Adds advice to the error of a task that imports a bare specifier which the worker can't resolve. The client
  * program may have an import map that the worker lacks.
- *
- * @module
  */
 
 import { packageIn } from "../../../../runtime/modules/installed_packages.ts";

@@ -1,8 +1,4 @@
-/**
- * Tells `programs/import_effects.ts` which modules are imported or required, and by whom.
- *
- * @module
- */
+/** Tells `programs/import_effects.ts` which modules are imported or required, and by whom. */
 
 import { Module } from "node:module";
 import { pathToFileURL } from "node:url";

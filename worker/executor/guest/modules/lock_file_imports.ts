@@ -4,8 +4,6 @@
  * Clients name packages by exact version, and Deno would add each such specifier to the lock file. With
  * `--frozen`, Deno would then refuse to start more threads. So a package is imported through the version
  * range that the lock file already pins to this version.
- *
- * @module
  */
 
 import { resolveHere } from "../../../../runtime/modules/import_module.ts";

@@ -1,8 +1,4 @@
-/**
- * Finds where a module can be stopped, and whether stopping it could damage state that later tasks use.
- *
- * @module
- */
+/** Finds where a module can be stopped, and whether stopping it could damage state that later tasks use. */
 
 import { writesOf } from "../../../../analysis/functions/assignment_targets.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../../../analysis/functions/ast_helpers.ts";

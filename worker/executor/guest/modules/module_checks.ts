@@ -4,8 +4,6 @@
  * A stopped loop throws. That could leave a module with a half-filled table or a rejected promise, which
  * later tasks would use. So once a thread has loaded a module that may keep state, the checks in modules
  * throw only after the worker has given up the thread, at the end of the grace period.
- *
- * @module
  */
 
 import { withShiftedMap } from "../../../../runtime/modules/source_maps.ts";

@@ -2,8 +2,6 @@
  * Imports local modules in the version that a client saw. The version is added to the module's URL as a query
  * parameter. That keeps different versions of a module apart, and a module that did not change is loaded only
  * once.
- *
- * @module
  */
 
 import { createHash } from "node:crypto";

@@ -2,8 +2,6 @@
  * Makes sure that the npm packages which a task imports are the program's own. Each must have the same
  * content, or is refused before it runs. Where Deno has chosen another version of a dependency, imports are
  * redirected to the program's version: Deno's choice holds for the whole process, and so for all programs.
- *
- * @module
  */
 
 import { createRequire, Module } from "node:module";

@@ -1,8 +1,6 @@
 /**
  * Downloads the packages that a function needs, in the program's versions. It pins the ranges that JSR
  * packages and remote modules import to the versions in the client's `deno.lock`.
- *
- * @module
  */
 
 import { resolveHere, tryResolveHere } from "../../../../runtime/modules/import_module.ts";

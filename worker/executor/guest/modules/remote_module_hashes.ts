@@ -1,8 +1,6 @@
 /**
  * Verifies remote modules against the hashes in the client's `deno.lock`. A worker's module cache may hold
  * older or newer source.
- *
- * @module
  */
 
 import type { Packages } from "../../../../runtime/modules/installed_packages.ts";

@@ -1,8 +1,4 @@
-/**
- * Reads the source of remote modules from Deno's cache, and scans it for imports.
- *
- * @module
- */
+/** Reads the source of remote modules from Deno's cache, and scans it for imports. */
 
 import { createHash } from "node:crypto";
 import { importModule } from "../../../../runtime/modules/import_module.ts";

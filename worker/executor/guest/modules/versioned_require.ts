@@ -2,8 +2,6 @@
  * Makes `require` load the version of a local file that the calling task was submitted with. Node caches one
  * module per path, and hooks see neither cache hits nor the caller's version. So versioned files are loaded
  * and cached here.
- *
- * @module
  */
 
 import Module from "node:module";

@@ -1,8 +1,6 @@
 /**
  * Wraps WebAssembly modules in JavaScript modules. In a thread with module hooks, Deno can't import
  * WebAssembly, because it treats everything that hooks load as text.
- *
- * @module
  */
 
 /** Deno's errors for `import source` of a wrapped module: on its first import, and on later ones. */

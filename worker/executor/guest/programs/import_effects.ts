@@ -2,8 +2,6 @@
  * Gives each program that imports a module what the module has changed while it was evaluated: environment
  * variables and replaced globals. A thread evaluates a module only once, and can't be made to repeat that for
  * packages. So the changes are recorded for the module, and repeated for each program whose imports reach it.
- *
- * @module
  */
 
 import { pathToFileURL } from "node:url";

@@ -1,8 +1,6 @@
 /**
  * What one program has of its own in a thread. Its tasks refer to it, so it is freed with the last of them
  * once the thread has forgotten the program.
- *
- * @module
  */
 
 import { NO_PROGRAM, type ProgramId } from "../../../../protocol/messages/types/programs.ts";

@@ -1,8 +1,6 @@
 /**
  * Gives each program in a thread its own environment variables. A task's writes go to an overlay, because the
  * real environment belongs to the whole process. Nothing is copied, so this needs no permission.
- *
- * @module
  */
 
 import { readFileSync } from "node:fs";

@@ -7,8 +7,6 @@
  * that often add them.
  *
  * The accessors are also in place while a task imports a module, to see what the module replaces.
- *
- * @module
  */
 
 import process from "node:process";
@@ -131,7 +129,6 @@ export class ReplacedGlobals implements ImportWatcher {
     return this.#properties.find((property) => !property.putAside(program, isRunning))?.key;
   }
 
-  /** See {@linkcode ImportWatcher.isWatching}. */
   get isWatching(): boolean {
     return this.#importer !== undefined;
   }

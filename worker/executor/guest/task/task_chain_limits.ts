@@ -1,8 +1,6 @@
 /**
  * Limits the time and memory of a series: requests that run back to back in a thread. See
  * `ExecutionRequest.after`.
- *
- * @module
  */
 
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";

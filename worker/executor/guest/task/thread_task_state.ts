@@ -1,8 +1,4 @@
-/**
- * The state of one task inside an executor thread.
- *
- * @module
- */
+/** The state of one task inside an executor thread. */
 
 import type { CachedTaskInfo, SkipRule } from "../../../../protocol/messages/types/cached_tasks.ts";
 import type { Address, FunctionHash, Key } from "../../../../protocol/messages/types/field_validators.ts";
@@ -22,7 +18,6 @@ interface ClientEnd extends Readonly<Record<"stopped" | "ended", PromiseWithReso
    * that it can clean up.
    */
   isSpared: boolean;
-  /** See `ClientTask.beforeEnd`. */
   readonly finishers: (() => Promise<void>)[];
 }
 

@@ -1,8 +1,6 @@
 /**
  * OpenTelemetry spans for task runs. They are the parents of the spans that a task creates itself, and of
  * those that Deno creates for it, as for `fetch`.
- *
- * @module
  */
 
 import { keySplit } from "../../../../protocol/messages/types/key_split.ts";
