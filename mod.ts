@@ -142,7 +142,7 @@ export type {
   WholeValue,
 } from "./client/submit/types.ts";
 export type { PythonFunction, Submitter } from "./client/submitter.ts";
-export type { LinkLimits } from "./comm/core/limits/limits.ts";
+export type { ConnectionLimits } from "./comm/core/limits/limits.ts";
 export type { PeerCertificate, TlsInfo } from "./security/tls_session_info.ts";
 export type { ClientAccess, Grant } from "./protocol/messages/types/access_grant.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/core/errors.ts";
@@ -177,7 +177,7 @@ export type { CamelCased, CamelName } from "./protocol/messages/types/camel_case
 export type { Address, ClientId, Key, WorkerStatus } from "./protocol/messages/types/field_validators.ts";
 export type {
   CertificateFacts,
-  LinkFacts,
+  ConnectionInfo,
   RefusalCounts,
   SchedulerIdentity,
   SecurityFacts,

@@ -53,7 +53,7 @@ export interface ConnectionReport {
 
 /** Connects as a client would. If that fails, probes the peer to find the reason. */
 export async function checkConnection(
-  { address, links, timeoutMs }: CommandTarget,
+  { address, commOptions, timeoutMs }: CommandTarget,
 ): Promise<ConnectionReport> {
   using deadline = new Deadline(
     { timeout: timeoutMs },
@@ -62,14 +62,16 @@ export async function checkConnection(
   const signal = deadline.signal ?? AbortSignal.timeout(timeoutMs);
   const lines: Line[] = [];
   const { scheme } = parseAddress(address);
-  const context = scheme === "tls" ? links.context : undefined;
+  const context = scheme === "tls" ? commOptions.context : undefined;
   if (context !== undefined) describeOwn(context, lines);
   try {
     // Keep 30 % of the timeout for diagnosing a failure.
-    const options = { ...links, timeout: timeoutMs * 0.7, tries: TRIES, signal };
+    const options = { ...commOptions, timeout: timeoutMs * 0.7, tries: TRIES, signal };
     await using comm = await connect(address, options);
     lines.push(["network", `${address} accepts connections`]);
-    if (context !== undefined) describeChain([...context.links.chains()][0] ?? [], context.trust.cas, lines);
+    if (context !== undefined) {
+      describeChain([...context.connections.chains()][0] ?? [], context.trust.cas, lines);
+    }
     describeTls(comm, lines);
     const { type, text } = await roleOf(comm, signal);
     lines.push(["peer", text]);

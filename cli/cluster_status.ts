@@ -4,7 +4,7 @@ import type { Comm } from "../comm/core/comm.ts";
 import { isPython } from "../comm/core/handshake.ts";
 import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
 import { type Address, isRecord, MessageError } from "../protocol/messages/types/field_validators.ts";
-import type { LinkFacts, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
 import { type Operation, untyped } from "../protocol/messages/types/operation_table.ts";
 import {
   isSchedulerIdentity,
@@ -23,7 +23,7 @@ export interface ClusterStatus {
    */
   readonly tasks: Readonly<Record<string, Readonly<Record<string, number>>>> | undefined;
   /** The scheduler's connections; undefined if it does not report them. */
-  readonly links: readonly LinkFacts[] | undefined;
+  readonly connections: readonly ConnectionInfo[] | undefined;
   /** TLS details of the connection to the scheduler; undefined without TLS. */
   readonly tls: TlsInfo | undefined;
   /** When the status was taken, in seconds since the epoch. */
@@ -55,7 +55,7 @@ export async function requestStatus(
     identity: camelCased(answer),
     tasks: await ask(SCHEDULER_OPERATIONS.get_task_prefix_states),
     // Do not send the `links` request to Python's scheduler, which lacks it and would log an error.
-    links: isPython(comm.peerInfo) ? undefined : await ask(SCHEDULER_OPERATIONS.links),
+    connections: isPython(comm.peerInfo) ? undefined : await ask(SCHEDULER_OPERATIONS.links),
     tls: comm.tls,
     now: Date.now() / 1000,
   };

@@ -13,13 +13,13 @@ export const DASHBOARD: Subcommand = {
   run: async (args) => {
     const command = await parseCommand("dashboard", `${DASHBOARD.about}.`, args, { flags: FLAGS });
     if (command === undefined) return;
-    const { address, links, flags } = command;
+    const { address, commOptions, flags } = command;
     const port = wholeNumber("port", flags.text["port"] ?? "0", 0, 65_535);
     const { DashboardProxy } = await import("../comm/http/dashboard_proxy.ts");
     using search = searchOf(command);
     await (await search.reach()).close(); // fails with the same hints as the other commands
-    const proxy = await DashboardProxy.start(address, { links, port, signal: search.signal });
-    const credentials = new Credentials(links.context); // reloads renewed certificates
+    const proxy = await DashboardProxy.start(address, { commOptions, port, signal: search.signal });
+    const credentials = new Credentials(commOptions.context); // reloads renewed certificates
     printText(`Dashboard: ${proxy.link}\n`);
     const { promise: finished, resolve } = Promise.withResolvers<void>();
     return {

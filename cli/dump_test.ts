@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { commOptions } from "../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../comm/core/options_from_config.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { LogWatch } from "../tests/support/logs.ts";
@@ -21,9 +21,9 @@ Deno.test("status, story and explain work from a dump after the cluster is gone"
     const later = client.submit((x: number) => x, needy);
     await client.schedulerInfo();
     Object.assign(keys, { done: done.key, needy: needy.key, later: later.key });
-    const links = await commOptions(security, "client");
+    const commOptions = await loadCommOptions(security, "client");
     const address = scheduler.address as CommandTarget["address"];
-    await Deno.writeTextFile(path, asciiJson(await fetchDump({ address, links, timeoutMs: 60_000 })));
+    await Deno.writeTextFile(path, asciiJson(await fetchDump({ address, commOptions, timeoutMs: 60_000 })));
   }
   const { done, needy, later } = keys as Record<"done" | "needy" | "later", Key>;
   const dump = await readDump(path);
@@ -50,9 +50,9 @@ Deno.test("A dump can omit tasks, and the dump command does so if there are too 
   const fieldsOf = (state: unknown) => ["tasks", "workers"].filter((name) => name in Object(state).scheduler);
   assertEquals(fieldsOf(await client.dumpClusterState()), ["tasks", "workers"]);
   assertEquals(fieldsOf(await client.dumpClusterState({ exclude: ["tasks"] })), ["workers"]);
-  const links = { ...await commOptions(security, "client"), limits: { messageValues: 20_000 } };
+  const commOptions = { ...await loadCommOptions(security, "client"), limits: { messageValues: 20_000 } };
   using log = new LogWatch();
-  const dump = await fetchDump({ address: scheduler.address as Address, links, timeoutMs: 60_000 });
+  const dump = await fetchDump({ address: scheduler.address as Address, commOptions, timeoutMs: 60_000 });
   assertEquals(fieldsOf(dump.state), ["workers"]);
   assertThrows(() => explanationFrom(dump, futures[0]?.key ?? ""), Error, "This dump omits the tasks");
   assertMatch(log.lines.join("\n"), /The dump omits the tasks.*distributed\.comm\.limits\.message-values/);

@@ -2,7 +2,7 @@
 
 import { printable } from "../internal/escape_for_display.ts";
 import { bytesText, durationText } from "../internal/units.ts";
-import type { LinkFacts } from "../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../protocol/messages/types/cluster_info.ts";
 import type { TlsInfo } from "../security/tls_session_info.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags, UsageError } from "./flags.ts";
@@ -61,14 +61,16 @@ export async function fetchStatus(question: CommandTarget): Promise<ClusterStatu
 
 /** Returns the text that `status` prints. */
 export function statusText(status: ClusterStatus): string {
-  const { identity, tasks, links, tls, now } = status;
+  const { identity, tasks, connections, tls, now } = status;
   const sections = [
     head(identity, tls, now),
     section("Workers", workerTable(identity, now)),
     ...heldThreads(identity),
     ...waiting(identity),
     ...tasks === undefined ? [] : [section("Tasks", taskTable(tasks))],
-    ...links === undefined ? [] : [section("Connections of the scheduler", linkTable(links, identity))],
+    ...connections === undefined
+      ? []
+      : [section("Connections of the scheduler", connectionTable(connections, identity))],
   ];
   return `${sections.join("\n\n")}\n`;
 }
@@ -189,15 +191,15 @@ function taskTable(tasks: NonNullable<ClusterStatus["tasks"]>): string {
   return `${shown}\n\n${total.map((count, i) => `${count} ${used[i]}`).join(", ")}`;
 }
 
-function linkTable(links: readonly LinkFacts[], { workers }: SchedulerInfo): string {
-  const rows = links.slice(0, LISTED).map(({ peer, dialled, tls }) => [
+function connectionTable(connections: readonly ConnectionInfo[], { workers }: SchedulerInfo): string {
+  const rows = connections.slice(0, LISTED).map(({ peer, dialled, tls }) => [
     dialled ? "to" : "from",
     workers[peer] === undefined ? peer : `${peer} (${workers[peer].name})`,
     tls?.protocol ?? "plain text",
     tls?.cipher ?? "",
     tls === undefined ? "" : `${tls.peer.name}, signed by ${tls.peer.issuer}`,
   ]);
-  return listed(["", "peer", "TLS", "cipher", "certificate"], rows, links.length, "connections");
+  return listed(["", "peer", "TLS", "cipher", "certificate"], rows, connections.length, "connections");
 }
 
 function listed(

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { commOptions } from "../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../comm/core/options_from_config.ts";
 import { CommAuthError, Scheduler, Security, Worker } from "../mod.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";
@@ -12,7 +12,7 @@ import type { CommandTarget } from "./subcommand.ts";
 async function question(address: string, security: Security | undefined): Promise<CommandTarget> {
   return {
     address: address as CommandTarget["address"],
-    links: await commOptions(security, "client"),
+    commOptions: await loadCommOptions(security, "client"),
     timeoutMs: 60_000,
   };
 }
@@ -97,7 +97,7 @@ Deno.test("statusText truncates tables to fit a screen, and counts the omitted r
   const status = {
     identity: { workers: {}, address: "tcp://h:1", id: "s", nWorkers: 0, totalThreads: 0, started: 0 },
     tasks,
-    links: undefined,
+    connections: undefined,
     tls: undefined,
     now: 90,
   } as unknown as ClusterStatus;

@@ -9,7 +9,7 @@ import {
   schedulerLocation,
   SchedulerSearch,
 } from "../comm/core/scheduler_discovery.ts";
-import { commOptions } from "../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../comm/core/options_from_config.ts";
 import { announceConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
@@ -35,7 +35,7 @@ export interface CommandTarget {
   /** The scheduler file that the address was read from, if any. */
   readonly file?: string;
   /** Connection options. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** Timeout for the whole command, in milliseconds. */
   readonly timeoutMs: number;
 }
@@ -89,11 +89,11 @@ export async function parseCommand(
   announceConfig(config, "client");
   const timeoutMs = durationMs("timeout", flags.text["timeout"] ?? "10s");
   const wish = schedulerFromFlags(flags, config, address);
-  const links = await commOptions(securityFromFlags("client", flags, config), "client", config);
-  const place = schedulerLocation(wish, defaultScheme(links.context !== undefined, config), config);
+  const commOptions = await loadCommOptions(securityFromFlags("client", flags, config), "client", config);
+  const place = schedulerLocation(wish, defaultScheme(commOptions.context !== undefined, config), config);
   // Unreachable: `schedulerFromFlags` has already thrown for a missing address.
   if (place === undefined) throw new TypeError("The address of the scheduler is missing");
-  const question = { links, timeoutMs, operand, flags };
+  const question = { commOptions, timeoutMs, operand, flags };
   if ("address" in place) return { ...question, address: withPort(place.address) };
   using search = searchFor(place, question);
   return { ...question, address: await search.locate(), file: place.file };
@@ -107,10 +107,10 @@ export function searchOf(question: CommandTarget): SchedulerSearch {
 
 function searchFor(
   place: SchedulerLocation,
-  { links, timeoutMs }: Pick<CommandTarget, "links" | "timeoutMs">,
+  { commOptions, timeoutMs }: Pick<CommandTarget, "commOptions" | "timeoutMs">,
 ): SchedulerSearch {
   const logger = getLogger("distributed.client");
-  return new SchedulerSearch(place, { links, timeout: timeoutMs, platform: systemPlatform, logger });
+  return new SchedulerSearch(place, { commOptions, timeout: timeoutMs, platform: systemPlatform, logger });
 }
 
 function withPort(address: Address): Address {

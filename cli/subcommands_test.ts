@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { commOptions } from "../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../comm/core/options_from_config.ts";
 import type { Key } from "../protocol/messages/types/field_validators.ts";
 import { startCluster, type TestCluster } from "../tests/support/clusters/cluster.ts";
 import { fetchExplanation } from "./explain.ts";
@@ -9,8 +9,8 @@ import { fetchStory } from "./story.ts";
 import { type CommandTarget, parseCommand } from "./subcommand.ts";
 
 async function question({ scheduler, security }: TestCluster): Promise<CommandTarget> {
-  const links = await commOptions(security, "client");
-  return { address: scheduler.address as CommandTarget["address"], links, timeoutMs: 60_000 };
+  const commOptions = await loadCommOptions(security, "client");
+  return { address: scheduler.address as CommandTarget["address"], commOptions, timeoutMs: 60_000 };
 }
 
 Deno.test("A command that takes a key explains the argument order if the address comes first", async () => {

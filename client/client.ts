@@ -18,7 +18,7 @@ import { DistributedError, TimeoutError, wrongArgument } from "../internal/error
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
 import { refuseOldDeno, refuseOtherRealm, runtime } from "../internal/js_runtime_compat.ts";
 import type { Address, ClientId, Key } from "../protocol/messages/types/field_validators.ts";
-import type { LinkFacts, TaskExplanation } from "../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, TaskExplanation } from "../protocol/messages/types/cluster_info.ts";
 import { KEY, NAME, WORKER_COUNT } from "../protocol/messages/types/name_validators.ts";
 import { CONSOLE_TOPIC } from "../protocol/messages/streams/scheduler_to_worker.ts";
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
@@ -235,8 +235,8 @@ export class Client implements Submitter, AsyncDisposable {
 
   async #serveDashboard(signal: AbortSignal | undefined): Promise<void> {
     const { DashboardProxy } = await import("../comm/http/dashboard_proxy.ts");
-    const { schedulerAddress, commOptions: links } = this.#session;
-    const { link } = this.#dashboard = await DashboardProxy.start(schedulerAddress, { links, signal });
+    const { schedulerAddress, commOptions } = this.#session;
+    const { link } = this.#dashboard = await DashboardProxy.start(schedulerAddress, { commOptions, signal });
     this.#dashboardLink = link;
     // Not through the logger or the console, whose lines can be collected, because the link is a secret.
     process.stderr.write(`Dashboard: ${link}\n`);
@@ -711,7 +711,7 @@ export class Client implements Submitter, AsyncDisposable {
    * Returns the open connections of this client, or of the scheduler or worker at `address`: each peer's
    * address, and for TLS its certificate, version and cipher.
    */
-  links(address?: Address, options?: WaitOptions): Promise<LinkFacts[]> {
+  links(address?: Address, options?: WaitOptions): Promise<ConnectionInfo[]> {
     return this.#queries.links(address, options);
   }
 

@@ -15,7 +15,7 @@ import { type CamelCased, camelCased } from "../protocol/messages/types/camel_ca
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { TaskRecord } from "../protocol/messages/requests/diagnostics.ts";
 import type {
-  LinkFacts,
+  ConnectionInfo,
   SchedulerIdentity,
   TaskExplanation,
   Versions,
@@ -193,7 +193,7 @@ export class ClusterQueries {
     return linkOf?.(url) ?? url;
   }
 
-  async links(address?: Address, options?: WaitOptions): Promise<LinkFacts[]> {
+  async links(address?: Address, options?: WaitOptions): Promise<ConnectionInfo[]> {
     checkOptions("Client.links", options, WAIT_OPTIONS);
     if (address === undefined) return describeConnections([], this.#session.openComms);
     checkArgument("Client.links", "address", address, PLACE);

@@ -181,7 +181,7 @@ class WorkerNetwork {
   }
 
   async probePort(address: Address, signal: AbortSignal): Promise<void> {
-    await orAborted(this.#place.open(address, "machine").then((link) => link.abort()), signal);
+    await orAborted(this.#place.open(address, "machine").then((connection) => connection.abort()), signal);
   }
 
   probeMachine(): Promise<never> {

@@ -4,7 +4,7 @@
  */
 
 import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
-import { commOptions } from "../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../comm/core/options_from_config.ts";
 import type { DashboardProxy } from "../comm/http/dashboard_proxy.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { getLogger } from "../runtime/config/logging.ts";
@@ -113,9 +113,9 @@ export class ClusterRoles {
 
   async #serveDashboard(signal: AbortSignal): Promise<void> {
     const { DashboardProxy } = await import("../comm/http/dashboard_proxy.ts");
-    const links = await commOptions(this.security, "client", this.config);
-    this.#credentials = new Credentials(links.context); // reloads renewed certificates
-    this.#dashboard = await DashboardProxy.start(this.schedulerAddress, { links, signal });
+    const commOptions = await loadCommOptions(this.security, "client", this.config);
+    this.#credentials = new Credentials(commOptions.context); // reloads renewed certificates
+    this.#dashboard = await DashboardProxy.start(this.schedulerAddress, { commOptions, signal });
   }
 
   /** Addresses of the workers by name, excluding workers that are starting or leaving. */

@@ -1,6 +1,6 @@
 /** The requests that a cluster sends to its scheduler, local or remote. */
 
-import { commOptions } from "../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../comm/core/options_from_config.ts";
 import type { Platform } from "../comm/core/injected_dependencies.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { orAborted } from "../internal/async/deadline.ts";
@@ -159,10 +159,10 @@ export class SchedulerControl implements AsyncDisposable {
 
   async #connect(): Promise<ConnectionPool> {
     const { address, security, config, platform } = this.#options;
-    const links = await commOptions(security, "client", config);
-    const credentials = new Credentials(links.context); // reloads certificate files when they change
+    const commOptions = await loadCommOptions(security, "client", config);
+    const credentials = new Credentials(commOptions.context); // reloads certificate files when they change
     this.#open.defer(() => credentials.close());
-    return this.#open.use(new ConnectionPool({ ...links, scheduler: address, platform }));
+    return this.#open.use(new ConnectionPool({ ...commOptions, scheduler: address, platform }));
   }
 
   /** Closes the connection. */

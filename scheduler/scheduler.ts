@@ -8,7 +8,7 @@ import { needsDeno } from "../internal/js_runtime_compat.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
 import type {
-  LinkFacts,
+  ConnectionInfo,
   SchedulerIdentity,
   WorkerIdentity,
 } from "../protocol/messages/types/cluster_info.ts";
@@ -95,7 +95,7 @@ export class Scheduler implements AsyncDisposable {
   }
 
   /** Lists the scheduler's open connections. */
-  links(): LinkFacts[] {
+  links(): ConnectionInfo[] {
     return this.#shell.links();
   }
 

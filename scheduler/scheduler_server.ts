@@ -16,7 +16,7 @@ import type { CommOptions } from "../comm/core/connection_options.ts";
 import { PeerLog } from "../comm/core/rate_limited_log.ts";
 import { plainTextNotice } from "../comm/core/plaintext_policy.ts";
 import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
-import { commOptions } from "../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../comm/core/options_from_config.ts";
 import { applyErrorLength } from "../comm/core/settings.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { ConfigError } from "../runtime/config/errors.ts";
@@ -25,7 +25,7 @@ import { getLogger } from "../runtime/config/logging.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
-import type { LinkFacts, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { withoutFrames } from "../runtime/modules/stack_filter.ts";
 import type { PluginScheduler } from "../runtime/plugins/plugins.ts";
@@ -144,7 +144,7 @@ export class SchedulerShell {
 
   private constructor(
     settings: SchedulerSettings,
-    links: CommOptions,
+    commOptions: CommOptions,
     parts: SchedulerParts,
     journal: OpenedJournal | undefined,
   ) {
@@ -158,8 +158,8 @@ export class SchedulerShell {
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // not an unhandled rejection if nobody awaits it
     this.#state = makeState({ ...settings.state, encodeError: (error) => encodeError(error, withoutFrames) });
-    this.#credentials = new Credentials(links.context);
-    this.#pool = new ConnectionPool({ ...links, expect: "worker", platform });
+    this.#credentials = new Credentials(commOptions.context);
+    this.#pool = new ConnectionPool({ ...commOptions, expect: "worker", platform });
     this.#driver = new Driver({
       state: this.#state,
       clock,
@@ -224,7 +224,7 @@ export class SchedulerShell {
       machines: this.#machines,
       backlogs: new Backlogs(settings.limits),
       platform,
-      links,
+      commOptions,
       log,
       verifiesContact,
       id: this.id,
@@ -270,9 +270,9 @@ export class SchedulerShell {
       name: "Scheduler",
       platform,
       limits: settings.limits,
-      silenceTimeout: links.silenceTimeout,
+      silenceTimeout: commOptions.silenceTimeout,
       blockedHandlers: settings.blockedHandlers,
-      access: accessGuard({ role: "scheduler", context: links.context }),
+      access: accessGuard({ role: "scheduler", context: commOptions.context }),
       operations: serve(SCHEDULER_OPERATIONS, operations),
       takesChannels: true,
     });
@@ -287,7 +287,7 @@ export class SchedulerShell {
     if (schedulerFile !== undefined) SchedulerFile.check(schedulerFile);
     if (options.record !== undefined) RecordingFile.check(options.record);
     const settings = schedulerSettings(options, config);
-    const links = { ...await commOptions(security, "scheduler", config), limits: settings.limits };
+    const commOptions = { ...await loadCommOptions(security, "scheduler", config), limits: settings.limits };
     options.signal?.throwIfAborted();
     const preloads = await preloadPlugins<PluginScheduler>(options, config, "distributed.scheduler", logger);
     await using opened = new AsyncDisposableStack();
@@ -296,7 +296,7 @@ export class SchedulerShell {
       : await openJournal(options.journal, parts, opened);
     const recording = options.record === undefined ? undefined : await RecordingFile.open(options.record);
     const onRecord = recording === undefined ? parts.onRecord : (line: string) => recording.write(line);
-    const shell = new SchedulerShell(settings, links, {
+    const shell = new SchedulerShell(settings, commOptions, {
       ...parts,
       ...onRecord !== undefined && { onRecord },
     }, journal);
@@ -305,11 +305,11 @@ export class SchedulerShell {
     try {
       if (journal !== undefined) await shell.#restore(journal);
       const { address } = settings.place;
-      const listener = shell.#listener = await shell.#server.listen(address, links);
+      const listener = shell.#listener = await shell.#server.listen(address, commOptions);
       if (settings.contactAddress !== undefined) {
         shell.#contact = advertisedAddress(settings.contactAddress, listener.listenAddress);
       }
-      await shell.#openHttp(options, links, config);
+      await shell.#openHttp(options, commOptions, config);
       shell.#exportMetrics();
       if (schedulerFile !== undefined) {
         shell.#file = await SchedulerFile.write(schedulerFile, shell.identity());
@@ -379,7 +379,7 @@ export class SchedulerShell {
     this.#exporting.use(MetricsExporter.open(() => metricsOf(scheduler, signal)));
   }
 
-  async #openHttp(options: SchedulerOptions, links: CommOptions, config: Config): Promise<void> {
+  async #openHttp(options: SchedulerOptions, commOptions: CommOptions, config: Config): Promise<void> {
     if (!asksForHttp(options)) return;
     const { schedulerRoutes } = await import("./http/routes.ts");
     const { HttpServices } = await import("../comm/http/services.ts");
@@ -402,7 +402,13 @@ export class SchedulerShell {
     const routes = { ...asksForDashboard(options) && (await this.#startDashboard()).routes, ...monitoring };
     const { host } = parseAddress(this.address);
     const linkOf = linksFrom(config);
-    this.#http = await HttpServices.start(options, { links, config, routes, place: [host, 8787], linkOf });
+    this.#http = await HttpServices.start(options, {
+      commOptions,
+      config,
+      routes,
+      place: [host, 8787],
+      linkOf,
+    });
   }
 
   #startDashboard(): Promise<SchedulerDashboard> {
@@ -425,7 +431,7 @@ export class SchedulerShell {
   }
 
   /** Lists the open connections. */
-  links(): LinkFacts[] {
+  links(): ConnectionInfo[] {
     return describeConnections(this.#server.comms(), this.#pool.openComms);
   }
 

@@ -43,18 +43,18 @@ Deno.test("OpenConnections.recheck closes connections whose CA or rule was remov
   const submit: Grant = { role: "client", access: "submit" };
   const ann = parseCertificate((await ca.issue("ann")).cert);
   const ended = (trust: Trust, grant: Grant | undefined): string => {
-    const links = new OpenConnections();
+    const connections = new OpenConnections();
     let reason = "";
-    const forget = links.add({
+    const forget = connections.add({
       peer: { way: "accept", address: "10.0.0.7:4711", own: "" },
       chain: [ann],
       grant,
       end: (error) => reason = error.message.replace(/^.* refused: /, ""),
     });
-    const lines = captureLog(() => assertEquals(links.recheck(trust), reason === "" ? 0 : 1));
+    const lines = captureLog(() => assertEquals(connections.recheck(trust), reason === "" ? 0 : 1));
     assertEquals(lines.length, reason === "" ? 0 : 1);
     forget();
-    assertEquals([...links.peers()], []);
+    assertEquals([...connections.peers()], []);
     return reason;
   };
   assertEquals(ended(new Trust(cas, NOTHING, undefined), undefined), "");

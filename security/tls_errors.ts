@@ -195,7 +195,7 @@ const HANG_UP: Verdict = {
  *
  * @param during When the error occurred. During the handshake, a connection reset also counts as a refusal.
  */
-export function asRefusal(error: Error, peer: TlsPeer, during: "handshake" | "link"): Error {
+export function asRefusal(error: Error, peer: TlsPeer, during: "handshake" | "open"): Error {
   if (error instanceof TlsRefusedError) return error;
   const code = codeOf(error);
   const verdict = verdictOf(`${code} ${error.message}`, code, during);
@@ -229,7 +229,7 @@ export function wrongKey(peer: TlsPeer, cause: Error): TlsRefusedError {
   );
 }
 
-function verdictOf(text: string, code: string, during: "handshake" | "link"): Verdict | undefined {
+function verdictOf(text: string, code: string, during: "handshake" | "open"): Verdict | undefined {
   // "peer is incompatible: …" is our own refusal, although it mentions an alert: Deno reports it with the
   // code of the alert that we sent.
   if (/alert/i.test(text) && !/peer is incompatible/i.test(text)) {
@@ -238,7 +238,7 @@ function verdictOf(text: string, code: string, during: "handshake" | "link"): Ve
   }
   const own = OWN_VERDICTS.find(([pattern]) => pattern.test(text))?.[1];
   if (own !== undefined) return own;
-  if (during === "link") return undefined;
+  if (during === "open") return undefined;
   if (code === "ECONNRESET" || code === "EPIPE") return HANG_UP;
   if (code.startsWith("ERR_SSL") || code.startsWith("ERR_TLS")) {
     return { side: "here", final: false, reason: () => `the TLS handshake failed (${text.trim()})` };

@@ -137,7 +137,7 @@ Deno.test("asRefusal returns other errors unchanged", () => {
     assertStrictEquals(asRefusal(cause, dialled, "handshake"), cause);
   }
   const reset = error("ECONNRESET", "read ECONNRESET");
-  assertStrictEquals(asRefusal(reset, dialled, "link"), reset);
+  assertStrictEquals(asRefusal(reset, dialled, "open"), reset);
   const made = hungUp(dialled);
   assertStrictEquals(asRefusal(made, dialled, "handshake"), made);
 });
@@ -146,7 +146,7 @@ Deno.test("asRefusal recognizes a late alert on an established connection", () =
   const late = asRefusal(
     error("ERR_SSL_TLSV1_ALERT_UNKNOWN_CA", "received fatal alert: UnknownCA"),
     dialled,
-    "link",
+    "open",
   );
   assertEquals(
     late.message,

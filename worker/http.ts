@@ -5,7 +5,7 @@
  */
 
 import { parseAddress } from "../comm/core/address.ts";
-import { linkLimits } from "../comm/core/limits/limits.ts";
+import { connectionLimits } from "../comm/core/limits/limits.ts";
 import { configOf } from "../runtime/config/load.ts";
 import { getLogger, recentLines } from "../runtime/config/logging.ts";
 import { EXPOSITION, exposition } from "../comm/http/prometheus_format.ts";
@@ -56,12 +56,12 @@ export class WorkerHttp implements AsyncDisposable {
     worker: () => HttpWorkerView | undefined,
   ): Promise<WorkerHttp> {
     const config = configOf(options.config);
-    const limits = linkLimits(config, options.limits);
-    const links = { ...credentials.links, limits };
+    const limits = connectionLimits(config, options.limits);
+    const commOptions = { ...credentials.commOptions, limits };
     await using stack = new AsyncDisposableStack();
     const ticks = stack.use(new Ticks(systemClock));
     const routes = workerRoutes(worker, ticks, credentials.own, metricsNamespace(config));
-    const sides = await HttpServices.start(options, { links, config, routes, place: ["", 0] });
+    const sides = await HttpServices.start(options, { commOptions, config, routes, place: ["", 0] });
     stack.move();
     return new WorkerHttp(sides, ticks);
   }

@@ -10,7 +10,11 @@ import { isPython } from "../comm/core/handshake.ts";
 import { ownVersions } from "../internal/versions.ts";
 import { type Address, type Key, MessageError } from "../protocol/messages/types/field_validators.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
-import type { LinkFacts, SecurityFacts, WorkerOwnIdentity } from "../protocol/messages/types/cluster_info.ts";
+import type {
+  ConnectionInfo,
+  SecurityFacts,
+  WorkerOwnIdentity,
+} from "../protocol/messages/types/cluster_info.ts";
 import { CONFIRMATION } from "../protocol/messages/types/operation_table.ts";
 import type {
   GetData,
@@ -60,7 +64,7 @@ export interface ServedWorker {
   /** Address of the worker's scheduler. */
   readonly schedulerAddress: Address;
   /** Describes the open connections. */
-  links(): LinkFacts[];
+  links(): ConnectionInfo[];
   /**
    * Maps each cancelled task that still occupies a thread to the seconds since its cancellation; `undefined`
    * if there are none.

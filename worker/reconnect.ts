@@ -203,7 +203,7 @@ export class ReconnectingWorker {
     // fails, the error is logged and the old certificates stay in use.
     await this.#credentials.reload(undefined).catch(() => {});
     const describe = (error: unknown) =>
-      explainRefusal(error, this.#credentials.links.context) ?? messageOf(error);
+      explainRefusal(error, this.#credentials.commOptions.context) ?? messageOf(error);
     for (let previous: unknown;;) {
       const leftMs = Math.max(end - this.#clock.now(), 1);
       try {

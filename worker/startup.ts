@@ -51,8 +51,12 @@ export async function startWorkerShell(
   const config = configOf(options.config);
   const startExecutor = parts.startExecutor ?? await chooseExecutor(options, config);
   const settings = workerSettings(options, config);
-  const links = { ...credentials.links, ...commSettings("worker", config), limits: settings.limits };
-  const addresses = checkAddresses(address, options, links, config);
+  const commOptions = {
+    ...credentials.commOptions,
+    ...commSettings("worker", config),
+    limits: settings.limits,
+  };
+  const addresses = checkAddresses(address, options, commOptions, config);
   const preloads = await preloadPlugins<PluginWorker>(options, config, "distributed.worker", logger);
   const { signal, deathTimeout: timeout } = options;
 
@@ -65,7 +69,7 @@ export async function startWorkerShell(
     : undefined;
   const store = parts.makeStore?.() ?? (memory as WorkerMemory).store;
 
-  using search = new SchedulerSearch(addresses.scheduler, { signal, timeout, links, platform, logger });
+  using search = new SchedulerSearch(addresses.scheduler, { signal, timeout, commOptions, platform, logger });
   const comm = await search.reach();
   stack.defer(() => comm.abort());
 
@@ -81,12 +85,12 @@ export async function startWorkerShell(
     new Server({
       name: "Worker",
       platform,
-      silenceTimeout: links.silenceTimeout,
+      silenceTimeout: commOptions.silenceTimeout,
       limits: settings.limits,
       takesChannels: true,
       operations: serve(WORKER_OPERATIONS, handlers),
       blockedHandlers: settings.blockedHandlers,
-      access: accessGuard({ role: "worker", context: links.context }),
+      access: accessGuard({ role: "worker", context: commOptions.context }),
     }),
   );
   const host = await defaultHost(comm, addresses, search.signal);
@@ -125,7 +129,7 @@ export async function startWorkerShell(
     }),
   );
 
-  const network = { links, comm, server, listener, contact, credentials, transfers };
+  const network = { commOptions, comm, server, listener, contact, credentials, transfers };
   const resources = { platform, settings, ...network, executor, startThreads, store, memory };
   const shell = self.shell = stack.use(new WorkerShell(options, resources, parts));
   // Registration gets a fresh deadline, because starting the threads can take a while.

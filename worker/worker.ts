@@ -18,7 +18,7 @@ import {
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
-import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
 import { whileSeeding } from "../security/live/tls_warm_up.ts";
 import type { Security } from "../security/security.ts";
 import { SCHEDULER } from "../protocol/messages/types/name_validators.ts";
@@ -107,7 +107,7 @@ export class Worker implements AsyncDisposable {
   }
 
   /** Describes the worker's open connections. */
-  links(): LinkFacts[] {
+  links(): ConnectionInfo[] {
     return this.#worker.shell.links();
   }
 

@@ -16,7 +16,7 @@ import { AsyncTaskGroup } from "../internal/async/async_task_group.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
 import type { Address, Key, WorkerStatus } from "../protocol/messages/types/field_validators.ts";
-import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { CONSOLE_TOPIC, RESTART } from "../protocol/messages/streams/scheduler_to_worker.ts";
 import {
@@ -121,7 +121,7 @@ export interface WorkerResources {
   /** The worker's options, with all defaults filled in. */
   readonly settings: WorkerSettings;
   /** Options for the worker's connections. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** The connection to the scheduler. */
   readonly comm: Comm;
   /** The RPC server for peers. */
@@ -168,7 +168,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #platform: Platform;
   /** The current stream. It is replaced when the worker rejoins a restarted scheduler. */
   #stream: SchedulerStream;
-  readonly #links: CommOptions;
+  readonly #commOptions: CommOptions;
   /** Milliseconds to wait for a scheduler that has a journal. */
   readonly #rejoinMs: number;
   /** Whether the scheduler has a journal, which this worker may rejoin. */
@@ -214,19 +214,24 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** Takes ownership of `resources`. Use `startWorkerShell`, which also registers the worker. */
   constructor(options: WorkerOptions, resources: WorkerResources, parts: WorkerParts) {
-    const { platform, links, comm, executor } = resources;
+    const { platform, commOptions, comm, executor } = resources;
     const { makeState = (given) => new WorkerState(given) } = parts;
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
     this.#platform = platform;
-    this.#links = links;
+    this.#commOptions = commOptions;
     this.#rejoinMs = timeoutMs(parts.rejoinTimeout ?? JOURNAL_WAIT_MS);
     this.#listener = resources.listener;
     this.#server = resources.server;
     this.#executor = executor;
     this.#store = resources.store;
     this.#memory = resources.memory;
-    this.#pool = new ConnectionPool({ ...links, expect: "worker", scheduler: comm.peerAddress, platform });
+    this.#pool = new ConnectionPool({
+      ...commOptions,
+      expect: "worker",
+      scheduler: comm.peerAddress,
+      platform,
+    });
     this.#stream = new SchedulerStream(comm, platform.clock, this.#pool.liveness.beatMs(comm));
     this.#credentials = resources.credentials.own;
     this.#transfers = resources.transfers;
@@ -261,8 +266,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       contact: this.address,
       actors: this.#actors,
       blockedHandlers: resources.settings.blockedHandlers,
-      links,
-      taskLinks: resources.credentials.ofTasks,
+      commOptions,
+      taskCredentials: resources.credentials.ofTasks,
       scheduler: comm.peerAddress,
       pool: this.#pool,
       despiteRestarts: this.despiteRestarts,
@@ -360,7 +365,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   /** Describes the worker's open connections. */
-  links(): LinkFacts[] {
+  links(): ConnectionInfo[] {
     return describeConnections(this.#server.comms(), [this.#stream.comm, ...this.#pool.openComms]);
   }
 
@@ -493,7 +498,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
    * Pauses the worker while its certificate is expired, because nobody could connect to fetch its results.
    */
   #watchExpiry(): void {
-    const { context } = this.#links;
+    const { context } = this.#commOptions;
     if (context === undefined || this.#closing !== undefined) return;
     const expiry: OwnExpiry = this.#expiry = new OwnExpiry(context, () => {
       if (expiry.isExpired) {
@@ -580,7 +585,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
    */
   async #rejoin(cause: unknown): Promise<boolean> {
     const lost = this.#lossOf(cause);
-    const [platform, links, timeout] = [this.#platform, this.#links, this.#rejoinMs];
+    const [platform, commOptions, timeout] = [this.#platform, this.#commOptions, this.#rejoinMs];
     logger.warning(
       `${lost.message}. Keeping all results and tasks, and waiting for it for ${timeout / 1000} s`,
     );
@@ -589,7 +594,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#pool.dropIdle(this.schedulerAddress);
     this.#isConsoleWanted = false;
     try {
-      const options = { signal: this.#scope.signal, timeout, links, platform, logger };
+      const options = { signal: this.#scope.signal, timeout, commOptions, platform, logger };
       await reachAgain(
         this.schedulerAddress,
         lost,

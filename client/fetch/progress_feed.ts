@@ -48,7 +48,7 @@ export interface FollowOptions {
   /**
    * Connection options; undefined for Dask's scheduler, whose `feed` would have to run a pickled function.
    */
-  readonly links: CommOptions | undefined;
+  readonly commOptions: CommOptions | undefined;
   /** Milliseconds between two reports. */
   readonly intervalMs: number;
   /** Whether the first failure ends the feed. */
@@ -61,16 +61,22 @@ export interface FollowOptions {
 export async function* follow(
   host: FollowHost,
   states: readonly KeyState[],
-  { links, intervalMs, failFast, signal }: FollowOptions,
+  { commOptions, intervalMs, failFast, signal }: FollowOptions,
 ): AsyncGenerator<ProgressReport, undefined> {
   const { clock, ids, network } = host.platform;
   let retries = new FetchRetries();
   const count = (step: number) => feeds.set(host, (feeds.get(host) ?? 0) + step);
-  while (links !== undefined && states.length <= FOLLOWED_MAX && (feeds.get(host) ?? 0) < FEEDS_MAX) {
+  while (commOptions !== undefined && states.length <= FOLLOWED_MAX && (feeds.get(host) ?? 0) < FEEDS_MAX) {
     count(1);
     let comm: Comm | undefined;
     try {
-      const options = { ...links, expect: "scheduler", signal, clock, random: () => ids.random() } as const;
+      const options = {
+        ...commOptions,
+        expect: "scheduler",
+        signal,
+        clock,
+        random: () => ids.random(),
+      } as const;
       comm = await host.despiteRestarts(() => network.connect(host.schedulerAddress, options), signal);
       const keys = states.map(({ key }) => key);
       const setup = { progress: keys, ...!failFast && { fail_fast: false } };

@@ -16,7 +16,7 @@ Deno.test("follow computes task names once, however many local reports it yields
   const nothing = () => {};
   const platform = { ...systemPlatform, clock: { sleep: () => Promise.resolve() } };
   const host = { platform, checkOpen: nothing, watch: nothing, unwatch: nothing } as unknown as FollowHost;
-  const options = { links: undefined, intervalMs: 100, failFast: true, signal: undefined };
+  const options = { commOptions: undefined, intervalMs: 100, failFast: true, signal: undefined };
   const done = [];
   for await (const { byName } of follow(host, states as unknown as KeyState[], options)) {
     done.push([byName["f"]?.done, byName["g"]?.done]);

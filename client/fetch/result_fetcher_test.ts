@@ -14,7 +14,7 @@ import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { listen } from "../../comm/core/listen.ts";
 import { UnansweredError } from "../../comm/rpc/min_transfer_rate.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { serializeValue } from "../../protocol/values/serialize.ts";
@@ -116,7 +116,7 @@ Deno.test("ResultFetcher reports more lost results than a function call can take
 
 Deno.test("ResultFetcher warns once if either side refuses the other's certificate", async () => {
   const [ours, other] = [await TestCa.make(), await TestCa.make("other")];
-  const worker = await commOptions(await ours.security(), "worker");
+  const worker = await loadCommOptions(await ours.security(), "worker");
   const [stranger, refused] = [await other.security(), { ...await other.security(), tlsCaFile: ours.pem }];
   await using listener = await listen("tls://127.0.0.1:0", { ...worker, onComm: (comm) => comm.abort() });
   const { contactAddress: address } = listener;
@@ -124,7 +124,7 @@ Deno.test("ResultFetcher warns once if either side refuses the other's certifica
   using _tap = tapLog((line) => lines.push(line));
   for (const security of [stranger, refused]) {
     lines.length = 0;
-    await using pool = new ConnectionPool(await commOptions(security, "client"));
+    await using pool = new ConnectionPool(await loadCommOptions(security, "client"));
     const gatherer = new ResultFetcher(pool, "inproc://nobody" as Address, systemPlatform);
     for (let i = 0; i < 2; i++) {
       await assertRejects(() => gatherer.fetch([finished([address])], new Map(), undefined), CommClosed);

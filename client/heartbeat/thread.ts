@@ -3,7 +3,7 @@
 import { connect } from "../../comm/core/connect.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
@@ -71,10 +71,10 @@ async function beat(served: Served): Promise<void> {
   // Tell the route that the client's main connection is open. That holds for as long as this function runs,
   // because it is stopped when that connection closes.
   route.follow({ peerAddress: scheduler, peerIp: ip, closed: false });
-  const load = () => commOptions(served.task.security, "client", new Config());
-  for (let links: CommOptions = await load();;) {
+  const load = () => loadCommOptions(served.task.security, "client", new Config());
+  for (let commOptions: CommOptions = await load();;) {
     try {
-      await using comm = await connect(scheduler, { ...links, route, expect: "scheduler", signal });
+      await using comm = await connect(scheduler, { ...commOptions, route, expect: "scheduler", signal });
       for (;;) {
         await call(comm, SCHEDULER_OPERATIONS.client_pulse, { client, secret, ends: false }, signal);
         await systemClock.sleep(intervalMs, signal);
@@ -84,7 +84,7 @@ async function beat(served: Served): Promise<void> {
     }
     await systemClock.sleep(intervalMs, signal);
     // Reload the certificates, because they may have been renewed. Keep the old ones if that fails.
-    links = await load().catch(() => links);
+    commOptions = await load().catch(() => commOptions);
   }
 }
 

@@ -8,7 +8,7 @@ import { defaultScheme } from "../../comm/core/plaintext_policy.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
 import { schedulerLocation, SchedulerSearch } from "../../comm/core/scheduler_discovery.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { applyErrorLength } from "../../comm/core/settings.ts";
 import { startWithRetries } from "../../comm/core/startup_retry.ts";
 import type { Config } from "../../runtime/config/config.ts";
@@ -47,7 +47,7 @@ export interface SessionSettings {
   /** How the client registered. */
   readonly registration: Registration;
   /** Connection options. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** Whether a background thread sends heartbeats while the event loop is blocked. */
   readonly hasHeartbeatThread: boolean;
   /** Milliseconds between heartbeats. */
@@ -88,8 +88,8 @@ export async function connectAndRegister(
   const needsSeed = task === undefined && platform.isSimulated !== true && hasAuthority(security, config);
   const seeding = needsSeed ? seedTls() : undefined;
   await using _seeding = { [Symbol.asyncDispose]: async () => await seeding };
-  const links = { ...await commOptions(security, "client", config), route: new SchedulerRoute() };
-  const hasTls = links.context !== undefined || links.requireEncryption === true;
+  const commOptions = { ...await loadCommOptions(security, "client", config), route: new SchedulerRoute() };
+  const hasTls = commOptions.context !== undefined || commOptions.requireEncryption === true;
   const place = schedulerLocation({ address, schedulerFile }, defaultScheme(hasTls, config), config);
   if (place === undefined) throw wrongArgument("A client needs the address of a scheduler");
   const largeBytes = config.bytes("distributed.admin.large-graph-warning-threshold") ?? 10e6;
@@ -98,8 +98,8 @@ export async function connectAndRegister(
     platform.isSimulated !== true;
   using search = new SchedulerSearch(place, {
     signal: options.signal,
-    timeout: options.timeout ?? links.timeout ?? CONNECT_TIMEOUT,
-    links,
+    timeout: options.timeout ?? commOptions.timeout ?? CONNECT_TIMEOUT,
+    commOptions,
     platform,
     logger,
   });
@@ -117,7 +117,7 @@ export async function connectAndRegister(
   else if (ticket?.isJournaled === true && isDefault) waitMs = JOURNAL_WAIT_MS;
   const registration = { name, client: first.client, task, reconnectMs: waitMs, ticket };
   const limits = { heartbeatMs, largeBytes, collectsGarbage };
-  const settings = { registration, links, hasHeartbeatThread, ...limits, isDirect, config, platform };
+  const settings = { registration, commOptions, hasHeartbeatThread, ...limits, isDirect, config, platform };
   return { first, settings };
 }
 

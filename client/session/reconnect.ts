@@ -96,12 +96,14 @@ export class Reconnector {
   }
 
   #wrap({ client, comm, start: { pulse } }: RegisteredConnection): SchedulerConnection {
-    const { platform: { clock }, links, hasHeartbeatThread } = this.#settings;
+    const { platform: { clock }, commOptions, hasHeartbeatThread } = this.#settings;
     const connection = new SchedulerConnection(comm, this.#pool, clock, this.#dask, {
       onUnsendable: (message, error) => this.#host.onUnsendable(message, error),
       onGone: (reason) => this.#onClosed(connection, reason),
     });
-    if (pulse !== undefined && hasHeartbeatThread) connection.startHeartbeats(client, pulse, links.context);
+    if (pulse !== undefined && hasHeartbeatThread) {
+      connection.startHeartbeats(client, pulse, commOptions.context);
+    }
     return connection;
   }
 
@@ -132,7 +134,7 @@ export class Reconnector {
    * Reconnects and resumes. Dask's scheduler forgets a disconnected client's keys, so those are cancelled.
    */
   async #reconnect({ isPython, address }: SchedulerConnection, cause: unknown): Promise<void> {
-    const { registration, links, platform } = this.#settings;
+    const { registration, commOptions, platform } = this.#settings;
     const driver = this.#driver;
     const reason = `The connection to the scheduler at "${address}" broke: ${messageOf(cause)}`;
     const then = isPython
@@ -148,7 +150,7 @@ export class Reconnector {
     try {
       const { signal } = this.#host;
       const answerMs = ANSWER_MS + ANSWER_MS_PER_KEY * driver.keyCount;
-      const search = { signal, links, platform, logger: searchLog };
+      const search = { signal, commOptions, platform, logger: searchLog };
       const found = await reconnectWithRetries(address, registration, answerMs, search);
       driver.connection = this.connection = this.#wrap(found);
       this.id = found.client;

@@ -90,10 +90,10 @@ export function firstAttempt(
     hasReached = true;
     try {
       const began = clock.now();
-      const link = await register(comm, { ...who, client: clientId(name, ids) }, search.signal);
+      const connection = await register(comm, { ...who, client: clientId(name, ids) }, search.signal);
       const isHere = sharesMemory(comm.peerAddress) || sameHost(comm.localAddress, comm.peerAddress);
       const distance = isHere ? undefined : new Latency(clock.now() - began);
-      return { ...link, distance };
+      return { ...connection, distance };
     } catch (error) {
       comm.abort();
       throw error;

@@ -136,16 +136,22 @@ export class Session implements FutureOwner {
 
   private constructor(first: FirstConnection, parts: SessionParts) {
     const { client, comm, distance, start: { heard, relays } } = first;
-    const { links, platform, registration: { ticket } } = parts;
+    const { commOptions, platform, registration: { ticket } } = parts;
     const { clock } = platform;
     this.#parts = parts;
     this.platform = platform;
     this.largeArguments = new LargeArguments(parts.largeBytes);
     this.config = parts.config;
     const scheduler = comm.peerAddress;
-    const pool = this.pool = clientPool(comm, { ...links, expect: "worker", scheduler, distance, platform });
+    const pool = this.pool = clientPool(comm, {
+      ...commOptions,
+      expect: "worker",
+      scheduler,
+      distance,
+      platform,
+    });
     this.routes = new WorkerRoutes({ pool, clock, mayDial: parts.isDirect, relays, distance });
-    this.credentials = new Credentials(links.context);
+    this.credentials = new Credentials(commOptions.context);
     this.sharesMemory = sharesMemory(scheduler);
     this.#reconnector = new Reconnector(first, parts, pool, {
       signal: this.#closed.signal,
@@ -208,7 +214,7 @@ export class Session implements FutureOwner {
 
   /** Certificates and limits of this client's connections. */
   get commOptions(): CommOptions {
-    return this.#parts.links;
+    return this.#parts.commOptions;
   }
 
   /** All open comms of this client. */
@@ -495,8 +501,8 @@ export class Session implements FutureOwner {
     this.unawaited.markAwaited(states);
     this.checkOpen();
     using deadline = this.deadline(options, describeTasks(states));
-    const links = this.#connection.isPython ? undefined : this.#parts.links;
-    yield* follow(this, states, { ...how, links, signal: deadline.signal });
+    const commOptions = this.#connection.isPython ? undefined : this.#parts.commOptions;
+    yield* follow(this, states, { ...how, commOptions, signal: deadline.signal });
   }
 
   /** Has lost results brought back to workers. Their tasks count as lost until then. */

@@ -7,7 +7,7 @@ import type { ByteStream } from "../transport/byte_stream.ts";
 import { formatAddress, type Scheme } from "./address.ts";
 import type { Comm } from "./comm.ts";
 import { ClosedBeforeHandshake } from "./handshake.ts";
-import type { FullLinkLimits } from "./limits/limits.ts";
+import type { FullConnectionLimits } from "./limits/limits.ts";
 import type { CommOptions } from "./connection_options.ts";
 import { openStreamComm } from "./stream_comm.ts";
 
@@ -28,7 +28,7 @@ export function onLeft(peerAddress: string): void {
 export async function acceptComm(
   stream: ByteStream,
   scheme: Scheme,
-  options: AcceptOptions & { readonly limits: FullLinkLimits },
+  options: AcceptOptions & { readonly limits: FullConnectionLimits },
   ended: AbortSignal,
   refuse: (reason: unknown, peer: string) => void,
 ): Promise<boolean> {

@@ -7,11 +7,11 @@ import type { Comm } from "./comm.ts";
 import { connect } from "./connect.ts";
 import { CommClosed } from "./errors.ts";
 import { listen } from "./listen.ts";
-import { commOptions } from "./options_from_config.ts";
+import { loadCommOptions } from "./options_from_config.ts";
 
 Deno.test("Comm splits frames that exceed the configured shard size", async () => {
   const config = new Config().with({ "distributed.comm.shard": "1 kiB" });
-  const options = await commOptions({}, "client", config);
+  const options = await loadCommOptions({}, "client", config);
   const accepted = Promise.withResolvers<Comm>();
   await using listener = await listen("tcp://127.0.0.1:0", { onComm: accepted.resolve });
   const client = await connect(listener.contactAddress, options);

@@ -8,7 +8,7 @@ import type { TlsContext } from "../../security/live/tls_context.ts";
 import { ContradictionError } from "../../security/material/errors.ts";
 import type { ParsedAddress } from "./address.ts";
 import type { HandshakeInfo } from "./comm.ts";
-import type { FullLinkLimits } from "./limits/limits.ts";
+import type { FullConnectionLimits } from "./limits/limits.ts";
 import type { SchedulerRoute } from "./scheduler_ip_pinning.ts";
 
 /** Retry policy for data requests (`distributed.comm.retry`). */
@@ -44,7 +44,7 @@ export interface CommOptions {
   /** Maximum bytes of a payload frame; larger frames are split. Default: 64 MiB. */
   readonly shardBytes?: number | undefined;
   /** Limits on peers. */
-  readonly limits?: Partial<FullLinkLimits> | undefined;
+  readonly limits?: Partial<FullConnectionLimits> | undefined;
   /** Allocates the buffers that large payloads are read into. Default: memory that is not shared. */
   readonly memory?: FrameMemory | undefined;
   /** Overrides fields of this side's handshake message. */

@@ -8,7 +8,7 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import { SecurityError } from "../../security/material/errors.ts";
 import { addressHost, formatAddress, parseAddress, type ParsedAddress, type Scheme } from "./address.ts";
 import { Admission } from "./limits/rate_limit.ts";
-import type { FullLinkLimits } from "./limits/limits.ts";
+import type { FullConnectionLimits } from "./limits/limits.ts";
 import type { ByteStream, SocketAddress } from "../transport/byte_stream.ts";
 import type { Listener } from "./comm.ts";
 import { AddressError } from "./errors.ts";
@@ -86,7 +86,7 @@ export type StreamListenOptions = Pick<ListenOptions, "context" | "limits" | "on
 /** Context that is passed along with each accepted byte stream. */
 export interface Accepted {
   /** Limits on peers. */
-  readonly limits: FullLinkLimits;
+  readonly limits: FullConnectionLimits;
   /** Aborted when the listener closes. */
   readonly ended: AbortSignal;
   /** Logs why a peer is refused, and charges the refusal to its host's rate limit. */

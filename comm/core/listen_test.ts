@@ -17,7 +17,7 @@ import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import type { Comm } from "./comm.ts";
 import { connect, type ConnectOptions } from "./connect.ts";
 import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./errors.ts";
-import { DEFAULT_LINK_LIMITS } from "./limits/limits.ts";
+import { DEFAULT_CONNECTION_LIMITS } from "./limits/limits.ts";
 import { listen } from "./listen.ts";
 import { messageLimitsFor } from "./message_limits.ts";
 import { acceptAll } from "../transport/tcp.ts";
@@ -177,7 +177,7 @@ Deno.test("listen sends its handshake without waiting for the peer's, as in Dask
   await using watch = await watched("tcp");
   using peer = await RawPeer.dial(watch.address);
   const first = await peer.read() as Record<string, unknown>;
-  const limits = messageLimitsFor(DEFAULT_LINK_LIMITS, undefined, true);
+  const limits = messageLimitsFor(DEFAULT_CONNECTION_LIMITS, undefined, true);
   assertEquals(first, {
     compression: null,
     python: [0, 0, 0],

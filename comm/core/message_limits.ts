@@ -11,7 +11,7 @@ import {
   REQUEST_VALUES,
   UNLIMITED,
 } from "../../protocol/framing/message_limits.ts";
-import type { FullLinkLimits } from "./limits/limits.ts";
+import type { FullConnectionLimits } from "./limits/limits.ts";
 
 /** Message limits of one end of a connection. */
 export interface CommMessageLimits {
@@ -38,7 +38,7 @@ const LEAST: MessageLimits = { bytes: 65_536, frames: 16, values: 10_000 };
  * responses, which can be large because they may describe the whole cluster.
  */
 export function messageLimitsFor(
-  limits: FullLinkLimits,
+  limits: FullConnectionLimits,
   grant: Grant | undefined,
   isAccepted: boolean,
 ): CommMessageLimits {

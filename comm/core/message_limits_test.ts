@@ -3,7 +3,7 @@ import type { Grant } from "../../protocol/messages/types/access_grant.ts";
 import { MessageTooLarge, UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { LinkPair } from "../../tests/support/network/links.ts";
-import { DEFAULT_LINK_LIMITS } from "./limits/limits.ts";
+import { DEFAULT_CONNECTION_LIMITS } from "./limits/limits.ts";
 import { messageLimitsFor, parseMessageLimits } from "./message_limits.ts";
 
 const observer: Grant = { role: "client", access: "observe" };
@@ -13,7 +13,7 @@ const scheduler: Grant = { role: "scheduler", access: "observe" };
 
 Deno.test("messageLimitsFor gives observers small limits, and others larger ones on streams than in requests", () => {
   const values = (grant: Grant | undefined, isAccepted: boolean) => {
-    const { request, stream } = messageLimitsFor(DEFAULT_LINK_LIMITS, grant, isAccepted);
+    const { request, stream } = messageLimitsFor(DEFAULT_CONNECTION_LIMITS, grant, isAccepted);
     return [request.values, stream.values];
   };
   assertEquals(values(observer, true), [10_000, 10_000]);
@@ -25,7 +25,12 @@ Deno.test("messageLimitsFor gives observers small limits, and others larger ones
 });
 
 Deno.test("messageLimitsFor never allows more than the settings", () => {
-  const limits = { ...DEFAULT_LINK_LIMITS, messageValues: 100_000, messageBytes: 65_536, messageFrames: 16 };
+  const limits = {
+    ...DEFAULT_CONNECTION_LIMITS,
+    messageValues: 100_000,
+    messageBytes: 65_536,
+    messageFrames: 16,
+  };
   const configured = { values: 100_000, bytes: 65_536, frames: 16 };
   const { request, stream } = messageLimitsFor(limits, submitter, true);
   assertEquals([request, stream], [configured, configured]);

@@ -9,7 +9,7 @@ import { SHARD_BYTES } from "../../protocol/framing/payload_shards.ts";
 import { loadTlsContext, type SecuritySource } from "../../security/live/tls_context.ts";
 import { asksForTls, checkSecurity, requiresEncryption, Security } from "../../security/security.ts";
 import type { TlsRole } from "../../security/roles.ts";
-import { linkLimits } from "./limits/limits.ts";
+import { connectionLimits } from "./limits/limits.ts";
 import type { CommOptions } from "./connection_options.ts";
 import { compressionFrom } from "./settings.ts";
 
@@ -32,7 +32,7 @@ const PAIRS = [
  * @param config Default: the configuration of this process.
  * @throws {SecurityError | ConfigError} If `security`, a setting, or a file that they name is invalid.
  */
-export async function commOptions(
+export async function loadCommOptions(
   security: Security | undefined,
   role: TlsRole,
   config: Config = currentConfig(),
@@ -69,7 +69,7 @@ export function commSettings(role: TlsRole, config: Config): CommOptions {
       delayMin: config.milliseconds("distributed.comm.retry.delay.min") ?? 1000,
       delayMax: config.milliseconds("distributed.comm.retry.delay.max") ?? 20_000,
     },
-    limits: linkLimits(config),
+    limits: connectionLimits(config),
     // Workers receive data into shared memory, so that their task threads can read it.
     ...role === "worker" && { memory: sharedMemory },
   };

@@ -5,42 +5,45 @@ import { ConfigError } from "../../runtime/config/errors.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { CommTimeoutError } from "./errors.ts";
-import { commOptions } from "./options_from_config.ts";
+import { loadCommOptions } from "./options_from_config.ts";
 import { blockedHandlers } from "./settings.ts";
 
 function configOf(distributed: ConfigLayer["settings"]): Config {
   return new Config([{ source: "test.yaml", settings: { distributed } }]);
 }
 
-Deno.test("commOptions takes compression and the connect timeout from the configuration", async () => {
-  const built = await commOptions(undefined, "client", new Config());
+Deno.test("loadCommOptions takes compression and the connect timeout from the configuration", async () => {
+  const built = await loadCommOptions(undefined, "client", new Config());
   assertEquals([built.compression, built.timeout, built.requireEncryption], [null, 30_000, false]);
   const config = configOf({
     comm: { compression: "auto", timeouts: { connect: "200ms" }, "require-encryption": true },
   });
-  const { compression, timeout, requireEncryption } = await commOptions(undefined, "client", config);
+  const { compression, timeout, requireEncryption } = await loadCommOptions(undefined, "client", config);
   assertEquals([compression, timeout, requireEncryption], ["lz4", 200, true]);
   await assertRejects(
-    () => commOptions(undefined, "client", configOf({ comm: { compression: "zstd" } })),
+    () => loadCommOptions(undefined, "client", configOf({ comm: { compression: "zstd" } })),
     ConfigError,
     "test.yaml",
   );
 });
 
-Deno.test("commOptions takes certificates from configuration where none are given", async () => {
+Deno.test("loadCommOptions takes certificates from configuration where none are given", async () => {
   const security = await (await TestCa.make()).security();
   const tls = {
     "ca-file": security.tlsCaFile ?? "",
     client: { cert: security.tlsClientCert ?? "", key: security.tlsClientKey ?? "" },
   };
   const config = configOf({ comm: { tls } });
-  const { context, requireEncryption } = await commOptions(undefined, "client", config);
+  const { context, requireEncryption } = await loadCommOptions(undefined, "client", config);
   assert(context !== undefined);
   assertEquals(requireEncryption, true);
-  assertEquals((await commOptions({ requireEncryption: false }, "client", config)).requireEncryption, false);
+  assertEquals(
+    (await loadCommOptions({ requireEncryption: false }, "client", config)).requireEncryption,
+    false,
+  );
 });
 
-Deno.test("commOptions warns once where a setting allows plain text beside certificates", async () => {
+Deno.test("loadCommOptions warns once where a setting allows plain text beside certificates", async () => {
   const security = await (await TestCa.make()).security();
   const config = configOf({ comm: { "require-encryption": false } });
   const variable = new Config([{
@@ -49,17 +52,19 @@ Deno.test("commOptions warns once where a setting allows plain text beside certi
   }]);
   using log = new LogWatch();
   const warnings = () => log.lines.filter((line) => line.includes("require-encryption"));
-  for (const role of ["scheduler", "worker", "worker"] as const) await commOptions(security, role, config);
+  for (const role of ["scheduler", "worker", "worker"] as const) {
+    await loadCommOptions(security, role, config);
+  }
   assertEquals(warnings().length, 1);
   assertMatch(
     warnings()[0] ?? "",
     /WARNING - "distributed\.comm\.require-encryption" is false \(test\.yaml\) despite TLS settings: .* in plain text/,
   );
-  await commOptions(security, "client", variable);
+  await loadCommOptions(security, "client", variable);
   assertMatch(warnings()[1] ?? "", /\(DASK_DISTRIBUTED__COMM__REQUIRE_ENCRYPTION\) despite TLS settings/);
   // No warning if user code sets the option explicitly, or if there are no certificates.
-  await commOptions({ ...security, requireEncryption: false }, "client", configOf({}));
-  await commOptions(undefined, "client", config);
+  await loadCommOptions({ ...security, requireEncryption: false }, "client", configOf({}));
+  await loadCommOptions(undefined, "client", config);
   assertEquals(warnings().length, 2);
 });
 

@@ -61,7 +61,7 @@ export function schedulerLocation(
 /** Options of a {@linkcode SchedulerSearch}. */
 export interface SearchOptions extends DeadlineOptions {
   /** Options of a connection. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** Clock, randomness and network. */
   readonly platform: Platform;
   /** Receives warnings when the search takes long. */
@@ -102,7 +102,7 @@ export class SchedulerSearch implements Disposable {
   }
 
   /**
-   * Connects to the scheduler, and points `links.route`, if given, at the new connection.
+   * Connects to the scheduler, and points `commOptions.route`, if given, at the new connection.
    *
    * @throws {TimeoutError} If the timeout expires; the message includes the last failure. It is a
    * {@linkcode CommTimeoutError} if the scheduler's address was known.
@@ -117,7 +117,7 @@ export class SchedulerSearch implements Disposable {
           ? await this.#dialFile(this.#place.file)
           : await this.#dial(this.#place.address, this.signal);
         this.#cancelReport();
-        this.#options.links.route?.follow(comm);
+        this.#options.commOptions.route?.follow(comm);
         this.#found(`The scheduler at "${comm.peerAddress}" accepted the connection, but did not answer`);
         return comm;
       } catch (error) {
@@ -129,7 +129,7 @@ export class SchedulerSearch implements Disposable {
   }
 
   async #dial(address: Address, signal: AbortSignal | undefined): Promise<Comm> {
-    const { links, platform: { clock, ids, network }, logger } = this.#options;
+    const { commOptions, platform: { clock, ids, network }, logger } = this.#options;
     const what = `No scheduler answered at "${address}"`;
     if (what !== this.#what) {
       logger.info(`Waiting to connect to: ${address.padStart(26)}`);
@@ -137,7 +137,7 @@ export class SchedulerSearch implements Disposable {
       this.#found(what);
     }
     return await network.connect(address, {
-      ...links,
+      ...commOptions,
       route: undefined, // Ignore the previous IP address, because the scheduler may have moved.
       expect: "scheduler",
       signal,

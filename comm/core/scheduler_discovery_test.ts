@@ -27,7 +27,7 @@ function searchFor(
   timeout: number | undefined,
   logger = new Warnings(),
 ): SchedulerSearch {
-  return new SchedulerSearch(place, { timeout, links: {}, platform: systemPlatform, logger });
+  return new SchedulerSearch(place, { timeout, commOptions: {}, platform: systemPlatform, logger });
 }
 
 /** A listener that accepts connections, as a scheduler does. */
@@ -143,7 +143,7 @@ Deno.test("SchedulerSearch gives up with the address and the last cause", async 
 Deno.test("SchedulerSearch rejects with the reason of the caller's signal", async () => {
   const reason = new Error("enough");
   const signal = AbortSignal.abort(reason);
-  const parts = { links: {}, platform: systemPlatform, logger: new Warnings(), signal };
+  const parts = { commOptions: {}, platform: systemPlatform, logger: new Warnings(), signal };
   using search = new SchedulerSearch({ address: DEAD as never, isPlainByDefault: false }, parts);
   assertEquals(await search.reach().catch((error: unknown) => error), reason);
 });
@@ -160,7 +160,7 @@ Deno.test("SchedulerSearch logs after 3 s, then rarely", () => {
     },
   };
   const platform = { ...systemPlatform, clock };
-  using _search = new SchedulerSearch({ file: "scheduler.json" }, { links: {}, platform, logger });
+  using _search = new SchedulerSearch({ file: "scheduler.json" }, { commOptions: {}, platform, logger });
   for (let i = 0; i < 5; i++) timers[i]?.callback();
   assertEquals(timers.map(({ at }) => at / 1000), [3, 30, 300, 3000, 6600, 10_200]);
   assertEquals(logger.lines[0], "There was no scheduler within 3 s. Still trying");
@@ -178,7 +178,7 @@ Deno.test("SchedulerSearch does not log that it is still trying when its timeout
     },
   };
   const options = {
-    links: {},
+    commOptions: {},
     platform: { ...systemPlatform, clock },
     logger: new Warnings(),
     timeout: "30s",

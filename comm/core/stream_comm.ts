@@ -40,7 +40,7 @@ import {
   SpeaksTlsError,
 } from "./handshake.ts";
 import { decodeFairly, decodeFromPython } from "./large_messages.ts";
-import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
+import { DEFAULT_CONNECTION_LIMITS, type FullConnectionLimits } from "./limits/limits.ts";
 import { type CommMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
 
 /** Maximum number of entries of one map in a request. Responses and graphs can have more. */
@@ -58,7 +58,7 @@ const turns = new FairQueue();
 /** Options of a comm over a byte stream. */
 export interface StreamCommOptions {
   /** Limits on the peer's messages. */
-  readonly limits?: Partial<FullLinkLimits> | undefined;
+  readonly limits?: Partial<FullConnectionLimits> | undefined;
   /** Whether the peer opened the connection. */
   readonly isAccepted: boolean;
   /** Address of the local end. */
@@ -82,7 +82,7 @@ export interface StreamCommOptions {
 /** Returns this side's handshake message, and the size limits that it announces to the peer. */
 function ownTerms(options: StreamCommOptions, grant?: Grant) {
   const { localAddress, peerAddress, compression, silenceTimeout: silence } = options;
-  const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
+  const limits = { ...DEFAULT_CONNECTION_LIMITS, ...options.limits };
   const ours = messageLimitsFor(limits, grant, options.isAccepted);
   const more = {
     limits: ours,
@@ -109,7 +109,7 @@ export function encodedHandshake(
  * @throws {Error} If `encoded` is not a whole handshake of this package, or the permissions don't fit.
  */
 export function withSandbox(encoded: Uint8Array, sandbox: Permissions): readonly Uint8Array[] {
-  const { handshakeFrames: frames, handshakeBytes: bytes } = DEFAULT_LINK_LIMITS;
+  const { handshakeFrames: frames, handshakeBytes: bytes } = DEFAULT_CONNECTION_LIMITS;
   const reader = new FrameReader({ frames, bytes });
   reader.push(encoded);
   const message = reader.next();

@@ -26,7 +26,7 @@ const TOKEN_BYTES = 16;
 /** Options of {@linkcode DashboardProxy.start}. */
 export interface DashboardProxyOptions {
   /** Certificates and limits of the connections to the scheduler. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** Port on the loopback interface. Default: any free port. */
   readonly port?: number;
   /** Aborts the start. */
@@ -51,11 +51,11 @@ export class DashboardProxy implements AsyncDisposable {
    * @throws {DistributedError} With code `NO_DASHBOARD`, if the scheduler can't send its dashboard.
    */
   static async start(scheduler: Address, options: DashboardProxyOptions): Promise<DashboardProxy> {
-    const { links, port = 0, signal } = options;
+    const { commOptions, port = 0, signal } = options;
     await checkSupport(scheduler, options);
     await using resources = new AsyncDisposableStack();
     // Connect only once per request, because the page retries, and should show at once that it is cut off.
-    const pool = resources.use(new ConnectionPool({ ...links, expect: "scheduler", tries: 1 }));
+    const pool = resources.use(new ConnectionPool({ ...commOptions, expect: "scheduler", tries: 1 }));
     const get: Get = async (target, signal) => {
       const { status, type, body } = await pool.call(scheduler, DASHBOARD, { target }, signal);
       return new Response(body, { status, headers: { "content-type": type } });
@@ -67,7 +67,7 @@ export class DashboardProxy implements AsyncDisposable {
         port,
         what: "the dashboard",
         prefix: crypto.getRandomValues(new Uint8Array(TOKEN_BYTES)).toHex(),
-        links: {},
+        commOptions: {},
       }),
     );
     return new DashboardProxy(listener.urlOf("status", LOOPBACK), resources.move());
@@ -89,8 +89,11 @@ const DASHBOARD = SCHEDULER_OPERATIONS.dashboard;
 /** Requests a path, with its query, from the scheduler. */
 type Get = (target: string, signal: AbortSignal | undefined) => Promise<Response>;
 
-async function checkSupport(scheduler: Address, { links, signal }: DashboardProxyOptions): Promise<void> {
-  await using comm = await connect(scheduler, { ...links, expect: "scheduler", signal });
+async function checkSupport(
+  scheduler: Address,
+  { commOptions, signal }: DashboardProxyOptions,
+): Promise<void> {
+  await using comm = await connect(scheduler, { ...commOptions, expect: "scheduler", signal });
   if (!isPython(comm.peerInfo)) return;
   const why = "it is Dask's Python scheduler, which serves its own dashboard, by default on port 8787";
   throw new DistributedError("NO_DASHBOARD", `Cannot show the dashboard of "${scheduler}": ${why}`);

@@ -77,7 +77,7 @@ export interface HttpListenerOptions {
   /** Prefix of all paths, such as `"dask"`; plain or percent-encoded. Never logged: it may be secret. */
   readonly prefix?: string | undefined;
   /** Certificates and limits of the role. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** Host names that are allowed in the `Host` header of unencrypted requests; `"*"` allows any. */
   readonly names?: readonly string[];
   /** Whether peers need no certificate. */
@@ -113,14 +113,14 @@ export class HttpListener implements AsyncDisposable {
    * the user having requested that.
    */
   static async start(routes: Routes, place: HttpListenerOptions): Promise<HttpListener> {
-    const { address, links, isUnauthenticated = false } = place;
+    const { address, commOptions, isUnauthenticated = false } = place;
     const listener = new HttpListener(routes, place);
     const parsed = parseAddress(commAddress(place));
-    checkEncryption("listen on", address, parsed, links);
+    checkEncryption("listen on", address, parsed, commOptions);
     const listen = isUnauthenticated ? listenUnauthenticated : listenForStreams;
-    const { handshakesPerHost = HANDSHAKES_PER_HOST, ...others } = links.limits ?? {};
+    const { handshakesPerHost = HANDSHAKES_PER_HOST, ...others } = commOptions.limits ?? {};
     const limits = { ...others, handshakesPerHost: Math.min(handshakesPerHost, HANDSHAKES_PER_HOST) };
-    listener.#listener = await listen(parsed, { ...links, limits }, (stream, { limits }) => {
+    listener.#listener = await listen(parsed, { ...commOptions, limits }, (stream, { limits }) => {
       return Promise.resolve(listener.#take(stream, limits.stallTimeout));
     }).catch((error) => refuseAddress(commAddress(place), error));
     return listener;
@@ -282,7 +282,9 @@ export function json(value: unknown): Response {
 }
 
 /** Converts an HTTP address to the `tcp://` or `tls://` address to listen on. */
-function commAddress({ address, port: defaultPort, what, links: { context } }: HttpListenerOptions): string {
+function commAddress(
+  { address, port: defaultPort, what, commOptions: { context } }: HttpListenerOptions,
+): string {
   const { scheme, host, port } = readHttpAddress(address);
   const isPlain = scheme === "http" || (scheme === undefined && context === undefined);
   if (!isPlain) return formatAddress("tls", host, port ?? defaultPort);

@@ -7,7 +7,7 @@ Deno.test("HttpListener closes although an answer never comes", async () => {
     asked.resolve();
     return new Promise<Response>(() => {});
   };
-  const place = { address: "127.0.0.1:0", port: 0, what: "the dashboard", links: {} } as const;
+  const place = { address: "127.0.0.1:0", port: 0, what: "the dashboard", commOptions: {} } as const;
   await using side = await HttpListener.start({ "/never": { access: "observe", answer } }, place);
   const answered = assertRejects(() => fetch(`http://127.0.0.1:${side.port}/never`));
   await asked.promise;

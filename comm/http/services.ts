@@ -20,7 +20,7 @@ const PROBE_PORT = 8080;
 /** What the HTTP services need from their role. */
 export interface HttpRole {
   /** Certificates and limits of the role. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** Configuration. */
   readonly config: Config;
   /** Default host and port of the dashboard; an empty host means all interfaces. */
@@ -57,7 +57,7 @@ export class HttpServices implements AsyncDisposable {
   static async start(
     { dashboardAddress, dashboard = dashboardAddress !== undefined, dashboardPrefix: prefix, ...options }:
       HttpOptions,
-    { links, config, routes, place: [host, port], linkOf }: HttpRole,
+    { commOptions, config, routes, place: [host, port], linkOf }: HttpRole,
   ): Promise<HttpServices> {
     const { probeAddress, probeTokenFile } = options;
     const names = hostsFrom(config);
@@ -69,7 +69,7 @@ export class HttpServices implements AsyncDisposable {
         port,
         what: "the dashboard",
         prefix,
-        links,
+        commOptions,
         names,
       }),
     );
@@ -78,7 +78,7 @@ export class HttpServices implements AsyncDisposable {
         address: probeAddress,
         port: PROBE_PORT,
         what: "health",
-        links,
+        commOptions,
         names,
         isUnauthenticated: true,
       }),

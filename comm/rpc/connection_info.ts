@@ -1,14 +1,14 @@
 /** Describes a role's open connections for diagnostics: the peer of each, and how it is secured. */
 
-import type { LinkFacts } from "../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../../protocol/messages/types/cluster_info.ts";
 import type { Comm } from "../core/comm.ts";
 
 /**
  * Describes accepted and dialled connections. Multiplexed channels are omitted; only the connection that
  * carries them is listed.
  */
-export function describeConnections(accepted: Iterable<Comm>, dialled: Iterable<Comm>): LinkFacts[] {
-  const describe = (comm: Comm, isDialled: boolean): LinkFacts => ({
+export function describeConnections(accepted: Iterable<Comm>, dialled: Iterable<Comm>): ConnectionInfo[] {
+  const describe = (comm: Comm, isDialled: boolean): ConnectionInfo => ({
     peer: comm.peerAddress,
     dialled: isDialled,
     ...comm.tls !== undefined && { tls: comm.tls },

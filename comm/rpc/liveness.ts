@@ -128,20 +128,23 @@ export class LivenessMonitor {
   }
 
   /** Monitors the peer of a connection until the connection closes, or the returned function is called. */
-  watch(link: WatchedConnection): () => void {
+  watch(connection: WatchedConnection): () => void {
     // Monitor nothing if there is no silence timeout, or if the comm is in-process and so cannot break.
-    if (this.#stepMs === Infinity || link.comm.receivedBytes === undefined) return () => {};
-    const watched = new Watched(link);
+    if (this.#stepMs === Infinity || connection.comm.receivedBytes === undefined) return () => {};
+    const watched = new Watched(connection);
     this.#watched.add(watched);
-    if (link.address === undefined) this.#probeMachine(watched, () => watched.hasAnsweringMachine = true);
+    if (connection.address === undefined) {
+      this.#probeMachine(watched, () => watched.hasAnsweringMachine = true);
+    }
     this.#stopTimer ??= this.#clock.every(this.#stepMs, () => this.#step());
     return () => this.#forget(watched);
   }
 
   /** Whether the peer at `address` is silent, and a time limit on its silence is still running. */
   isWaitingFor(address: Address): boolean {
-    return this.#watched.values().some(({ link, steps, seemsBusy }) =>
-      (seemsBusy || steps >= PROBE_AFTER) && link.address === address && link.timeoutFactor() < Infinity
+    return this.#watched.values().some(({ connection, steps, seemsBusy }) =>
+      (seemsBusy || steps >= PROBE_AFTER) && connection.address === address &&
+      connection.timeoutFactor() < Infinity
     );
   }
 
@@ -155,19 +158,21 @@ export class LivenessMonitor {
 
   #step(): void {
     for (const watched of this.#watched) {
-      if (watched.link.comm.closed) {
+      if (watched.connection.comm.closed) {
         this.#forget(watched);
         continue;
       }
       const hasActivity = watched.hasActivity();
-      if (hasActivity || watched.link.isAwaited?.() === false) {
+      if (hasActivity || watched.connection.isAwaited?.() === false) {
         watched.markAlive();
         watched.idleSteps = hasActivity ? 0 : watched.idleSteps + 1;
-        if (!hasActivity && watched.idleSteps % IDLE_STEPS === 0) watched.link.comm.sendKeepAliveProbe?.();
+        if (!hasActivity && watched.idleSteps % IDLE_STEPS === 0) {
+          watched.connection.comm.sendKeepAliveProbe?.();
+        }
         continue;
       }
       watched.steps++;
-      const { address, comm } = watched.link;
+      const { address, comm } = watched.connection;
       if (address === undefined) comm.sendKeepAliveProbe?.();
       if (watched.steps === PROBE_AFTER) {
         if (address !== undefined) this.#probe(watched, address);
@@ -203,7 +208,7 @@ export class LivenessMonitor {
    * connection was new.
    */
   #probeMachine(watched: Watched, onAnswer: () => void): void {
-    const { comm: { peerAddress, peerInfo } } = watched.link;
+    const { comm: { peerAddress, peerInfo } } = watched.connection;
     if (sharesEventLoop(peerInfo)) return;
     const { signal } = watched.startProbe();
     this.#probes.add(async (ended) => {
@@ -218,12 +223,12 @@ export class LivenessMonitor {
   }
 
   #evaluate(watched: Watched): void {
-    const { address } = watched.link;
+    const { address } = watched.connection;
     const reached = watched.reached === Reached.nobody && this.#mayHaveFullBacklog(address)
       ? Reached.machine
       : watched.reached;
     watched.seemsBusy = reached === Reached.machine;
-    if (reached === Reached.process && this.#isRegular(watched.link)) {
+    if (reached === Reached.process && this.#isRegular(watched.connection)) {
       // If the probe was answered late, the network was probably down. TCP's retransmission back-off can then
       // keep the connection silent for as long again as the outage lasted, so wait that long before giving
       // up.
@@ -250,8 +255,8 @@ export class LivenessMonitor {
    */
   #mayHaveFullBacklog(address: Address | undefined): boolean {
     return address !== undefined &&
-      this.#watched.values().some(({ link, seemsBusy }) =>
-        seemsBusy && link.address === address && link.timeoutFactor() < Infinity
+      this.#watched.values().some(({ connection, seemsBusy }) =>
+        seemsBusy && connection.address === address && connection.timeoutFactor() < Infinity
       );
   }
 
@@ -260,11 +265,11 @@ export class LivenessMonitor {
    * which `isGone` returns true.
    */
   #giveUpPeer(watched: Watched, how: string, isGone: (other: Watched) => boolean): void {
-    const { address } = watched.link;
+    const { address } = watched.connection;
     this.#giveUp(watched, how, true);
     if (address === undefined) return;
     for (const other of this.#watched) {
-      const isSilent = other.link.address === address && other.steps >= PROBE_AFTER;
+      const isSilent = other.connection.address === address && other.steps >= PROBE_AFTER;
       if (isSilent && isGone(other)) this.#giveUp(other, how, true);
     }
   }
@@ -275,7 +280,7 @@ export class LivenessMonitor {
   }
 
   #giveUp(watched: Watched, how: string, isPeerGone: boolean): void {
-    const { comm, onGone } = watched.link;
+    const { comm, onGone } = watched.connection;
     const seconds = Number((watched.silentSteps * this.#stepMs / 1000).toPrecision(2));
     const reason = new CommClosed(
       comm.peerAddress,
@@ -294,13 +299,13 @@ export class LivenessMonitor {
 }
 
 /** Whether `rounds` silence timeouts are more than the peer could have spent being busy. */
-function isBusyTooLong({ link: { comm, timeoutFactor } }: Watched, rounds: number): boolean {
+function isBusyTooLong({ connection: { comm, timeoutFactor } }: Watched, rounds: number): boolean {
   return sharesEventLoop(comm.peerInfo) || rounds >= timeoutFactor();
 }
 
 /** Monitoring state of one connection. A round is one silence timeout's worth of steps. */
 class Watched {
-  readonly link: WatchedConnection;
+  readonly connection: WatchedConnection;
   /** Number of timer steps for which the peer has been silent in the current round (one silence timeout). */
   steps = 0;
   /** Number of consecutive rounds (silence timeouts) in which the peer was silent. */
@@ -321,8 +326,8 @@ class Watched {
   #sentBytes = 0;
   #pendingProbe: AbortController | undefined;
 
-  constructor(link: WatchedConnection) {
-    this.link = link;
+  constructor(connection: WatchedConnection) {
+    this.connection = connection;
     this.#signs = this.#count();
   }
 
@@ -331,13 +336,13 @@ class Watched {
   }
 
   #count(): number {
-    return this.link.signs?.() ?? this.link.comm.receivedBytes ?? 0;
+    return this.connection.signs?.() ?? this.connection.comm.receivedBytes ?? 0;
   }
 
   /** Whether the peer has sent or acknowledged data since the last call. */
   hasActivity(): boolean {
     const signs = this.#count();
-    const { sentBytes = 0, queuedBytes = 0 } = this.link.comm;
+    const { sentBytes = 0, queuedBytes = 0 } = this.connection.comm;
     // Progress in sending counts as activity: once the socket's buffer is full, it accepts more data only
     // after the peer's machine has acknowledged some. Data must be queued at two consecutive checks, because
     // otherwise the progress may only have filled the local buffer.

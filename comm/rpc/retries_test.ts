@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { CommAuthError, CommClosed } from "../core/errors.ts";
-import { commOptions } from "../core/options_from_config.ts";
+import { loadCommOptions } from "../core/options_from_config.ts";
 import { Config } from "../../runtime/config/config.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
@@ -56,7 +56,7 @@ Deno.test("ConnectionPool asks again for data as often as the configuration says
     ]] as const
   ) {
     dials = 0;
-    await using pool = new ConnectionPool({ ...await commOptions({}, "client", given), platform });
+    await using pool = new ConnectionPool({ ...await loadCommOptions({}, "client", given), platform });
     await assertRejects(() => pool.call(address, operation, {}), CommClosed, "no way");
     assertEquals(dials, tries);
   }

@@ -22,7 +22,7 @@ import {
 import { faultOf } from "./disconnect_reason.ts";
 import type { AccessGuard } from "./access_guard.ts";
 import { DONT_REPLY, ReadAhead, serve, type ServedOperation, type UnservedOperation } from "./handlers.ts";
-import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "../core/limits/limits.ts";
+import { DEFAULT_CONNECTION_LIMITS, type FullConnectionLimits } from "../core/limits/limits.ts";
 import type { Comm, Listener } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
 import { isPython } from "../core/handshake.ts";
@@ -84,7 +84,9 @@ export interface ServerOptions {
    * milliseconds for which a peer may read nothing.
    */
   readonly limits?:
-    | Partial<Pick<FullLinkLimits, "links" | "linksPerHost" | "channels" | "answersPerPeer" | "stallTimeout">>
+    | Partial<
+      Pick<FullConnectionLimits, "links" | "linksPerHost" | "channels" | "answersPerPeer" | "stallTimeout">
+    >
     | undefined;
   /**
    * Silence timeout in ms, which sets the interval of keep-alives during slow requests. Default: none are
@@ -124,7 +126,7 @@ export class Server implements AsyncDisposable {
     this.#operations = new Map(rows.map((served) => [served.operation.op, served]));
     this.#blocked = new Set(options.blockedHandlers);
     this.#access = options.access;
-    const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
+    const limits = { ...DEFAULT_CONNECTION_LIMITS, ...options.limits };
     this.#slots = new PeerSlots(limits.answersPerPeer);
     this.#quotas = new Quotas(limits);
     this.#stalls = new StallWatch(limits.stallTimeout, (comm, bytes) => {
@@ -226,7 +228,7 @@ export class Server implements AsyncDisposable {
       // Disposing by hand is faster than `using`, which has a cost even if the value is undefined.
       turn?.[Symbol.dispose]();
     }
-    return !(asked.isLast || operation?.endsLink === true || size === "stream");
+    return !(asked.isLast || operation?.closesConnection === true || size === "stream");
   }
 
   /** Reads the next request. If the message is not a request, returns whether the connection stays open. */

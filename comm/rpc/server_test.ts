@@ -86,7 +86,7 @@ const role: ServerOptions = {
       });
     },
   }, {
-    close: { endsLink: true },
+    close: { closesConnection: true },
     "register-client": { answer: "stream", refusal: refusals["register-client"] },
     "register-worker": { answer: "stream", refusal: refusals["register-worker"] },
   }),

@@ -27,10 +27,10 @@ async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof 
   const server = new Server({ name: "Scheduler", operations, takesChannels: true, ...options });
   const { contactAddress: address } = await server.listen(SCHEMES[scheme], sides.server);
   const clock = new ManualClock();
-  const links: Comm[] = [];
+  const connections: Comm[] = [];
   const dial = async (to: string, given?: ConnectOptions) => {
     const comm = await connect(to, { ...sides.client, ...given });
-    links.push(comm);
+    connections.push(comm);
     return comm;
   };
   const shared = new SharedConnections({ connect: dial }, clock);
@@ -38,12 +38,12 @@ async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof 
     server,
     clock,
     passTime: () => passTime(clock),
-    links,
+    connections,
     address,
     dial: () => dial(address),
     open: (given?: ConnectOptions, to = address) => shared.connect(to, given),
     async [Symbol.asyncDispose]() {
-      for (const link of links) link.abort();
+      for (const connection of connections) connection.abort();
       await server.close();
     },
   };
@@ -60,9 +60,12 @@ for (const scheme of ["tcp", "tls"] as const) {
     assert(first !== undefined);
     const large = Uint8Array.from({ length: 5e6 }, (_, i) => i % 251);
     assert((await echo(first, large) as Uint8Array).every((byte, i) => byte === large[i]));
-    assertEquals(peer.links.length, 1);
-    const [link, ...channels] = peer.server.comms();
-    assertEquals(channels.filter(({ carrier, tls }) => carrier === link && tls === link?.tls).length, 300);
+    assertEquals(peer.connections.length, 1);
+    const [connection, ...channels] = peer.server.comms();
+    assertEquals(
+      channels.filter(({ carrier, tls }) => carrier === connection && tls === connection?.tls).length,
+      300,
+    );
   });
 }
 
@@ -71,7 +74,7 @@ Deno.test("SharedConnections dials again after a while, and closes the old conne
   const old = await peer.open();
   peer.passTime();
   await echo(await peer.open(), 1);
-  assertEquals([peer.links.length, await echo(old, 2), peer.server.comms().size], [2, 2, 4]);
+  assertEquals([peer.connections.length, await echo(old, 2), peer.server.comms().size], [2, 2, 4]);
   await old.close();
   const asking = await peer.open();
   while (peer.server.comms().size > 3) await echo(asking, 0);
@@ -84,10 +87,10 @@ Deno.test("SharedConnections drops a stalled connection once all its channels we
   proxy.fallSilent();
   const writes = Promise.allSettled(comms.map((comm) => comm.write(new Uint8Array(2e6))));
   for (let i = 0; i < 3; i++) peer.passTime();
-  assertEquals(peer.links.map(({ closed }) => closed), [false]);
+  assertEquals(peer.connections.map(({ closed }) => closed), [false]);
   for (const comm of comms) comm.abort();
   peer.passTime();
-  assertEquals(peer.links.map(({ closed }) => closed), [true]);
+  assertEquals(peer.connections.map(({ closed }) => closed), [true]);
   await writes;
 });
 
@@ -107,7 +110,7 @@ Deno.test("SharedConnections keeps dialling if the first caller cancels, and doe
   const [first, second] = [peer.open({ signal: controller.signal }), peer.open()];
   controller.abort(new RangeError("no longer"));
   await assertRejects(() => first, RangeError);
-  assertEquals([await echo(await second, 1), peer.links.length], [1, 1]);
+  assertEquals([await echo(await second, 1), peer.connections.length], [1, 1]);
   let dials = 0;
   const failing = new SharedConnections(
     { connect: () => Promise.reject(new Error(`dial ${++dials}`)) },

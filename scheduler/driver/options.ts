@@ -5,9 +5,9 @@ import { blockedHandlers } from "../../comm/core/settings.ts";
 import { withConfigured } from "../../comm/core/options_from_config.ts";
 import { CONFIG, type Config, type ConfigOption } from "../../runtime/config/config.ts";
 import {
-  type FullLinkLimits,
-  type LinkLimits,
-  linkLimits,
+  type ConnectionLimits,
+  connectionLimits,
+  type FullConnectionLimits,
   settingOf,
 } from "../../comm/core/limits/limits.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
@@ -86,7 +86,7 @@ export interface SchedulerOptions extends HttpOptions {
    */
   contactAddress?: string;
   /** Limits on peers' connections, handshakes and messages. Default for each: `distributed.comm.limits`. */
-  limits?: LinkLimits;
+  limits?: ConnectionLimits;
   /** Certificates and policy. Default for each field: `Security.fromConfig(config)`. */
   security?: Security;
   /**
@@ -152,7 +152,7 @@ export interface SchedulerSettings {
   /** Names of operations that are refused. */
   readonly blockedHandlers: readonly string[];
   /** Limits on peers' connections, handshakes and messages. */
-  readonly limits: FullLinkLimits;
+  readonly limits: FullConnectionLimits;
   /** Whether to refuse workers that are unreachable at their contact address. */
   readonly verifiesContact: boolean;
   /** Seconds that a disconnected client has to reconnect. */
@@ -241,8 +241,8 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
 }
 
 /** Returns the limits on peers. Unless it is given, the limit on a message's values suits the heap. */
-function schedulerLimits(config: Config, given: LinkLimits | undefined): FullLinkLimits {
-  const limits = linkLimits(config, given);
+function schedulerLimits(config: Config, given: ConnectionLimits | undefined): FullConnectionLimits {
+  const limits = connectionLimits(config, given);
   if (given?.messageValues !== undefined || config.isGiven(settingOf("messageValues"))) return limits;
   return { ...limits, messageValues: Math.min(limits.messageValues, valuesThatFit()) };
 }

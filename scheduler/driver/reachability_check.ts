@@ -39,20 +39,20 @@ export async function contactFailure(
   address: Address,
   worker: RegisterWorker,
   registering: PeerCertificate | undefined,
-  links: CommOptions,
+  commOptions: CommOptions,
   { network, clock, ids }: Platform,
   registration: Promise<unknown>,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const disconnected = new AbortController();
   registration.catch((error) => disconnected.abort(error));
-  const timeout = Math.min(timeoutMs(links.timeout), CONNECT_MS);
+  const timeout = Math.min(timeoutMs(commOptions.timeout), CONNECT_MS);
   using deadline = new Deadline(
     { signal: AbortSignal.any([signal, disconnected.signal]), timeout: ANSWER_MS },
     (ms) => new TimeoutError(`the worker accepted the connection, but did not answer within ${ms / 1000} s`),
     clock,
   );
-  const options = { ...links, clock, random: () => ids.random(), signal: deadline.signal, timeout };
+  const options = { ...commOptions, clock, random: () => ids.random(), signal: deadline.signal, timeout };
   try {
     await using comm = await network.connect(address, { ...options, expect: "worker" });
     return certificateMismatch(comm, registering) ?? await identityMismatch(comm, worker, deadline.signal);

@@ -12,7 +12,7 @@ import {
 } from "../../protocol/messages/requests/coordination.ts";
 import type { TaskRecord } from "../../protocol/messages/requests/diagnostics.ts";
 import type {
-  LinkFacts,
+  ConnectionInfo,
   SchedulerIdentity,
   WorkerIdentity,
 } from "../../protocol/messages/types/cluster_info.ts";
@@ -96,7 +96,7 @@ export interface OperationHost {
   /** Lists the hosts at which other machines may reach the scheduler's machine. */
   outerHosts(): string[];
   /** Lists the open connections. */
-  links(): LinkFacts[];
+  links(): ConnectionInfo[];
   /** Answers a request for a path of the dashboard. */
   readonly dashboard: DashboardOperation;
   /** Counts a request that was denied for lack of permission. */

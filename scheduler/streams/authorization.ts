@@ -26,7 +26,7 @@ export function contactRefusal(
   address: Address,
   comm: Comm,
   own: Address,
-  links: CommOptions,
+  commOptions: CommOptions,
 ): string | undefined {
   const parsed = parseAddress(address);
   if (address === own) return `"${address}" is the scheduler's own address`;
@@ -38,7 +38,7 @@ export function contactRefusal(
   }
   if (parsed.scheme !== "tcp") return undefined;
   try {
-    checkEncryption("connect to", address, parsed, links);
+    checkEncryption("connect to", address, parsed, commOptions);
     return undefined;
   } catch (error) {
     return messageOf(error);

@@ -50,7 +50,7 @@ export interface StreamsHost extends InboxHost {
   /** Clock, id source and network. */
   readonly platform: Platform;
   /** Options for connections to workers. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** Whether to refuse workers that are unreachable at their contact address. */
   readonly verifiesContact: boolean;
   /** Id of the scheduler: `Scheduler-<uuid>`. */
@@ -255,7 +255,7 @@ export class Streams {
     const first = comm.read(); // detects a disconnect during the reachability check
     first.catch(() => {}); // the check or the stream handles the rejection
     const unfit = tooOld(registration.versions) ??
-      contactRefusal(address, comm, this.#host.address(), this.#host.links) ??
+      contactRefusal(address, comm, this.#host.address(), this.#host.commOptions) ??
       await this.#contactFailure(address, registration, comm, first, signal) ??
       machines.refusal(location); // last, so that no other worker joins between this check and `add-worker`
     if (unfit !== undefined) return await this.#refuseWorker(address, comm, unfit);
@@ -327,15 +327,15 @@ export class Streams {
     address: Address,
     registration: RegisterWorker,
     comm: Comm,
-    link: Promise<unknown>,
+    closed: Promise<unknown>,
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    const { verifiesContact, state, links, platform } = this.#host;
+    const { verifiesContact, state, commOptions, platform } = this.#host;
     if (!verifiesContact || address.startsWith("inproc:")) return undefined;
     // At a known address, a worker is refused or rejoins, unless it is new and replaces an absent one.
     const replaces = registration.rejoin !== true && state.isAbsent(address);
     if (state.hasWorker(address) && !replaces) return undefined;
-    return await contactFailure(address, registration, comm.tls?.peer, links, platform, link, signal);
+    return await contactFailure(address, registration, comm.tls?.peer, commOptions, platform, closed, signal);
   }
 
   async #refuseWorker(address: Address, comm: Comm, reason: string): Promise<void> {

@@ -137,14 +137,14 @@ export class Credentials {
   }
 
   #warn(context: TlsContext): void {
-    const { certificate, trust, links, role } = context;
+    const { certificate, trust, connections, role } = context;
     const now = Date.now();
     const check = (what: string, one: Certificate) => {
       this.#expiry.check(() => `${what} "${certificateName(one)}"`, one, now);
     };
     check(`The ${role}'s own certificate`, certificate);
     for (const ca of trust.cas) check("The certificate of the CA", ca);
-    for (const peer of links.peers()) check("The certificate of the peer", peer);
+    for (const peer of connections.peers()) check("The certificate of the peer", peer);
     for (const { issuer, nextUpdate } of trust.revocation.lists) {
       if (nextUpdate === undefined) continue;
       const name = () => `The revocation list of "${nameText(issuer)}"`;
@@ -164,7 +164,7 @@ export class Credentials {
     const now = Date.now();
     const { handshake, revoked, unauthorized, operation, ended, keptOut } = context.refusals;
     const peers = new Map<string, CertificateFacts>();
-    for (const peer of context.links.peers()) {
+    for (const peer of context.connections.peers()) {
       const facts = detailsOf(peer, now);
       peers.set(facts.fingerprint256, facts);
     }

@@ -40,7 +40,7 @@ export class Refusals {
 
 /** The open TLS connections of one role. */
 export class OpenConnections {
-  readonly #links = new Set<OpenConnection>();
+  readonly #connections = new Set<OpenConnection>();
 
   /** Yields the certificate of each connection's peer. */
   *peers(): Iterable<Certificate> {
@@ -49,13 +49,13 @@ export class OpenConnections {
 
   /** Yields the certificate chain of each connection's peer. */
   *chains(): Iterable<readonly Certificate[]> {
-    for (const { chain } of this.#links) yield chain;
+    for (const { chain } of this.#connections) yield chain;
   }
 
   /** Tracks a connection until the returned function is called. */
   add(connection: OpenConnection): () => void {
-    this.#links.add(connection);
-    return () => void this.#links.delete(connection);
+    this.#connections.add(connection);
+    return () => void this.#connections.delete(connection);
   }
 
   /**
@@ -64,7 +64,7 @@ export class OpenConnections {
    */
   recheck(trust: Trust): number {
     let ended = 0;
-    for (const connection of [...this.#links]) {
+    for (const connection of [...this.#connections]) {
       const reason = reasonToClose(trust.keep(connection.chain), connection);
       if (reason === undefined) continue;
       const error = policyRefusal(connection.peer, reason);

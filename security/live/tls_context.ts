@@ -68,7 +68,7 @@ export interface SecuritySource {
 /** A role's certificates and TLS policy, used in every handshake. Inspecting it does not reveal the key. */
 export class TlsContext implements TlsContextOptions {
   /** The open TLS connections. */
-  readonly links: OpenConnections = new OpenConnections();
+  readonly connections: OpenConnections = new OpenConnections();
   /** Number of refusals by reason. */
   readonly refusals: Refusals = new Refusals();
   readonly #onChange = new Set<() => void>();
@@ -177,7 +177,7 @@ export class TlsContext implements TlsContextOptions {
     this.#given = record;
     this.#generation++;
     for (const changed of this.#onChange) changed();
-    this.refusals.ended += this.links.recheck(this.trust);
+    this.refusals.ended += this.connections.recheck(this.trust);
   }
 
   /** Calls `changed` after every reload, until the returned function is called. */

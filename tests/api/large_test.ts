@@ -7,10 +7,10 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import {
   Client,
   Config,
+  type ConnectionLimits,
   DistributedError,
   fireAndForget,
   type Future,
-  type LinkLimits,
   MessageTooLarge,
   progressOf,
   Scheduler,
@@ -33,8 +33,8 @@ interface SmallCluster extends AsyncDisposable {
 
 /** Starts a cluster whose roles take no more than this in one message. */
 async function startSmall(
-  limits: LinkLimits,
-  { worker = limits, nWorkers = 1 }: { readonly worker?: LinkLimits; readonly nWorkers?: number } = {},
+  limits: ConnectionLimits,
+  { worker = limits, nWorkers = 1 }: { readonly worker?: ConnectionLimits; readonly nWorkers?: number } = {},
 ): Promise<SmallCluster> {
   await using starting = new AsyncDisposableStack();
   const stack = starting.use(new AsyncDisposableStack());

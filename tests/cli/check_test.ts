@@ -37,7 +37,7 @@ Deno.test("checkEncryption names the certificate that a server presents without 
   await using server = new RawServer(claim([(await ca.issue()).cert]), "1.2");
   const address = formatAddress("tls", "127.0.0.1", server.port);
   const context = await loadTlsContext(await ca.security(), "client");
-  const { lines, failure } = await checkConnection({ address, links: { context }, timeoutMs: 60_000 });
+  const { lines, failure } = await checkConnection({ address, commOptions: { context }, timeoutMs: 60_000 });
   const shown = lines.find(([what]) => what === "peer's certificate")?.[1] ?? "";
   assertMatch(shown, /^CN=scheduler; signed by CN=our-ca; /);
   assertMatch(

@@ -72,7 +72,7 @@ Deno.test("Status, log and thread count report a cancelled task that can't be st
   // It comes with a heartbeat.
   for (let text = ""; !/held by a task that should have stopped, spins-\w+ +for \d/.test(text);) {
     const identity = await client.schedulerInfo();
-    text = statusText({ identity, tasks: undefined, links: undefined, tls, now: Date.now() / 1000 });
+    text = statusText({ identity, tasks: undefined, connections: undefined, tls, now: Date.now() / 1000 });
   }
   assertEquals(Object.values(await client.nthreads()), [1]);
   await checkSmallTasks(client);

@@ -5,7 +5,7 @@ import { clientOf } from "../../client/client.ts";
 import { Session } from "../../client/session/session.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Scheduler, Security } from "../../mod.ts";
@@ -31,7 +31,7 @@ for (const protocol of ["tcp", "tls"] as const) {
       ...secured,
       validate: true,
     });
-    await using comm = await connect(scheduler.address, await commOptions(secured.security, "client"));
+    await using comm = await connect(scheduler.address, await loadCommOptions(secured.security, "client"));
     const known = async () => {
       const states = Object.values(await call(comm, SCHEDULER_OPERATIONS.get_task_prefix_states, {}));
       return states.flatMap((counts) => Object.values(counts)).reduce((sum, count) => sum + count, 0);

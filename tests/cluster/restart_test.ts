@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Comm } from "../../comm/core/comm.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { CancelledError, Client, Scheduler, SchedulerClosed, Security } from "../../mod.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
@@ -83,7 +83,7 @@ Deno.test("A worker is not told to close while its nanny restarts it, because a 
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
   const asked = Promise.withResolvers<Comm>();
   await using nanny = await listen("tls://127.0.0.1:0", {
-    ...await commOptions(security, "worker"),
+    ...await loadCommOptions(security, "worker"),
     onComm: (comm) => void comm.read().then(() => asked.resolve(comm), asked.reject),
   });
   const registration = { nanny: nanny.contactAddress };

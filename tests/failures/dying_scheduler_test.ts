@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { listen } from "../../comm/core/listen.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { Client, Config, Nanny, Scheduler, type Security, Worker } from "../../mod.ts";
 import { TestCa } from "../support/pki/pki.ts";
 
@@ -13,7 +13,7 @@ async function restartedScheduler(security: Security): Promise<{
 }> {
   const { promise: next, resolve, reject } = Promise.withResolvers<Scheduler>();
   const listener = await listen("tls://127.0.0.1:0", {
-    ...await commOptions(security, "scheduler", new Config()),
+    ...await loadCommOptions(security, "scheduler", new Config()),
     onComm: async (comm) => {
       await comm.read();
       await listener.close();

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import {
@@ -75,7 +75,7 @@ Deno.test("A client can't resume its session with a wrong secret, nor with anoth
   const security = await ca.security();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, validate: true });
   const register = async (own: Security, session?: string) => {
-    const comm = await connect(scheduler.address, await commOptions(own, "client", new Config()));
+    const comm = await connect(scheduler.address, await loadCommOptions(own, "client", new Config()));
     const request = { client: "Client-victim" as ClientId, versions: { host: {}, packages: {} } };
     const terms = { ...request, reconnect: 30, ...session !== undefined && { session } };
     const [first] = await call(comm, SCHEDULER_OPERATIONS["register-client"], terms);

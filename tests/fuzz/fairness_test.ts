@@ -5,7 +5,7 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import type { Security } from "../../mod.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import { handleStream } from "../../comm/rpc/handle_stream.ts";
 import { TestCa } from "../support/pki/pki.ts";
@@ -32,13 +32,16 @@ for (const scheme of ["tcp", "tls"] as const) {
         },
       }, { flood: { answer: "stream" } }),
     });
-    const listener = await server.listen(`${scheme}://127.0.0.1:0`, await commOptions(security, "scheduler"));
+    const listener = await server.listen(
+      `${scheme}://127.0.0.1:0`,
+      await loadCommOptions(security, "scheduler"),
+    );
     const address = listener.contactAddress;
     const flooder = new Worker(new URL("../support/fuzz/flooder.ts", import.meta.url), { type: "module" });
     try {
       flooder.postMessage({ address, security });
       await flooded.promise;
-      await using honest = await connect(address, await commOptions(security, "client"));
+      await using honest = await connect(address, await loadCommOptions(security, "client"));
       const between: number[] = [];
       for (let last = batches; between.length < QUESTIONS; last = batches) {
         assertEquals(typeof await call(honest, untyped("count"), {}), "number");
@@ -68,9 +71,9 @@ Deno.test("A Server answers a peer's cheap requests between another peer's expen
       cheap: () => answered,
     }),
   });
-  const listener = await server.listen("tls://127.0.0.1:0", await commOptions(own, "scheduler"));
+  const listener = await server.listen("tls://127.0.0.1:0", await loadCommOptions(own, "scheduler"));
   const open = async (security: Security) =>
-    await connect(listener.contactAddress, await commOptions(security, "client"));
+    await connect(listener.contactAddress, await loadCommOptions(security, "client"));
   await using links = new AsyncDisposableStack();
   const honest = links.use(await open(modest));
   const crowd: Comm[] = [];

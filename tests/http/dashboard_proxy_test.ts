@@ -1,7 +1,7 @@
 /** The dashboard on the loopback interface, behind a token: who gets in, and what it shows. */
 
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { DashboardProxy } from "../../comm/http/dashboard_proxy.ts";
 import { Client, LocalCluster, Scheduler, Security } from "../../mod.ts";
 
@@ -92,7 +92,7 @@ Deno.test("DashboardProxy reports a lost scheduler, and continues with its succe
   const security = await Security.temporary();
   await using first = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
   await using proxy = await DashboardProxy.start(first.address, {
-    links: await commOptions(security, "client"),
+    commOptions: await loadCommOptions(security, "client"),
   });
   await hears(proxy.link, first.id);
   await first.close();

@@ -29,7 +29,7 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { fetchExplanation } from "../../cli/explain.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -137,7 +137,7 @@ Deno.test("client explain says that Dask's own scheduler can't explain tasks, an
   await using _ = scheduler;
   const asked = {
     address: address as Address,
-    links: await commOptions(undefined, "client"),
+    commOptions: await loadCommOptions(undefined, "client"),
     timeoutMs: 60_000,
   };
   await assertRejects(

@@ -1,7 +1,7 @@
 /** What a peer with another certificate may not do to the sessions and workers in a journal. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { Client, RpcError, Scheduler, Worker } from "../../mod.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
@@ -17,7 +17,7 @@ async function ruledCluster(stack: AsyncDisposableStack) {
   const start = async (port: number, name = "journal") =>
     stack.use(await Scheduler.start({ ...options, port, journal: `${folder}/${name}` }));
   const poolOf = async (unit: string) =>
-    stack.use(new ConnectionPool(await commOptions(await pki.lenient(unit, "another"), "client")));
+    stack.use(new ConnectionPool(await loadCommOptions(await pki.lenient(unit, "another"), "client")));
   return { pki, start, poolOf, scheduler: await start(0) };
 }
 

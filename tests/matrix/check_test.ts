@@ -173,7 +173,7 @@ Deno.test("check says what is wrong with the peer's certificate", async (t) => {
           const address = formatAddress("tls", "127.0.0.1", listening.port ?? 0);
           const { failure, lines } = await checkConnection({
             address,
-            links: { context },
+            commOptions: { context },
             timeoutMs: 60_000,
           });
           assertMatch(failure ?? "", said);
@@ -208,7 +208,7 @@ Deno.test("check says what is wrong with the client's own certificate", async (t
         });
         const { failure } = await checkConnection({
           address: scheduler.address,
-          links: { context },
+          commOptions: { context },
           timeoutMs: 60_000,
         });
         assertMatch(failure ?? "", said ?? /never/);

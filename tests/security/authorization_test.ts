@@ -5,7 +5,7 @@ import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_opera
 import { connect } from "../../comm/core/connect.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import {
   type Authorization,
@@ -56,7 +56,7 @@ async function ruledCluster(): Promise<Ruled> {
 /** A pool that asks whomever it is told to. */
 async function poolOf(security: Security): Promise<ConnectionPool> {
   return new ConnectionPool(
-    await commOptions(security, "client"),
+    await loadCommOptions(security, "client"),
   );
 }
 
@@ -133,7 +133,7 @@ Deno.test("authorization reserves unknown operations, and those that stop roles,
 /** A link to the scheduler with a certificate of `unit`, whatever the rules say about that. */
 async function linkAs(cluster: Ruled, unit: string): Promise<Comm> {
   const security = await cluster.pki.lenient(unit);
-  return await connect(cluster.scheduler.address, await commOptions(security, "client"));
+  return await connect(cluster.scheduler.address, await loadCommOptions(security, "client"));
 }
 
 Deno.test("authorization refuses a worker's certificate that registers as a client or submits", async () => {
@@ -184,14 +184,14 @@ Deno.test("authorization keeps a client's certificate from acting as a worker, a
   for (
     const [unit, role] of [["schedulers", "scheduler"], ["workers", "worker"], ["users", "client"]] as const
   ) {
-    const links = await commOptions(await pki.security(unit), role);
-    await using pool = new ConnectionPool({ ...links, expect: "worker" });
+    const commOptions = await loadCommOptions(await pki.security(unit), role);
+    await using pool = new ConnectionPool({ ...commOptions, expect: "worker" });
     await assertRejects(
       () => pool.call(fake.address, WORKER_OPERATIONS.get_data, { keys: [], who: null }),
       CommAuthError,
       "a worker was expected",
     );
-    assertEquals(links.context?.refusals.unauthorized, 1);
+    assertEquals(commOptions.context?.refusals.unauthorized, 1);
   }
 });
 
@@ -451,10 +451,10 @@ Deno.test("authorization refuses the reconnect of a client that became an observ
   const pki = await RuledPki.make();
   const security = await pki.security("schedulers");
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
-  const links = await commOptions(await pki.lenient("users"), "client");
+  const commOptions = await loadCommOptions(await pki.lenient("users"), "client");
   const register = async (more: object = {}) => {
     using log = new LogWatch();
-    const comm = await connect(scheduler.address, links);
+    const comm = await connect(scheduler.address, commOptions);
     await comm.write({ op: "register-client", client: "c", versions: {}, reconnect: 30, ...more });
     const [start] = await comm.read() as { readonly error: string; readonly session?: string }[];
     const away = start?.error === "" && log.line(/The connection to client c broke/);

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { fetchStatus, statusText } from "../../cli/status.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { codeOf } from "../../internal/errors.ts";
 import { Client, Scheduler, type Security, Worker } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -112,9 +112,9 @@ Deno.test("A worker gets no tasks while its certificate is expired, and status a
   await using _fresh = await Worker.start(scheduler.address, { name: "fresh", nthreads: 1, security });
   await using client = await Client.connect(scheduler.address, { security });
   const on = (name: string) => client.with({ workers: [name] });
-  const links = await commOptions(security, "client");
+  const commOptions = await loadCommOptions(security, "client");
   const status = async () =>
-    statusText(await fetchStatus({ address: scheduler.address, links, timeoutMs: 60_000 }));
+    statusText(await fetchStatus({ address: scheduler.address, commOptions, timeoutMs: 60_000 }));
   const untilOld = (wanted: string) =>
     pollUntil(() => scheduler.identity().workers[old.address]?.status === wanted);
   const large = on("old").submit(() => new Uint8Array(1e6));

@@ -3,7 +3,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, RpcError, Scheduler, Worker } from "../../mod.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
@@ -52,7 +52,7 @@ Deno.test("A worker's certificate can query the keys that it names, but can't li
     port: 0,
     security: await pki.security("schedulers"),
   });
-  await using pool = new ConnectionPool(await commOptions(await pki.lenient("workers"), "worker"));
+  await using pool = new ConnectionPool(await loadCommOptions(await pki.lenient("workers"), "worker"));
   const ask = (keys: readonly Key[] | null) =>
     pool.call(scheduler.address, SCHEDULER_OPERATIONS.who_has, { keys });
   assertEquals(await ask(["x" as Key]), { x: [] } as Record<string, never[]>);
@@ -62,7 +62,7 @@ Deno.test("A worker's certificate can query the keys that it names, but can't li
     error.message,
     /refuses "who_has": the certificate ".*workers.*" belongs to a worker, and workers may not list/,
   );
-  await using users = new ConnectionPool(await commOptions(await pki.lenient("users"), "client"));
+  await using users = new ConnectionPool(await loadCommOptions(await pki.lenient("users"), "client"));
   assertEquals(await users.call(scheduler.address, SCHEDULER_OPERATIONS.who_has, { keys: null }), {});
 });
 
@@ -87,7 +87,7 @@ Deno.test("Workers that share one certificate can't get other workers marked as 
   const security = await pki.security("workers", "liar");
   // A worker that looks for a scheduler answers there, and is not registered.
   await using looking = await listen("tls://127.0.0.1:0", {
-    ...await commOptions(await pki.security("workers", "looking"), "worker"),
+    ...await loadCommOptions(await pki.security("workers", "looking"), "worker"),
     onComm: () => {},
   });
   for (

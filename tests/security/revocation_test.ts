@@ -11,7 +11,7 @@ import {
   type Security,
   Worker,
 } from "../../mod.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/certificate_watcher.ts";
 import { pem } from "../../security/x509/pem.ts";
@@ -247,7 +247,7 @@ Deno.test("A fingerprint that is added to tls.revoked in the configuration appli
   const yaml = (revoked: string[]) => JSON.stringify({ distributed: { comm: { tls: { revoked } } } });
   await Deno.writeTextFile(path, yaml([]));
   const security = { tlsCaFile: ca.pem, tlsSchedulerCert: own.cert, tlsSchedulerKey: own.key };
-  const { context } = await commOptions(security, "scheduler", loadConfig({ path, env: {} }));
+  const { context } = await loadCommOptions(security, "scheduler", loadConfig({ path, env: {} }));
   await using credentials = new Credentials(context);
   const [leaf] = [parseCertificate(victim.cert)];
   assertEquals("kind" in (context?.trust.keep([leaf]) ?? {}), false);
@@ -312,8 +312,8 @@ Deno.test("Worker.reloadSecurity also takes effect while the worker is looking f
   await using client = await Client.connect(first.address, { security });
   await client.submit(() => 1).result();
   const own = { tlsCaFile: ca.pem, tlsClientCert: mallory.cert, tlsClientKey: mallory.key };
-  const links = await commOptions(own, "client");
-  await assertRejects(async () => (await dial(worker.address, links)).abort(), CommAuthError);
+  const commOptions = await loadCommOptions(own, "client");
+  await assertRejects(async () => (await dial(worker.address, commOptions)).abort(), CommAuthError);
 });
 
 Deno.test("Client.reloadSecurity closes its connections if the scheduler is no longer trusted", async () => {
@@ -337,7 +337,7 @@ Deno.test("Client.reloadSecurity closes its connections if the scheduler is no l
 Deno.test("A revocation closes all channels of a connection, and no new channel is opened", async () => {
   await using cluster = await revocable();
   const bad = await cluster.ca.issue("bad");
-  const options = await commOptions(cluster.clientSecurity(bad), "client", await loadConfig());
+  const options = await loadCommOptions(cluster.clientSecurity(bad), "client", await loadConfig());
   const shared = new SharedConnections({ connect: dial }, new ManualClock());
   const open = () => shared.connect(cluster.scheduler.address, options);
   const channels = [await open(), await open()];

@@ -5,7 +5,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { CancelledError } from "../../mod.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
@@ -16,7 +16,7 @@ import type { TestProcess } from "../support/processes.ts";
 const MIB = 2 ** 20;
 
 async function dial(cluster: ProcessCluster): Promise<Comm> {
-  return await connect(cluster.address, await commOptions(cluster.certificates.security, "client"));
+  return await connect(cluster.address, await loadCommOptions(cluster.certificates.security, "client"));
 }
 
 /** A comm that is a client's stream from here on, of which nothing was read yet. */
@@ -150,7 +150,7 @@ Deno.test("a client whose messages are too large is disconnected, and the log na
     1,
     "{comm: {limits: {message-values: 100000, message-bytes: 1MiB}}}",
   );
-  const { context } = await commOptions(cluster.certificates.security, "client");
+  const { context } = await loadCommOptions(cluster.certificates.security, "client");
   const registerRaw = async (client: string) => {
     const peer = await RawPeer.greet(cluster.address, PYTHON_HANDSHAKE, context);
     await peer.write({ op: "register-client", client, reply: false, versions: {} });

@@ -6,7 +6,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import {
   asCompleted,
   CancelledError,
@@ -205,7 +205,7 @@ Deno.test("With TLS and authorization, the scheduler fetches results from worker
   const { client, scheduler, pki } = cluster;
   const future = client.submit((n: number) => new Uint8Array(n).fill(7), 5000);
   await client.gather([future]);
-  await using pool = new ConnectionPool(await commOptions(await pki.security("users"), "client"));
+  await using pool = new ConnectionPool(await loadCommOptions(await pki.security("users"), "client"));
   const reply = await pool.call(scheduler.address, SCHEDULER_OPERATIONS.gather, { keys: [future.key] });
   assertEquals(reply.status, "OK");
   const dialled = scheduler.links().filter((link) => link.dialled);

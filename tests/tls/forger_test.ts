@@ -74,7 +74,7 @@ Deno.test("check names the certificate that is not strict DER, whichever layer r
   const context = await loadTlsContext(security, "client");
   await using forger = new RawServer({ chain: [concat(derOf(security.tlsSchedulerCert), NULL)] }, "1.2");
   const address = formatAddress("tls", "127.0.0.1", forger.port);
-  const { failure } = await checkConnection({ address, links: { context }, timeoutMs: 60_000 });
+  const { failure } = await checkConnection({ address, commOptions: { context }, timeoutMs: 60_000 });
   assertMatch(failure ?? "", NOT_DER);
 });
 

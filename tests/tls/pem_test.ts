@@ -6,7 +6,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { loadTlsContext, TlsContext } from "../../security/live/tls_context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
@@ -105,7 +105,7 @@ Deno.test("Connections work with PEM that Deno itself can't read, from files, co
     client: { cert: at("cert"), key: odd(good("key")) },
   };
   const config = new Config([{ source: "test", settings: { distributed: { comm: { tls: settings } } } }]);
-  const { context } = await commOptions(undefined, "client", config);
+  const { context } = await loadCommOptions(undefined, "client", config);
   assert(context !== undefined);
   const material = () => [
     TlsContext.material(context),

@@ -49,9 +49,9 @@ export interface ActorRoutesParts {
   /** Names of the operations that this worker rejects. */
   readonly blockedHandlers: readonly string[];
   /** Options for the worker's own connections. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** Provides the certificate that tasks use. */
-  readonly taskLinks: Pick<TaskCredentials, "options">;
+  readonly taskCredentials: Pick<TaskCredentials, "options">;
   /** Address of the scheduler. */
   readonly scheduler: Address;
   /** The worker's own connection pool, for requests to the scheduler. */
@@ -74,7 +74,7 @@ export class ActorRoutes {
 
   constructor(parts: ActorRoutesParts) {
     this.#parts = parts;
-    this.#caller = parts.links.context && new LocalCaller(parts.links.context);
+    this.#caller = parts.commOptions.context && new LocalCaller(parts.commOptions.context);
   }
 
   readonly call: CallActor = (request, onPart, signal, permissions) => {
@@ -112,11 +112,11 @@ export class ActorRoutes {
    * which logs and counts the rejection.
    */
   async #isDirect(worker: Address): Promise<boolean> {
-    const { contact, links, taskLinks, blockedHandlers, platform } = this.#parts;
+    const { contact, commOptions, taskCredentials, blockedHandlers, platform } = this.#parts;
     if (worker !== contact || blockedHandlers.includes(EXECUTE.op)) return false;
-    const needsCertificate = contact.startsWith("tls://") || links.context?.trust.rules !== undefined;
+    const needsCertificate = contact.startsWith("tls://") || commOptions.context?.trust.rules !== undefined;
     if (this.#caller === undefined || !needsCertificate) return true;
-    const { context } = await taskLinks.options();
+    const { context } = await taskCredentials.options();
     const now = new Date(1000 * platform.clock.time());
     return context !== undefined && this.#caller.admit(context, EXECUTE.access, now);
   }
@@ -126,7 +126,7 @@ export class ActorRoutes {
     onPart: OnPart,
     signal: AbortSignal,
   ): Promise<void> {
-    const { context } = await this.#parts.taskLinks.options();
+    const { context } = await this.#parts.taskCredentials.options();
     if (!this.#members.has(worker)) { // ask the scheduler first, to avoid dialling a dead host
       const { pool, scheduler, despiteRestarts } = this.#parts;
       const ask = () => pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
@@ -142,9 +142,9 @@ export class ActorRoutes {
   #poolWith(context: CommOptions["context"]): ConnectionPool {
     let pool = this.#taskPools.get(context);
     if (pool === undefined) {
-      const { links, platform } = this.#parts;
+      const { commOptions, platform } = this.#parts;
       pool = new ConnectionPool({
-        ...links,
+        ...commOptions,
         context,
         expect: "worker",
         platform,

@@ -43,26 +43,26 @@ interface ProxiedConnection {
 
 /** Proxies the connections of the tasks in one thread or process. */
 export class TaskConnectionProxy implements ProxyServer {
-  readonly #links: () => Promise<CommOptions>;
+  readonly #commOptions: () => Promise<CommOptions>;
   readonly #answer: (message: ProxyMessage) => void;
   readonly #sandbox: ProxiedSandbox;
   readonly #despiteRestarts: DespiteRestarts;
   readonly #connections = new Map<number, ProxiedConnection>();
 
   /**
-   * @param links Returns the options to dial with; not called until a task opens a connection.
+   * @param commOptions Returns the options to dial with; not called until a task opens a connection.
    * @param answer Sends a message to the thread or process.
    * @param sandbox The tasks' permissions. Default: whatever the worker may reach.
    * @param despiteRestarts Repeats a dial of the scheduler while that restarts. Default: one attempt.
    */
   constructor(
-    links: () => Promise<CommOptions>,
+    commOptions: () => Promise<CommOptions>,
     answer: (message: ProxyMessage) => void,
     sandbox: ProxiedSandbox = { permissions: { net: true }, isChosen: false },
     despiteRestarts: DespiteRestarts = (attempt) => attempt(),
   ) {
     this.#despiteRestarts = despiteRestarts;
-    this.#links = links;
+    this.#commOptions = commOptions;
     this.#answer = answer;
     this.#sandbox = sandbox;
   }
@@ -105,7 +105,7 @@ export class TaskConnectionProxy implements ProxyServer {
       if (expect === "machine") {
         // Probe with plain TCP instead of TLS. A busy peer would not answer a TLS handshake. An idle peer
         // would answer, and then mistake our disconnect for a rejection of its certificate.
-        await probePort(address as Address, limited(signal), (await this.#links()).route);
+        await probePort(address as Address, limited(signal), (await this.#commOptions()).route);
         return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
       }
       const dial = () => this.#dial(address, expect, signal);
@@ -125,9 +125,9 @@ export class TaskConnectionProxy implements ProxyServer {
   }
 
   async #dial(address: string, expect: "scheduler" | "worker", closed: AbortSignal): Promise<ByteStream> {
-    const links = await this.#links();
+    const commOptions = await this.#commOptions();
     try {
-      return await dialBytes(address, { ...links, expect }, limited(closed));
+      return await dialBytes(address, { ...commOptions, expect }, limited(closed));
     } catch (cause) {
       const isFinal = cause instanceof TlsRefusedError ? cause.final : cause instanceof DistributedError;
       if (closed.aborted || isFinal) throw cause;

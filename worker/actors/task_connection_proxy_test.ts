@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { HangingFile } from "../../tests/support/files/hanging_file.ts";
@@ -176,14 +176,14 @@ Deno.test("TaskCredentials presents the latest client certificate, and never one
   const pki = await RuledPki.make();
   const config = new Config();
   const { tlsClientCert: _, tlsClientKey: __, ...own } = await pki.security("workers");
-  const ownLinks = await commOptions(own, "worker", config);
-  await using without = new TaskCredentials(own, config, ownLinks);
+  const ownOptions = await loadCommOptions(own, "worker", config);
+  await using without = new TaskCredentials(own, config, ownOptions);
   await assertRejects(() => without.options(), SecurityError, "is a worker");
   const record = async (name: string) => {
     const { cert, key } = await pki.pair("users", name);
     return { ...own, tlsClientCert: cert, tlsClientKey: key };
   };
-  await using links = new TaskCredentials(await record("ann"), config, ownLinks);
+  await using links = new TaskCredentials(await record("ann"), config, ownOptions);
   const shown = async () => (await links.options()).context?.certificate.subject.at(-1)?.[1];
   assertEquals(await shown(), "ann");
   await links.reload(await record("bob"));
@@ -197,15 +197,15 @@ Deno.test("TaskCredentials takes a certificate that was added to a file of the w
   await Deno.writeTextFile(file, "{}");
   const config = loadConfig({ path: file, env: {} });
   const { tlsClientCert: _, tlsClientKey: __, ...own } = await pki.security("workers");
-  const ownLinks = await commOptions(own, "worker", config);
-  await using links = new TaskCredentials(own, config, ownLinks);
+  const ownOptions = await loadCommOptions(own, "worker", config);
+  await using links = new TaskCredentials(own, config, ownOptions);
   await assertRejects(() => links.options(), SecurityError, "is a worker");
   const { cert, key } = await pki.pair("users");
   await Deno.writeTextFile(
     file,
     JSON.stringify({ distributed: { comm: { tls: { client: { cert, key } } } } }),
   );
-  await ownLinks.context?.reload(); // as the worker does when it sees the change
+  await ownOptions.context?.reload(); // as the worker does when it sees the change
   assertEquals((await links.options()).context?.role, "client");
 });
 
@@ -218,8 +218,8 @@ Deno.test({
   await using file = new HangingFile(cert + key);
   const own = { tlsCaFile: ca.pem, tlsWorkerCert: cert + key };
   const config = new Config();
-  const ownLinks = await commOptions(own, "worker", config);
-  const links = new TaskCredentials({ ...own, tlsClientCert: file.path }, config, ownLinks);
+  const ownOptions = await loadCommOptions(own, "worker", config);
+  const links = new TaskCredentials({ ...own, tlsClientCert: file.path }, config, ownOptions);
   // No timer that watches the file may be left.
   await file.hang(() => links.options(), () => links[Symbol.asyncDispose]());
 });

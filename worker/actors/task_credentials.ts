@@ -1,7 +1,7 @@
 /** Selects and refreshes the TLS certificate that a worker presents on behalf of its tasks. */
 
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import { commOptions, withConfigured } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions, withConfigured } from "../../comm/core/options_from_config.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { freshConfig } from "../../runtime/config/load.ts";
 import { grantText } from "../../protocol/messages/types/access_grant.ts";
@@ -39,10 +39,10 @@ export class TaskCredentials implements AsyncDisposable {
    * client role, so that tasks would act as the worker.
    */
   async options(): Promise<CommOptions> {
-    const links = this.#chosen ?? await this.#loadSerially(); // hot: per request to an actor
-    const { trust, certificate } = links.context ?? {};
+    const commOptions = this.#chosen ?? await this.#loadSerially(); // hot: per request to an actor
+    const { trust, certificate } = commOptions.context ?? {};
     const grant = certificate && trust?.rules?.grant(certificate);
-    if (certificate === undefined || grant === undefined || grant.role === "client") return links;
+    if (certificate === undefined || grant === undefined || grant.role === "client") return commOptions;
     throw new SecurityError(
       `According to the "authorization" rules, the certificate "${certificateName(certificate)}" is ${
         grantText(grant)
@@ -73,10 +73,10 @@ export class TaskCredentials implements AsyncDisposable {
     this.#config = freshConfig(this.#config); // the files may have changed since start-up
     if (!this.#hasClient) return this.#chosen = this.#own;
     const { schedulerSni, route } = this.#own;
-    const own = await commOptions(this.#security, "client", this.#config);
-    const links = this.#chosen = { ...own, schedulerSni, route };
-    if (!this.#closed) this.#credentials = new Credentials(links.context);
-    return links;
+    const own = await loadCommOptions(this.#security, "client", this.#config);
+    const commOptions = this.#chosen = { ...own, schedulerSni, route };
+    if (!this.#closed) this.#credentials = new Credentials(commOptions.context);
+    return commOptions;
   }
 
   /** As {@linkcode Credentials.reload}. */

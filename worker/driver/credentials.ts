@@ -5,7 +5,7 @@
 
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { configOf } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/certificate_watcher.ts";
 import type { Security } from "../../security/security.ts";
@@ -15,15 +15,15 @@ import { TaskCredentials } from "../actors/task_credentials.ts";
 /** The credentials for a worker's own connections, and for connections that its tasks open. */
 export class WorkerCredentials implements AsyncDisposable {
   /** Options for the worker's own connections. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** Keeps the worker's own certificates up to date. */
   readonly own: Credentials;
   /** Options for connections that tasks open. */
   readonly ofTasks: TaskCredentials;
 
-  private constructor(links: CommOptions, ofTasks: TaskCredentials) {
-    this.links = links;
-    this.own = new Credentials(links.context);
+  private constructor(commOptions: CommOptions, ofTasks: TaskCredentials) {
+    this.commOptions = commOptions;
+    this.own = new Credentials(commOptions.context);
     this.ofTasks = ofTasks;
   }
 
@@ -35,12 +35,12 @@ export class WorkerCredentials implements AsyncDisposable {
   static async load(options: WorkerOptions): Promise<WorkerCredentials> {
     const { security, schedulerSni } = options;
     const config = configOf(options.config);
-    const links = {
-      ...await commOptions(security, "worker", config),
+    const commOptions = {
+      ...await loadCommOptions(security, "worker", config),
       schedulerSni,
       route: new SchedulerRoute(),
     };
-    return new WorkerCredentials(links, new TaskCredentials(security, config, links));
+    return new WorkerCredentials(commOptions, new TaskCredentials(security, config, commOptions));
   }
 
   /** As {@linkcode Credentials.reload}. */

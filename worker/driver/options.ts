@@ -1,7 +1,11 @@
 /** Options of a worker, and their defaults from the configuration. */
 
 import { blockedHandlers, compressionFrom } from "../../comm/core/settings.ts";
-import { type FullLinkLimits, type LinkLimits, linkLimits } from "../../comm/core/limits/limits.ts";
+import {
+  type ConnectionLimits,
+  connectionLimits,
+  type FullConnectionLimits,
+} from "../../comm/core/limits/limits.ts";
 import { CONFIG, type Config, type ConfigOption } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { HTTP_OPTIONS, type HttpOptions } from "../../comm/http/options.ts";
@@ -145,7 +149,7 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
   /** Scheme of the worker's address. Default: the scheduler's. */
   protocol?: "tcp" | "tls" | "inproc";
   /** Limits on peers' connections, handshakes and messages. Default for each: `distributed.comm.limits`. */
-  limits?: LinkLimits;
+  limits?: ConnectionLimits;
   /** Address to listen on, such as `tls://0.0.0.0:9000`, in place of `host`, `port` and `protocol`. */
   listenAddress?: string;
   /**
@@ -248,7 +252,7 @@ export interface WorkerSettings {
   /** The memory limit, and the thresholds for spilling, pausing and terminating. */
   readonly memory: MemorySettings;
   /** Limits on peers' connections, handshakes and messages. */
-  readonly limits: FullLinkLimits;
+  readonly limits: FullConnectionLimits;
   /** Options of the state machine. */
   readonly state: Omit<WorkerStateOptions, "address" | "nthreads">;
 }
@@ -276,7 +280,7 @@ export function workerSettings(options: WorkerOptions, config: Config): WorkerSe
     threadHeap: threadHeapOf(options, config),
     blockedHandlers: blockedHandlers(config, `${WORKER}.blocked-handlers`),
     memory: memorySettings(options, config),
-    limits: linkLimits(config, options.limits),
+    limits: connectionLimits(config, options.limits),
     state: {
       resources: options.resources ?? resourcesFrom(config),
       validate: options.validate ?? config.boolean(`${WORKER}.validate`) ?? false,

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { DEFAULT_LINK_LIMITS } from "../../comm/core/limits/limits.ts";
+import { DEFAULT_CONNECTION_LIMITS } from "../../comm/core/limits/limits.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { workerSettings } from "./options.ts";
@@ -17,7 +17,7 @@ Deno.test("workerSettings uses Dask's defaults, and the configuration", () => {
     transfersMax: 10,
     threadHeap: undefined,
     blockedHandlers: [],
-    limits: DEFAULT_LINK_LIMITS,
+    limits: DEFAULT_CONNECTION_LIMITS,
     memory: {
       limit: "auto",
       directory: undefined,
@@ -72,7 +72,7 @@ Deno.test("workerSettings uses Dask's defaults, and the configuration", () => {
     transfersMax: 3,
     threadHeap: 2 ** 26,
     blockedHandlers: ["terminate"],
-    limits: { ...DEFAULT_LINK_LIMITS, links: 5 },
+    limits: { ...DEFAULT_CONNECTION_LIMITS, links: 5 },
     memory: {
       limit: "auto",
       directory: undefined,

@@ -5,11 +5,11 @@
 
 import { withoutPort } from "../../comm/core/address.ts";
 import type { Comm, Listener } from "../../comm/core/comm.ts";
-import { linkLimits } from "../../comm/core/limits/limits.ts";
+import { connectionLimits } from "../../comm/core/limits/limits.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { type Platform, systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { SchedulerSearch } from "../../comm/core/scheduler_discovery.ts";
-import { commOptions } from "../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { startWithRetries } from "../../comm/core/startup_retry.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { configOf, recipeOf } from "../../runtime/config/load.ts";
@@ -19,7 +19,7 @@ import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { mayPass } from "../../internal/js_runtime_compat.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import type { LinkFacts } from "../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../../protocol/messages/types/cluster_info.ts";
 import { MEMORY_RESTART_TOPIC, NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";
@@ -65,7 +65,7 @@ const REPORT_MS = 5000;
 /** The resources that start-up creates before the {@linkcode NannyShell}. */
 interface NannyResources {
   readonly config: Config;
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   readonly credentials: Credentials;
   readonly server: Server;
   readonly listener: Listener;
@@ -155,9 +155,12 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const launch = await launchOf(options, config);
     const modules = { ...nannyPreloads(options), signal };
     const preloads = await preloadPlugins<PluginNanny>(modules, config, "distributed.nanny", logger);
-    const overrides = { limits: linkLimits(config, options.limits), schedulerSni: options.schedulerSni };
-    const links = { ...await commOptions(options.security, "worker", config), ...overrides };
-    checkAddresses(address, workerOptionsOf(options), links, config);
+    const overrides = {
+      limits: connectionLimits(config, options.limits),
+      schedulerSni: options.schedulerSni,
+    };
+    const commOptions = { ...await loadCommOptions(options.security, "worker", config), ...overrides };
+    checkAddresses(address, workerOptionsOf(options), commOptions, config);
     // Only this process can read a token from a pipe. The worker reports a file that can't be read.
     if (options.probeTokenFile !== undefined) await readUserFile(options.probeTokenFile).catch(() => {});
     const { nannyPort: port = 0, host, protocol, schedulerFile } = options;
@@ -167,12 +170,18 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       ...protocol !== undefined && { protocol },
       ...schedulerFile !== undefined && { schedulerFile },
     };
-    const addresses = checkAddresses(address, own, links, config);
-    using search = new SchedulerSearch(addresses.scheduler, { signal, timeout, links, platform, logger });
+    const addresses = checkAddresses(address, own, commOptions, config);
+    using search = new SchedulerSearch(addresses.scheduler, {
+      signal,
+      timeout,
+      commOptions,
+      platform,
+      logger,
+    });
     await using stack = new AsyncDisposableStack();
     // Start watching the certificate files now, because they may be rotated while the nanny looks for its
     // scheduler.
-    const credentials = stack.use(new Credentials(links.context));
+    const credentials = stack.use(new Credentials(commOptions.context));
     const comm = await search.reach();
     stack.defer(() => comm.abort());
     const self: { shell?: NannyShell } = {}; // set below; requests can arrive earlier
@@ -180,17 +189,17 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       new Server({
         name: "Nanny",
         platform,
-        silenceTimeout: links.silenceTimeout,
-        limits: links.limits,
+        silenceTimeout: commOptions.silenceTimeout,
+        limits: commOptions.limits,
         operations: serve(NANNY_OPERATIONS, nannyOperations(() => self.shell)),
-        access: accessGuard({ role: "worker", context: links.context }),
+        access: accessGuard({ role: "worker", context: commOptions.context }),
       }),
     );
     const listener = await listenForPeers(server, comm, addresses);
     const schedulerAddress = comm.peerAddress;
     const resources = {
       config,
-      links,
+      commOptions,
       credentials,
       server,
       listener,
@@ -222,7 +231,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   }
 
   /** Describes the open connections. */
-  links(): LinkFacts[] {
+  links(): ConnectionInfo[] {
     return describeConnections(this.#resources.server.comms(), []);
   }
 
@@ -391,7 +400,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   }
 
   #spawn({ isReplacement, followsSignalled }: Extract<NannyEffect, { op: "spawn" }>): void {
-    const { config, launch, first, links } = this.#resources;
+    const { config, launch, first, commOptions } = this.#resources;
     const { security, name, probeTokenFile = "" } = this.#options;
     const options = workerOptionsOf(this.#options);
     const task: WorkerStartMessage = {
@@ -400,7 +409,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       options: { ...options, ...security !== undefined && { security: { ...security } } },
       config: recipeOf(config, launch.env),
       pipes: pipeContents([
-        ...links.context?.files ?? [],
+        ...commOptions.context?.files ?? [],
         ...config.layers.map(({ source }) => source),
         probeTokenFile,
       ]),
@@ -487,7 +496,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   ): Promise<Reply> {
     const { network, clock } = this.#platform;
     // Retry only briefly: the scheduler may be gone, and the nanny may be waiting to close.
-    const dial = { ...this.#resources.links, expect: "scheduler", clock, signal, tries: 3 } as const;
+    const dial = { ...this.#resources.commOptions, expect: "scheduler", clock, signal, tries: 3 } as const;
     await using comm = await network.connect(this.schedulerAddress, dial);
     return await call(comm, operation, request, signal);
   }

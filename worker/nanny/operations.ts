@@ -4,7 +4,7 @@ import { recentLines } from "../../runtime/config/logging.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { type Address, MessageError } from "../../protocol/messages/types/field_validators.ts";
-import type { LinkFacts } from "../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../../protocol/messages/types/cluster_info.ts";
 import type { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
@@ -18,7 +18,7 @@ export interface ServedNanny {
   /** Address of the worker; null while there is none. */
   readonly workerAddress: Address | null;
   /** Describes the open connections. */
-  links(): LinkFacts[];
+  links(): ConnectionInfo[];
   /** Stops the worker's process, and waits until its replacement has registered. */
   restart(reason: string, signal?: AbortSignal): Promise<void>;
   /** Stops the worker's process, and waits until it has exited. A replacement is still started. */

@@ -40,7 +40,7 @@ export interface AddressOptions {
   /** The worker's options. */
   readonly options: WorkerOptions;
   /** Options for the worker's connections. */
-  readonly links: CommOptions;
+  readonly commOptions: CommOptions;
   /** The worker's configuration. */
   readonly config: Config;
 }
@@ -58,26 +58,26 @@ export interface AddressOptions {
 export function checkAddresses(
   address: string | undefined,
   options: WorkerOptions,
-  links: CommOptions,
+  commOptions: CommOptions,
   config: Config,
 ): AddressOptions {
   const { protocol, schedulerFile } = options;
-  const hasTls = links.context !== undefined || links.requireEncryption === true;
+  const hasTls = commOptions.context !== undefined || commOptions.requireEncryption === true;
   const scheme = protocol === undefined ? defaultScheme(hasTls, config) : { name: protocol, isNamed: true };
   const scheduler = schedulerLocation({ address, schedulerFile }, scheme, config);
   if (scheduler === undefined) {
     throw wrongArgument("A worker needs the address of its scheduler, such as tls://10.0.0.5:8786");
   }
-  if (options.schedulerSni !== undefined && links.context === undefined) {
+  if (options.schedulerSni !== undefined && commOptions.context === undefined) {
     throw wrongArgument('"schedulerSni" requires TLS: give certificates, or omit the option');
   }
-  const addresses = { scheduler, options, links, config };
+  const addresses = { scheduler, options, commOptions, config };
   if (options.listenAddress === undefined) listenPlaceOf(addresses, 0);
-  checkListenAndContact(options, links);
+  checkListenAndContact(options, commOptions);
   return addresses;
 }
 
-function checkListenAndContact(options: WorkerOptions, links: CommOptions): void {
+function checkListenAndContact(options: WorkerOptions, commOptions: CommOptions): void {
   const { listenAddress, contactAddress, host, port, protocol } = options;
   if (contactAddress !== undefined && listenAddress === undefined) {
     throw new AddressError(
@@ -92,17 +92,17 @@ function checkListenAndContact(options: WorkerOptions, links: CommOptions): void
       `The listen address "${listenAddress}" already includes host, port and protocol: omit those options`,
     );
   }
-  checkFullAddress("listen on", listenAddress, links);
-  if (contactAddress !== undefined) checkFullAddress("be reached at", contactAddress, links);
+  checkFullAddress("listen on", listenAddress, commOptions);
+  if (contactAddress !== undefined) checkFullAddress("be reached at", contactAddress, commOptions);
 }
 
-function checkFullAddress(what: string, address: string, links: CommOptions): void {
+function checkFullAddress(what: string, address: string, commOptions: CommOptions): void {
   splitAddress(address, { strict: true });
   const parsed = parseAddress(address);
   if (parsed.scheme === "inproc" || parsed.port === undefined) {
     throw new AddressError(address, `Cannot ${what} "${address}": it must have a host and a port`);
   }
-  checkEncryption(what, address, parsed, links);
+  checkEncryption(what, address, parsed, commOptions);
 }
 
 /**
@@ -152,13 +152,13 @@ export async function listenForPeers(
   addresses: AddressOptions,
   contactHost: string = addressHost(comm.localAddress),
 ): Promise<Listener> {
-  const { links, config, options: { port = 0, listenAddress } } = addresses;
-  if (listenAddress !== undefined) return await server.listen(listenAddress, { ...links, contactHost });
+  const { commOptions, config, options: { port = 0, listenAddress } } = addresses;
+  if (listenAddress !== undefined) return await server.listen(listenAddress, { ...commOptions, contactHost });
   const [from, to] = typeof port === "number" ? [port, port] : port;
   for (let candidate = from;; candidate++) {
     const place = listenPlaceOf(addresses, candidate, comm, contactHost);
     try {
-      const listener = await server.listen(place.address, { ...links, contactHost });
+      const listener = await server.listen(place.address, { ...commOptions, contactHost });
       if (place.isPlainByDefault) logger.warning(plainTextNotice(listener.listenAddress, config));
       return listener;
     } catch (error) {

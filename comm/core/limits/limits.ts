@@ -11,7 +11,7 @@ import { checkOptions, type Validators } from "../../../internal/options/options
 import { TIMER_MAX_MS } from "../../../internal/async/clock.ts";
 
 /** Limits on incoming connections. The defaults suit large clusters, yet keep a process from overloading. */
-export interface LinkLimits {
+export interface ConnectionLimits {
   /**
    * Timeout for the TLS handshake, and separately for the first message: milliseconds, or a string such as
    * `"5s"`.
@@ -85,8 +85,8 @@ export interface LinkLimits {
   readonly stallTimeout?: number | string;
 }
 
-/** {@linkcode LinkLimits} with all defaults filled in; times are in milliseconds. */
-export type FullLinkLimits = { readonly [Name in keyof LinkLimits]-?: number };
+/** {@linkcode ConnectionLimits} with all defaults filled in; times are in milliseconds. */
+export type FullConnectionLimits = { readonly [Name in keyof ConnectionLimits]-?: number };
 
 /** The `Config` method that reads a limit, and the limit's minimum and maximum values. */
 type Kind = readonly [read: "milliseconds" | "bytes" | "wholeNumber", least: number, most: number];
@@ -95,7 +95,7 @@ const MOST = Number.MAX_SAFE_INTEGER;
 
 /** The lowest limit on the values of a message. Streams send batches of up to 2,000 messages. */
 export const MESSAGE_VALUES_MIN = 100_000;
-const KINDS: Readonly<Record<keyof LinkLimits, Kind>> = {
+const KINDS: Readonly<Record<keyof ConnectionLimits, Kind>> = {
   handshakeTimeout: ["milliseconds", 1, TIMER_MAX_MS],
   handshakeBytes: ["bytes", 512, MOST], // a handshake has about 200 bytes; the rest is for future fields
   handshakeFrames: ["wholeNumber", 1, MOST],
@@ -114,7 +114,7 @@ const KINDS: Readonly<Record<keyof LinkLimits, Kind>> = {
   answersPerPeer: ["wholeNumber", 1, MOST],
   stallTimeout: ["milliseconds", 1, TIMER_MAX_MS],
 };
-const NAMES = Object.keys(KINDS) as (keyof LinkLimits)[];
+const NAMES = Object.keys(KINDS) as (keyof ConnectionLimits)[];
 
 /**
  * Returns the limits in `given`, with missing ones taken from `config`.
@@ -122,14 +122,14 @@ const NAMES = Object.keys(KINDS) as (keyof LinkLimits)[];
  * @throws {ConfigError} If a setting is invalid.
  * @throws {TypeError | RangeError} If `given` has an unknown or invalid limit.
  */
-export function linkLimits(config: Config, given: LinkLimits = {}): FullLinkLimits {
+export function connectionLimits(config: Config, given: ConnectionLimits = {}): FullConnectionLimits {
   checkOptions("limits", given, OPTIONS);
-  const limits: Partial<Record<keyof LinkLimits, number>> = {};
+  const limits: Partial<Record<keyof ConnectionLimits, number>> = {};
   for (const name of NAMES) {
     const value = given[name];
     limits[name] = value === undefined ? configured(name, config) : Number(inMs(value));
   }
-  return limits as FullLinkLimits;
+  return limits as FullConnectionLimits;
 }
 
 const OPTIONS = Object.fromEntries(NAMES.map((name) => {
@@ -140,24 +140,24 @@ const OPTIONS = Object.fromEntries(NAMES.map((name) => {
       (read === "milliseconds" || Number.isSafeInteger(value));
   };
   return [name, { wanted: wanted(name), accepts, isNumber: true }];
-})) as Validators<LinkLimits>;
+})) as Validators<ConnectionLimits>;
 
 /** Converts a duration such as `"5s"` to milliseconds; returns other values unchanged. */
 function inMs(value: unknown): unknown {
   return TIMEOUT.accepts(value) ? timeoutMs(value as string) : value;
 }
 
-function configured(name: keyof LinkLimits, config: Config): number {
+function configured(name: keyof ConnectionLimits, config: Config): number {
   const key = settingOf(name);
   const [read, least, most] = KINDS[name];
   const value = read === "wholeNumber" ? config.wholeNumber(key, least) : config[read](key);
-  if (value === undefined) return DEFAULT_LINK_LIMITS[name]; // the setting is null
+  if (value === undefined) return DEFAULT_CONNECTION_LIMITS[name]; // the setting is null
   if (value >= least && value <= most) return value;
   const shown = read === "milliseconds" ? `${value / 1000} s` : value;
   throw new ConfigError(`"${key}" must be ${wanted(name)}, not ${shown} (${config.origin(key)})`);
 }
 
-function wanted(name: keyof LinkLimits): string {
+function wanted(name: keyof ConnectionLimits): string {
   const [read, least, most] = KINDS[name];
   const what = {
     milliseconds: 'a duration, such as "30s",',
@@ -169,9 +169,9 @@ function wanted(name: keyof LinkLimits): string {
 }
 
 /** Name of a limit in the configuration, such as `distributed.comm.limits.links-per-host`. */
-export function settingOf(name: keyof LinkLimits): string {
+export function settingOf(name: keyof ConnectionLimits): string {
   return `distributed.comm.limits.${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
 /** Default limits. */
-export const DEFAULT_LINK_LIMITS: FullLinkLimits = linkLimits(new Config());
+export const DEFAULT_CONNECTION_LIMITS: FullConnectionLimits = connectionLimits(new Config());

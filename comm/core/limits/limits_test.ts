@@ -3,17 +3,17 @@ import { Config } from "../../../runtime/config/config.ts";
 import { DEFAULTS } from "../../../runtime/config/defaults.ts";
 import { ConfigError } from "../../../runtime/config/errors.ts";
 import { defaultLimits } from "../../../protocol/framing/frames.ts";
-import { DEFAULT_LINK_LIMITS, type LinkLimits, linkLimits, settingOf } from "./limits.ts";
+import { type ConnectionLimits, connectionLimits, DEFAULT_CONNECTION_LIMITS, settingOf } from "./limits.ts";
 
-const NAMES = Object.keys(DEFAULT_LINK_LIMITS) as (keyof LinkLimits)[];
+const NAMES = Object.keys(DEFAULT_CONNECTION_LIMITS) as (keyof ConnectionLimits)[];
 
-Deno.test("linkLimits: every limit is a setting, every setting is a limit", () => {
+Deno.test("connectionLimits: every limit is a setting, every setting is a limit", () => {
   const { limits } = (DEFAULTS["distributed"] as { comm: { limits: Record<string, unknown> } }).comm;
   const settings = Object.keys(limits).map((name) => `distributed.comm.limits.${name}`);
   assertEquals(NAMES.map(settingOf).sort(), settings.sort());
 });
 
-Deno.test("linkLimits: options override the configuration, which overrides the defaults", () => {
+Deno.test("connectionLimits: options override the configuration, which overrides the defaults", () => {
   const config = new Config().with({
     "distributed.comm.limits": {
       handshakes_per_host: 7,
@@ -21,19 +21,19 @@ Deno.test("linkLimits: options override the configuration, which overrides the d
       "handshake-timeout": "700ms",
     },
   });
-  assertEquals(linkLimits(config, { queuedBytes: 99_999, stallTimeout: 1.5 }), {
-    ...DEFAULT_LINK_LIMITS,
+  assertEquals(connectionLimits(config, { queuedBytes: 99_999, stallTimeout: 1.5 }), {
+    ...DEFAULT_CONNECTION_LIMITS,
     handshakesPerHost: 7,
     handshakeTimeout: 700,
     queuedBytes: 99_999,
     stallTimeout: 1.5,
   });
   const none = new Config().with({ "distributed.comm.limits": { links: null } });
-  assertEquals(linkLimits(none).links, 8192);
+  assertEquals(connectionLimits(none).links, 8192);
 });
 
-Deno.test("linkLimits defaults to the limits of the frame reader", () => {
-  const { messageBytes, messageFrames } = DEFAULT_LINK_LIMITS;
+Deno.test("connectionLimits defaults to the limits of the frame reader", () => {
+  const { messageBytes, messageFrames } = DEFAULT_CONNECTION_LIMITS;
   assertEquals(defaultLimits, { bytes: messageBytes, frames: messageFrames });
 });
 
@@ -54,25 +54,25 @@ const REFUSED: readonly [setting: string, value: unknown, message: RegExp][] = [
 ];
 
 for (const [setting, value, message] of REFUSED) {
-  Deno.test(`linkLimits refuses ${setting}: ${value}, naming setting and source`, () => {
+  Deno.test(`connectionLimits refuses ${setting}: ${value}, naming setting and source`, () => {
     const config = new Config().with({ [`distributed.comm.limits.${setting}`]: value }, "a.yaml");
-    const error = assertThrows(() => linkLimits(config), ConfigError);
+    const error = assertThrows(() => connectionLimits(config), ConfigError);
     assertMatch(error.message, message);
     assertMatch(error.message, new RegExp(`^"distributed\\.comm\\.limits\\.${setting}".*\\(a\\.yaml\\)$`));
   });
 }
 
-Deno.test("linkLimits accepts durations in the same forms as other options", () => {
-  const { handshakeTimeout, stallTimeout } = linkLimits(new Config(), {
+Deno.test("connectionLimits accepts durations in the same forms as other options", () => {
+  const { handshakeTimeout, stallTimeout } = connectionLimits(new Config(), {
     handshakeTimeout: "5s",
     stallTimeout: 100,
   });
   assertEquals([handshakeTimeout, stallTimeout], [5000, 100]);
 });
 
-Deno.test("linkLimits rejects invalid options, naming the limit", () => {
+Deno.test("connectionLimits rejects invalid options, naming the limit", () => {
   const built = new Config();
-  const of = (given: Record<string, unknown>) => () => linkLimits(built, given as LinkLimits);
+  const of = (given: Record<string, unknown>) => () => connectionLimits(built, given as ConnectionLimits);
   assertThrows(
     of({ linksPerhost: 1 }),
     TypeError,

@@ -6,7 +6,7 @@
  * network, because a single machine is given one and can use any address in it.
  */
 
-import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits.ts";
+import { DEFAULT_CONNECTION_LIMITS, type FullConnectionLimits } from "./limits.ts";
 
 /** Capacity of a host's token bucket, in seconds' worth of `acceptsPerSecond`. */
 const BURST_SECONDS = 4;
@@ -53,7 +53,7 @@ interface Host {
  */
 export class Admission {
   /** The limits in effect. */
-  readonly limits: FullLinkLimits;
+  readonly limits: FullConnectionLimits;
   readonly #burst: number;
   readonly #hosts = new Map<string, Host>();
   #pending = 0;
@@ -62,8 +62,8 @@ export class Admission {
   #unknownTokensAt = 0;
 
   /** @param limits Overrides of the default limits. */
-  constructor(limits: Partial<FullLinkLimits> = {}) {
-    this.limits = { ...DEFAULT_LINK_LIMITS, ...limits };
+  constructor(limits: Partial<FullConnectionLimits> = {}) {
+    this.limits = { ...DEFAULT_CONNECTION_LIMITS, ...limits };
     this.#burst = this.limits.acceptsPerSecond * BURST_SECONDS;
   }
 

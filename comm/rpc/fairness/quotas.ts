@@ -3,7 +3,7 @@
 import { addressHost } from "../../core/address.ts";
 import type { Comm } from "../../core/comm.ts";
 import { hostGroup } from "../../core/limits/rate_limit.ts";
-import { type FullLinkLimits, settingOf } from "../../core/limits/limits.ts";
+import { type FullConnectionLimits, settingOf } from "../../core/limits/limits.ts";
 
 /**
  * Maximum number of connections from read-only clients on one host. Each can tie up almost 1 MB with an
@@ -11,14 +11,14 @@ import { type FullLinkLimits, settingOf } from "../../core/limits/limits.ts";
  */
 const OBSERVERS_PER_HOST = 256;
 
-type Limits = Pick<FullLinkLimits, "links" | "linksPerHost" | "channels">;
+type Limits = Pick<FullConnectionLimits, "links" | "linksPerHost" | "channels">;
 
 /**
  * Counts open comms. Channels use no sockets and have their own quota, so they never crowd out connections.
  */
 export class Quotas {
   readonly #limits: Limits;
-  readonly #links = new Tally();
+  readonly #connections = new Tally();
   readonly #channels = new Tally();
 
   constructor(limits: Limits) {
@@ -34,14 +34,17 @@ export class Quotas {
       return refusal && `too many channels: ${refusal} (${settingOf("channels")})`;
     }
     const most = isObserver(comm) ? Math.min(linksPerHost, OBSERVERS_PER_HOST) : linksPerHost;
-    const refusal = this.#links.refusal(host, links, most);
+    const refusal = this.#connections.refusal(host, links, most);
     if (most < linksPerHost) return refusal; // the limit for observers is not configurable
     return refusal && `${refusal} (${settingOf("linksPerHost")} and .links)`;
   }
 
   /** Counts a comm, until the result is disposed of. */
   count(comm: Comm): Disposable {
-    const [tally, host] = [comm.carrier === undefined ? this.#links : this.#channels, quotaNameOf(comm)];
+    const [tally, host] = [
+      comm.carrier === undefined ? this.#connections : this.#channels,
+      quotaNameOf(comm),
+    ];
     tally.add(host, 1);
     return { [Symbol.dispose]: () => tally.add(host, -1) };
   }

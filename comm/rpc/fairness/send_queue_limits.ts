@@ -3,7 +3,7 @@
  * a peer which does not read can tie up, however many streams it opens.
  */
 
-import type { FullLinkLimits } from "../../core/limits/limits.ts";
+import type { FullConnectionLimits } from "../../core/limits/limits.ts";
 
 /**
  * Minimum backlog in bytes that is tracked. Smaller backlogs are normal, and occur briefly on every stream.
@@ -27,10 +27,10 @@ interface Host {
 
 /** The backlogs of all streams. */
 export class Backlogs {
-  readonly #limits: Pick<FullLinkLimits, "queuedBytes" | "queuedBytesPerHost">;
+  readonly #limits: Pick<FullConnectionLimits, "queuedBytes" | "queuedBytesPerHost">;
   readonly #hosts = new Map<string, Host>();
 
-  constructor(limits: Pick<FullLinkLimits, "queuedBytes" | "queuedBytesPerHost">) {
+  constructor(limits: Pick<FullConnectionLimits, "queuedBytes" | "queuedBytesPerHost">) {
     this.#limits = limits;
   }
 

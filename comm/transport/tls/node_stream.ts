@@ -63,7 +63,7 @@ export class NodeStream implements ByteStream {
     // Check whether an error is a refusal: with TLS 1.3, a peer refuses our certificate only after the
     // handshake.
     socket.on("error", (error: Error) => {
-      this.#fail(asRefusal(error, peer, "link"));
+      this.#fail(asRefusal(error, peer, "open"));
       socket.destroy(); // a socket with `allowHalfOpen` does not close by itself
     });
     socket.on("close", () => {

@@ -98,7 +98,7 @@ export function authenticatedStream(
   const checked = checkedSession(socket, shown, context, peer);
   const { tls, chain } = admit(checked, shown, context, peer, expect);
   const stream = streamOf(socket, inbox, context, tls, peer);
-  const forget = context.links.add({
+  const forget = context.connections.add({
     peer,
     chain,
     grant: tls.peer.grant,

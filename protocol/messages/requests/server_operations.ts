@@ -1,7 +1,7 @@
 /** Requests that every server handles: schedulers, workers and nannies. */
 
 import { isRecord, isString, listOf, type RawMessage } from "../types/field_validators.ts";
-import type { LinkFacts } from "../types/cluster_info.ts";
+import type { ConnectionInfo } from "../types/cluster_info.ts";
 import { EVERYBODY, expecting, OBSERVE, plain } from "../types/operation_table.ts";
 
 /** Any peer → any server: asks the server to send `data` back. */
@@ -18,7 +18,7 @@ export const CLOSE = {
   answer: "small",
   request: plain("close"),
   reply: expecting("a string", isString),
-  endsLink: true,
+  closesConnection: true,
 } as const;
 
 /** The `echo` operation, which returns its data. */
@@ -34,5 +34,5 @@ export const LINKS = {
   access: OBSERVE,
   answer: "question",
   request: plain("links"),
-  reply: expecting("a list of connections", listOf((link): link is LinkFacts => isRecord(link))),
+  reply: expecting("a list of connections", listOf((link): link is ConnectionInfo => isRecord(link))),
 } as const;

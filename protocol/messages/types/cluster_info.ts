@@ -218,7 +218,7 @@ export interface RefusalCounts {
 }
 
 /** One open connection of a scheduler, worker or client. */
-export interface LinkFacts {
+export interface ConnectionInfo {
   /** Address of the peer: the dialled address, or the peer's ephemeral address for an accepted connection. */
   readonly peer: Address;
   /** Whether this side opened the connection. */

@@ -107,7 +107,7 @@ export interface Operation<Request = unknown, Reply = unknown> {
   /** Whether the request is resent after a broken connection, if retries are configured. Default: false. */
   readonly isRetried?: boolean;
   /** Whether the connection is closed after the response. Default: false. */
-  readonly endsLink?: boolean;
+  readonly closesConnection?: boolean;
 }
 
 /** The operation that ends one direction of any stream. */

@@ -81,7 +81,7 @@ function treatment(table: OperationTable): Readonly<Record<string, readonly stri
     counted: those(({ answer }) => answer === "counted"),
     parts: those(({ answer }) => answer === "parts"),
     stream: those(({ answer }) => answer === "stream"),
-    endsLink: those(({ endsLink }) => endsLink === true),
+    closesConnection: those(({ closesConnection }) => closesConnection === true),
     isPaced: those(({ isPaced }) => isPaced === true),
     mayWait: those(({ mayWait }) => mayWait === true),
   };
@@ -126,7 +126,7 @@ Deno.test("SCHEDULER_OPERATIONS: responses are small and prompt, except these", 
       "register_nanny",
       "subscribe_worker_status",
     ],
-    endsLink: ["close"],
+    closesConnection: ["close"],
     isPaced: [],
     mayWait: [
       "actor_execute",
@@ -164,7 +164,7 @@ Deno.test("WORKER_OPERATIONS: responses are small and prompt, except these", () 
     counted: ["get_data"],
     parts: ["actor_execute"],
     stream: [],
-    endsLink: ["close"],
+    closesConnection: ["close"],
     isPaced: ["get_data", "update_data"],
     mayWait: [
       "actor_execute",
@@ -187,7 +187,7 @@ Deno.test("NANNY_OPERATIONS: responses are small; those that wait for a worker m
     counted: [],
     parts: [],
     stream: [],
-    endsLink: ["close"],
+    closesConnection: ["close"],
     isPaced: [],
     mayWait: ["instantiate", "kill", "plugin_add", "plugin_remove", "restart"],
   });

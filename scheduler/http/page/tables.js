@@ -18,7 +18,7 @@ import {
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskPage} TaskPage */
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").RelatedTasks} RelatedTasks */
 /** @typedef {import("../../../protocol/messages/types/cluster_info.ts").SecurityFacts} SecurityFacts */
-/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").LinkFacts} LinkFacts */
+/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").ConnectionInfo} ConnectionInfo */
 /** @typedef {import("../../../protocol/values/errors/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
 /** @typedef {import("./tools.js").Child} Child */
 
@@ -404,7 +404,7 @@ function eventText(event) {
 /** Shows the certificates of connected peers, and when they expire. */
 export async function showLinks() {
   const { security, links } =
-    /** @type {{ security: SecurityFacts | null, links: LinkFacts[] }} */ (await fetchJson("links"));
+    /** @type {{ security: SecurityFacts | null, links: ConnectionInfo[] }} */ (await fetchJson("links"));
   const note = select("#links .note");
   const place = select("#links .scroll");
   if (security === null) {

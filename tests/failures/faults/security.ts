@@ -122,7 +122,7 @@ export const SECURITY: Faults = {
       "`require-encryption: false` in a file let workers in over plain text beside TLS flags, without a word.",
     tests: [[
       "comm/core/options_from_config_test.ts",
-      "commOptions warns once where a setting allows plain text beside certificates",
+      "loadCommOptions warns once where a setting allows plain text beside certificates",
     ]],
   },
   S10: {

@@ -1,13 +1,13 @@
 /** A thread that sends batches to an address without ever stopping, or reading. */
 
 import { connect } from "../../../comm/core/connect.ts";
-import { commOptions } from "../../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
 import type { Security } from "../../../mod.ts";
 
 const BATCH = Array.from({ length: 1000 }, () => ({ op: "report-key", key: "x" }));
 
 async function flood(address: string, security: Security | undefined): Promise<void> {
-  const comm = await connect(address, await commOptions(security, "client"));
+  const comm = await connect(address, await loadCommOptions(security, "client"));
   await comm.write({ op: "flood", reply: false });
   while (!comm.closed) await comm.write(BATCH).catch(() => {});
 }

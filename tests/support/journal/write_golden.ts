@@ -6,7 +6,7 @@
  */
 
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { commOptions } from "../../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
 import { ConnectionPool } from "../../../comm/rpc/pool.ts";
 import {
   Client,
@@ -104,7 +104,7 @@ async function shareValues(client: Client): Promise<void> {
 
 /** Makes the requests that a client makes only for a moment, or only if it is written in Python. */
 async function sendRawRequests(client: Client, security: Security): Promise<void> {
-  await using pool = new ConnectionPool(await commOptions(security, "client"));
+  await using pool = new ConnectionPool(await loadCommOptions(security, "client"));
   const { schedulerAddress: address, id } = client;
   const { queue_get, variable_get, event_set } = SCHEDULER_OPERATIONS;
   await pool.call(address, queue_get, {

@@ -13,7 +13,7 @@ import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/schedu
 import { messageOf } from "../../../internal/errors.ts";
 import { call } from "../../../comm/rpc/send_recv.ts";
 import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
-import type { LinkFacts } from "../../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../../../protocol/messages/types/cluster_info.ts";
 import { Client, type Future, Scheduler, type Security, Worker } from "../../../mod.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";
@@ -134,7 +134,7 @@ interface Dial {
   readonly key: string;
 }
 
-async function registerWith(role: Role, { stack, security, address }: Dial): Promise<LinkFacts[]> {
+async function registerWith(role: Role, { stack, security, address }: Dial): Promise<ConnectionInfo[]> {
   if (role === "client") {
     const client = stack.use(await started(Client.connect(address, { security, timeout: "30s" })));
     return await client.links();
@@ -143,7 +143,7 @@ async function registerWith(role: Role, { stack, security, address }: Dial): Pro
   return stack.use(await started(worker)).links();
 }
 
-async function fetchFrom(role: Role, dial: Dial): Promise<LinkFacts[]> {
+async function fetchFrom(role: Role, dial: Dial): Promise<ConnectionInfo[]> {
   const { stack, address } = dial;
   const refused = Promise.withResolvers<never>();
   refused.promise.catch(() => {});
@@ -204,7 +204,7 @@ const FETCHES: Readonly<Record<Role, (dial: Dial, refused: Promise<never>) => Pr
 
 interface Fetch {
   readonly length: number;
-  readonly links: LinkFacts[];
+  readonly links: ConnectionInfo[];
 }
 
 function startWorker(scheduler: string, security: Security): Promise<Worker> {

@@ -4,7 +4,7 @@ import type { Comm, Listener } from "../../../comm/core/comm.ts";
 import { connect } from "../../../comm/core/connect.ts";
 import type { CommOptions } from "../../../comm/core/connection_options.ts";
 import { listen } from "../../../comm/core/listen.ts";
-import { commOptions } from "../../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
 import {
   type Address,
   isRecord,
@@ -65,17 +65,17 @@ export class FalseWorker implements AsyncDisposable {
 
   /** Registers one with the scheduler at `address`, and says that it runs. */
   static async start(address: string, security: Security, options: FalseWorkerOptions): Promise<FalseWorker> {
-    const links: CommOptions = await commOptions(security, "worker");
+    const commOptions: CommOptions = await loadCommOptions(security, "worker");
     const self: { worker?: FalseWorker } = {};
     const accepted = new Set<Comm>();
     const listener = await listen("tls://127.0.0.1:0", {
-      ...links,
+      ...commOptions,
       onComm: (comm) => {
         accepted.add(comm);
         if (self.worker !== undefined) void self.worker.#serve(comm);
       },
     });
-    const comm = await connect(address, links);
+    const comm = await connect(address, commOptions);
     const worker = self.worker = new FalseWorker(comm, listener, accepted, options);
     try {
       await worker.#register(options.registration);

@@ -3,7 +3,7 @@
 import type { Comm, Listener } from "../../../comm/core/comm.ts";
 import { connect } from "../../../comm/core/connect.ts";
 import { listen } from "../../../comm/core/listen.ts";
-import { commOptions } from "../../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
 import type { Security } from "../../../security/security.ts";
 import type { TlsRole } from "../../../security/roles.ts";
 
@@ -11,7 +11,7 @@ export type { Comm } from "../../../comm/core/comm.ts";
 
 /** A link to `address` as `role`. */
 export async function linkTo(address: string, security: Security, role: TlsRole): Promise<Comm> {
-  return await connect(address, await commOptions(security, role));
+  return await connect(address, await loadCommOptions(security, role));
 }
 
 /** Listens as a scheduler, and hands out who comes by the first thing that it asks. */
@@ -30,7 +30,7 @@ export class Peer implements AsyncDisposable {
     const comms: Comm[] = [];
     const self: { peer?: Peer } = {};
     const listener = await listen("tls://127.0.0.1:0", {
-      ...await commOptions(security, "scheduler"),
+      ...await loadCommOptions(security, "scheduler"),
       onComm: (comm) => {
         comms.push(comm);
         const { peer } = self;

@@ -5,7 +5,7 @@
 
 import type { Comm } from "../../../comm/core/comm.ts";
 import { connect } from "../../../comm/core/connect.ts";
-import { commOptions } from "../../../comm/core/options_from_config.ts";
+import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
 import {
   type Address,
   isRecord,
@@ -102,10 +102,10 @@ class SimulatedWorker implements AsyncDisposable {
     number: number,
     options: SimulatedWorkersOptions,
   ): Promise<SimulatedWorker> {
-    const links = await commOptions(options.security, "worker");
-    const comm = await connect(scheduler, links);
+    const commOptions = await loadCommOptions(options.security, "worker");
+    const comm = await connect(scheduler, commOptions);
     const address = comm.localAddress as Address; // nobody dials it
-    const worker = new SimulatedWorker(comm, await connect(scheduler, links), address, options);
+    const worker = new SimulatedWorker(comm, await connect(scheduler, commOptions), address, options);
     const reply = await call(comm, SCHEDULER_OPERATIONS["register-worker"], {
       address,
       status: "init",
