@@ -1,5 +1,5 @@
 /**
- * Starts clusters of real processes for benchmarks, of this package or of Python's Dask. By default each has
+ * Starts clusters of real processes for benchmarks, of this package or of Python's Dask. Each has
  * one scheduler and two single-threaded workers, started with the same flags.
  */
 
@@ -40,18 +40,14 @@ function on({ prefix }: Machine, command: readonly string[]): readonly [string, 
 
 /** Options of a cluster. */
 export interface ClusterOptions {
-  /** Implementation of the scheduler and the client. */
+  /** Implementation of all roles. */
   readonly kind: Kind;
-  /** Implementation of the workers. Default: `kind`. */
-  readonly workers?: Kind;
   /** The transport of all connections. */
   readonly protocol: Protocol;
   /** Certificates of the roles. */
   readonly certificates: Certificates;
   /** Python interpreter with `distributed`. */
   readonly python?: string;
-  /** Number of workers. Default: 2. */
-  readonly nworkers?: number;
   /** Whether the workers run under nannies. Default: false. */
   readonly nannies?: boolean;
   /** Memory limit and spill folder of each worker. Default: the workers' own defaults. */
@@ -82,8 +78,8 @@ export interface Cluster extends AsyncDisposable {
   clientCommand(program: string, machine?: Machine): readonly [string, ...string[]];
 }
 
-/** Module search path with which Python's workers find the functions in `graphs/`. */
-const PYTHONPATH = new URL("graphs/", import.meta.url).pathname;
+/** Module search path with which Python's workers find `peers/dask_task.py`. */
+const PYTHONPATH = new URL("peers/", import.meta.url).pathname;
 
 /** Makes certificates for all roles. */
 export async function makeCertificates(): Promise<Certificates> {
@@ -155,8 +151,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   ];
   const start = (role: "scheduler" | "worker", machine: Machine, args: readonly string[]) => {
     const tls = tlsFlags(certificates, role, protocol);
-    const made = role === "worker" ? options.workers ?? kind : kind;
-    const command = made === "python"
+    const command = kind === "python"
       ? [python, "-m", `distributed.cli.dask_${role}`, "--no-dashboard", ...args, ...tls] as const
       : [
         ...deno,
@@ -179,7 +174,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   };
   const { scheduler, address } = await startScheduler("0");
   const workers: TestProcess[] = [];
-  for (let i = 0; i < (options.nworkers ?? 2); i++) {
+  for (let i = 0; i < 2; i++) {
     const worker = start("worker", machines[1 + i] ?? LOOPBACK, [
       address,
       "--nthreads",

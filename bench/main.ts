@@ -14,7 +14,6 @@ export const BENCHMARKS = {
     "Small tasks, compared with Dask, Ray, HyperQueue, BullMQ and a thread pool",
   ),
   jobs: program("bench/jobs/main.ts", "The thumbnails and the sweep of examples/, compared with piscina"),
-  graphs: program("bench/graphs/main.ts", "Task graphs of many shapes, compared with Dask"),
   idioms: program("bench/idioms/main.ts", "Concurrent calls, locks, tables and spilling, compared with Dask"),
   bag: program(
     "bench/bag/main.ts",
@@ -22,11 +21,6 @@ export const BENCHMARKS = {
   ),
   "bag-large": program("bench/bag/large.ts", "A shuffle that is larger than memory, with a killed worker"),
   network: program("bench/network/main.ts", "A client with high latency to its cluster, compared with Dask"),
-  scaling: program(
-    "bench/scaling.ts",
-    "Speed by number of tasks, bytes and workers, compared with Dask",
-  ),
-  schedulers: program("bench/schedulers.ts", "Python clients and workers, on this scheduler and on Dask's"),
   compare: program(
     "bench/compare_revisions.ts",
     "Two git revisions of this package; fails if the newer is slower",
@@ -38,12 +32,7 @@ export const BENCHMARKS = {
   placement: program("bench/placement/main.ts", "Makespan, bytes moved and peak memory, in virtual time"),
   profile: program("bench/profile.ts", "CPU and allocation profiles of scheduler, worker and client"),
   leak: program("bench/leak.ts", "Memory that is retained after a million tasks"),
-  tls: program("bench/tls_cost.ts", "The overhead of TLS for map and gather"),
   journal: program("bench/journal/main.ts", "The overhead of a journal, and the time of a restart from it"),
-  hostile: program("bench/hostile.ts", "The slowdown of a cluster under attack"),
-  stops: program("bench/stopping_tasks.ts", "The time to stop a running task, and the rate of actor calls"),
-  dashboard: program("bench/dashboard.ts", "The scheduler's CPU time for open dashboards"),
-  page: program("bench/dashboard_page.ts", "Load time and memory of the dashboard in Chromium"),
 } as const;
 
 async function compareWithPeers(args: readonly string[]): Promise<number> {

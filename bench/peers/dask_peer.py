@@ -3,9 +3,9 @@
 import asyncio
 import sys
 
+from dask_task import increment
 from distributed import Client
 from distributed.security import Security
-from graph_functions import increment
 from measure import measure
 
 address, ca, cert, key = sys.argv[1:5]
