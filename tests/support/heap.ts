@@ -15,6 +15,5 @@ export function heapBytes(make: () => unknown): number {
   const after = getHeapStatistics().used_heap_size;
   if (kept === undefined) throw new TypeError("There is nothing to measure");
   kept = undefined;
-  // Code in which small mistakes can be switched on (`tools/mutate/`) takes more, whatever it does.
-  return "mutationSwitches" in globalThis ? 0 : after - before;
+  return after - before;
 }
