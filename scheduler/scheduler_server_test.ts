@@ -6,7 +6,7 @@ import { systemPlatform } from "../comm/core/injected_dependencies.ts";
 import { type Clock, systemClock } from "../internal/async/clock.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../comm/rpc/send_recv.ts";
-import { RawPeer } from "../tests/support/network/links.ts";
+import { RawPeer } from "../tests/support/network/comm_pair.ts";
 import { registration } from "../tests/support/matrix/peer_scripts.ts";
 import { Scheduler } from "./scheduler.ts";
 import { SchedulerShell } from "./scheduler_server.ts";

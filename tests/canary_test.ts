@@ -16,9 +16,9 @@ import { isReadable } from "../security/x509/webpki.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
 import { claim, NULL, OddCa } from "./support/pki/odd_certificates.ts";
 import { TestCa, type TestPair } from "./support/pki/pki.ts";
-import { IS_TLS_STRICT } from "./support/pki/strict_tls.ts";
+import { IS_TLS_STRICT } from "./support/tls/strict_tls.ts";
 import { runToEnd } from "./support/processes.ts";
-import { concat, RawServer } from "./support/raw_tls/raw_tls.ts";
+import { concat, RawServer } from "./support/tls/raw_tls.ts";
 
 function tell(fact: string, is: boolean, wanted: boolean): void {
   const line = `${is === wanted ? "as known" : "CHANGED "}  ${is ? "yes" : "no "}  ${fact}\n`;

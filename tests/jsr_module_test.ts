@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { runToEnd } from "./support/processes.ts";
-import { checkoutPackages, startRegistry } from "./support/registry/registry.ts";
+import { checkoutPackages, startRegistry } from "./support/servers/jsr_registry.ts";
 
 const MODULE = `const half = (x) => x / 2;
 export function quarter(x) { return half(half(x)); }

@@ -7,7 +7,7 @@
  * Run with `deno task test arch`.
  */
 
-import { findings, misdescribed, type Rules, type SourceFile, wideText } from "./suites/arch_rules.ts";
+import { findings, misdescribed, type Rules, type SourceFile, wideText } from "./arch/rules.ts";
 import { printLine } from "./common/run.ts";
 
 const root = new URL("../", import.meta.url);

@@ -5,11 +5,11 @@ import { dispatch, program, runSubcommand } from "./common/subcommands.ts";
 /** The kinds of simulation, by name. */
 export const SIMULATIONS = {
   clusters: program(
-    "tools/faults/simulate_clusters.ts",
+    "tools/simulate/clusters.ts",
     "Whole clusters in virtual time, with injected faults",
   ),
   programs: program(
-    "tools/faults/simulate_programs.ts",
+    "tools/simulate/programs.ts",
     "Random client programs that cancel, release and resubmit",
   ),
 } as const;

@@ -3,8 +3,8 @@
 import { dispatch, program, runSubcommand } from "./common/subcommands.ts";
 
 const SOAKS = {
-  workers: program("tools/faults/soak_workers.ts", "Kills, stops and disconnects workers for minutes"),
-  scheduler: program("tools/faults/soak_scheduler.ts", "Kills and restarts a scheduler that has a journal"),
+  workers: program("tools/soak/workers.ts", "Kills, stops and disconnects workers for minutes"),
+  scheduler: program("tools/soak/scheduler.ts", "Kills and restarts a scheduler that has a journal"),
 } as const;
 
 Deno.exitCode = await dispatch({

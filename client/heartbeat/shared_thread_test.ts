@@ -5,14 +5,16 @@ import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import type { Security } from "../../security/security.ts";
-import { served } from "../../tests/support/network/served.ts";
+import { testOperations } from "../../tests/support/network/test_operations.ts";
 import { HeartbeatThread } from "./shared_thread.ts";
 
 Deno.test("HeartbeatThread serves all clients with one thread, also after one has failed or left", async () => {
   const events = new EventEmitter();
   await using server = new Server({
     name: "Scheduler",
-    operations: served({ client_pulse: ({ client }, comm) => (events.emit(String(client), comm), null) }),
+    operations: testOperations({
+      client_pulse: ({ client }, comm) => (events.emit(String(client), comm), null),
+    }),
   });
   const scheduler = (await server.listen("tcp://127.0.0.1:0")).contactAddress as Address;
   using ends = new DisposableStack();

@@ -5,9 +5,9 @@ import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { Latency } from "../../comm/rpc/latency.ts";
 import { Server, type ServerOptions } from "../../comm/rpc/server.ts";
-import { SCHEMES, sidesOf } from "../../tests/support/network/links.ts";
+import { SCHEMES, sidesOf } from "../../tests/support/network/comm_pair.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
-import { served } from "../../tests/support/network/served.ts";
+import { testOperations } from "../../tests/support/network/test_operations.ts";
 import { clientPool } from "./multiplexed_connection_pool.ts";
 
 const BURST = 100;
@@ -33,7 +33,7 @@ async function start(together: number, options: Partial<ServerOptions> = {}, dis
     });
     return x;
   };
-  const operations = served({ queue_put: hold, scatter: hold });
+  const operations = testOperations({ queue_put: hold, scatter: hold });
   const server = new Server({ name: "Scheduler", operations, takesChannels: true, ...options });
   const { contactAddress: scheduler } = await server.listen(SCHEMES.tls, sides.server);
   const first = await connect(scheduler, sides.client);

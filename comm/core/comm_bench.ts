@@ -6,7 +6,7 @@
  */
 
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair } from "../../tests/support/network/links.ts";
+import { CommPair } from "../../tests/support/network/comm_pair.ts";
 import type { Comm } from "./comm.ts";
 import { BatchedSend } from "../rpc/batched.ts";
 import { CommClosed } from "./errors.ts";
@@ -36,14 +36,14 @@ async function echo(comm: Comm): Promise<void> {
 }
 
 for (const scheme of ["inproc", "tcp", "tls"] as const) {
-  const rounds = await LinkPair.make(scheme);
+  const rounds = await CommPair.make(scheme);
   void echo(rounds.server);
   Deno.bench(`round trip over ${scheme}`, { group: "round trip" }, async () => {
     await rounds.client.write(request);
     await rounds.client.read();
   });
 
-  const batches = await LinkPair.make(scheme);
+  const batches = await CommPair.make(scheme);
   for (const end of [batches.client, batches.server]) end.becomeStream();
   const stream = new BatchedSend(batches.client);
   Deno.bench(`1000 task-finished over ${scheme}, one batch`, { group: "batch" }, async () => {
@@ -52,7 +52,7 @@ for (const scheme of ["inproc", "tcp", "tls"] as const) {
   });
 
   for (const size of [64 * KIB, 1024 * KIB, 64 * 1024 * KIB]) {
-    const bulk = await LinkPair.make(scheme);
+    const bulk = await CommPair.make(scheme);
     const payload = new Serialized({ serializer: "dask", type: "bytes" }, [new Uint8Array(size).fill(7)]);
     Deno.bench(`${size / KIB} KiB payload over ${scheme}`, { group: `${size / KIB} KiB` }, async () => {
       await Promise.all([bulk.client.write({ payload }), bulk.server.read()]);

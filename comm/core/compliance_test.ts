@@ -2,7 +2,7 @@ import { assert, assertEquals, assertInstanceOf, assertRejects, assertStrictEqua
 import { Config } from "../../runtime/config/config.ts";
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair, type SCHEMES } from "../../tests/support/network/links.ts";
+import { CommPair, type SCHEMES } from "../../tests/support/network/comm_pair.ts";
 import type { Comm } from "./comm.ts";
 import { connect } from "./connect.ts";
 import { CommClosed } from "./errors.ts";
@@ -25,9 +25,9 @@ Deno.test("Comm splits frames that exceed the configured shard size", async () =
 
 /** Tests that every transport must pass. */
 function testComm(scheme: keyof typeof SCHEMES): void {
-  const test = (name: string, body: (pair: LinkPair) => Promise<void>): void => {
+  const test = (name: string, body: (pair: CommPair) => Promise<void>): void => {
     Deno.test(`Comm over ${scheme} ${name}`, async () => {
-      await using pair = await LinkPair.make(scheme);
+      await using pair = await CommPair.make(scheme);
       await body(pair);
     });
   };

@@ -4,7 +4,7 @@ import { MINOR_RELEASE, VERSION } from "../../internal/versions.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair } from "../../tests/support/network/links.ts";
+import { CommPair } from "../../tests/support/network/comm_pair.ts";
 import type { HandshakeInfo } from "./comm.ts";
 import {
   HandshakeError,
@@ -100,7 +100,7 @@ Deno.test("parseHandshake explains why a handshake is invalid", () => {
 
 Deno.test("compression that both sides ask for is used, also against the same-host rule", async () => {
   // Both ends are on this host, so the offer is forced; what matters is that it is honoured.
-  const pair = await LinkPair.make("tcp", { handshake: { compression: "lz4" } });
+  const pair = await CommPair.make("tcp", { handshake: { compression: "lz4" } });
   const payload = new Serialized({ serializer: "x" }, [new Uint8Array(200_000)]);
   await pair.client.write({ payload });
   const received = (await pair.server.read() as { payload: Serialized }).payload;

@@ -1,12 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
-import { LinkPair } from "../../tests/support/network/links.ts";
+import { CommPair } from "../../tests/support/network/comm_pair.ts";
 
 /** Upper bound on the bytes sent before the message, such as the handshake. */
 const FIRST_BYTES = 1000;
 
 Deno.test("Small messages are received while a large one is being decoded", async () => {
-  await using large = await LinkPair.make("tcp");
-  await using small = await LinkPair.make("tcp");
+  await using large = await CommPair.make("tcp");
+  await using small = await CommPair.make("tcp");
   for (const comm of [large.client, large.server]) comm.becomeStream(); // requests are never as large
   const writing = large.client.write(Array.from({ length: 800_000 }, (_, i) => [`key-${i}`, [], {}]));
   let isDecoded = false;
@@ -24,7 +24,7 @@ Deno.test("Small messages are received while a large one is being decoded", asyn
 });
 
 Deno.test("A small message waits for at most one busy peer at each step", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   let parts = 0;
   let isOver = false;
   const work = async (): Promise<void> => {

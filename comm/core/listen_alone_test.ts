@@ -1,12 +1,12 @@
 /** Tests the memory cost of peers that announce huge messages. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { RawPeer } from "../../tests/support/network/links.ts";
-import { watched } from "../../tests/support/network/watched_listener.ts";
+import { RawPeer } from "../../tests/support/network/comm_pair.ts";
+import { recordingListener } from "../../tests/support/network/recording_listener.ts";
 import { CommClosed } from "./errors.ts";
 
 Deno.test("a hostile message drops only its sender's connection", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   const head = (count: bigint, ...lengths: bigint[]) =>
     new Uint8Array(new BigUint64Array([8n * BigInt(1 + lengths.length), count, ...lengths]).buffer);
   const hostile: [string, Uint8Array][] = [
@@ -27,7 +27,7 @@ Deno.test("a hostile message drops only its sender's connection", async () => {
 });
 
 Deno.test("a frame that is announced but never sent allocates no memory", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   const before = Deno.memoryUsage().rss;
   using peer = await RawPeer.greet(watch.address);
   await peer.send(new Uint8Array(new BigUint64Array([16n, 1n, 2n ** 39n]).buffer));

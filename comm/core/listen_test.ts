@@ -9,9 +9,15 @@ import { Security } from "../../security/security.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage, MsgpackError } from "../../protocol/framing/message.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { PYTHON_HANDSHAKE, RawPeer, SCHEMES, sidesOf, tlsSides } from "../../tests/support/network/links.ts";
+import {
+  PYTHON_HANDSHAKE,
+  RawPeer,
+  SCHEMES,
+  sidesOf,
+  tlsSides,
+} from "../../tests/support/network/comm_pair.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
-import { watched } from "../../tests/support/network/watched_listener.ts";
+import { recordingListener } from "../../tests/support/network/recording_listener.ts";
 import { tlsTransport } from "../transport/tls/transport.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import type { Comm } from "./comm.ts";
@@ -31,7 +37,7 @@ const hurried = {
 const bytes = (...values: number[]) => new Uint8Array(values);
 
 Deno.test("listen survives peers that send garbage, and serves the next one", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   const clientHello = bytes(0x16, 3, 1, 0, 0xf4, 1, 0, 0, 0xf0, 3, 3);
   const http = new TextEncoder().encode("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
   const tooMany = new Uint8Array(16).fill(0xff);
@@ -53,7 +59,7 @@ Deno.test("listen survives peers that send garbage, and serves the next one", as
 });
 
 Deno.test("listen logs a port check on a tls port only at debug level", async () => {
-  await using watch = await watched("tls");
+  await using watch = await recordingListener("tls");
   using log = new LogWatch();
   setLogLevel("distributed", "debug");
   try {
@@ -86,7 +92,7 @@ async function abandonedDial(): Promise<readonly [hello: Uint8Array, end: Uint8A
 
 Deno.test("listen over TLS does not warn about a peer that cancelled its handshake", async () => {
   const [hello, end] = await abandonedDial();
-  await using watch = await watched("tls");
+  await using watch = await recordingListener("tls");
   const { host, port = 0 } = parseAddress(watch.address);
   using log = new LogWatch();
   setLogLevel("distributed", "debug");
@@ -111,7 +117,7 @@ Deno.test("listen over TLS does not warn about a peer that cancelled its handsha
 
 Deno.test("listen over TLS charges a cancelled handshake like a refused one", async () => {
   const [hello, end] = await abandonedDial();
-  await using watch = await watched("tls", { limits: { acceptsPerSecond: 1 } });
+  await using watch = await recordingListener("tls", { limits: { acceptsPerSecond: 1 } });
   const { host, port = 0 } = parseAddress(watch.address);
   using log = new LogWatch();
   const first = await Deno.connect({ hostname: host, port });
@@ -163,7 +169,7 @@ Deno.test("listen reports an address that this machine does not have", async () 
 });
 
 Deno.test("listen refuses a first message that is not a handshake", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   for (const [i, first] of ["hello", ["list"], {}, { compression: 1, "pickle-protocol": 5 }].entries()) {
     using peer = await RawPeer.dial(watch.address);
     await peer.write(first);
@@ -174,7 +180,7 @@ Deno.test("listen refuses a first message that is not a handshake", async () => 
 });
 
 Deno.test("listen sends its handshake without waiting for the peer's, as in Dask", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   using peer = await RawPeer.dial(watch.address);
   const first = await peer.read() as Record<string, unknown>;
   const limits = messageLimitsFor(DEFAULT_CONNECTION_LIMITS, undefined, true);
@@ -187,7 +193,7 @@ Deno.test("listen sends its handshake without waiting for the peer's, as in Dask
 });
 
 Deno.test("listen drops a peer that sends no handshake in time, and one that stops in the middle", async () => {
-  await using watch = await watched("tcp", { limits: { handshakeTimeout: 50 } });
+  await using watch = await recordingListener("tcp", { limits: { handshakeTimeout: 50 } });
   using silent = await RawPeer.dial(watch.address);
   using half = await RawPeer.dial(watch.address);
   await half.send(bytes(32, 0, 0, 0));
@@ -203,7 +209,7 @@ Deno.test("listen drops a peer that sends no handshake in time, and one that sto
 Deno.test("listen logs who was refused, why, and on which of several ports", async () => {
   for (const scheme of ["tcp", "tls"] as const) {
     using log = new LogWatch();
-    await using watch = await watched(scheme, { limits: { handshakeTimeout: 50 } });
+    await using watch = await recordingListener(scheme, { limits: { handshakeTimeout: 50 } });
     using peer = await RawPeer.dial(watch.address);
     await peer.send(bytes(0x16, 3, 1, 0));
     const line = await log.line(/Refused a connection from t\w+:\/\/127\.0\.0\.1:\d+ on /);
@@ -213,7 +219,7 @@ Deno.test("listen logs who was refused, why, and on which of several ports", asy
 
 Deno.test("listen over TLS logs that a peer which disconnects right after TLS may have refused its certificate", async () => {
   using log = new LogWatch();
-  await using watch = await watched("tls");
+  await using watch = await recordingListener("tls");
   const { host, port = 0 } = parseAddress(watch.address);
   const { client } = await sidesOf("tls");
   const { context } = client;
@@ -226,7 +232,7 @@ Deno.test("listen over TLS logs that a peer which disconnects right after TLS ma
 });
 
 Deno.test("listen over TLS drops silent peers in time and serves others meanwhile", async () => {
-  await using watch = await watched("tls", { limits: { handshakeTimeout: 100 } });
+  await using watch = await recordingListener("tls", { limits: { handshakeTimeout: 100 } });
   const { host, port = 0 } = parseAddress(watch.address);
   const silent = await Deno.connect({ hostname: host, port });
   await watch.stillServes();
@@ -236,7 +242,7 @@ Deno.test("listen over TLS drops silent peers in time and serves others meanwhil
 });
 
 Deno.test("connect without TLS to a TLS port says so", async () => {
-  await using watch = await watched("tls");
+  await using watch = await recordingListener("tls");
   const plain = watch.address.replace("tls:", "tcp:");
   const error = await assertRejects(() => connect(plain, hurried), CommAuthError);
   assert(error.message.includes(`use "tls://" at both ends`), error.message);
@@ -245,7 +251,7 @@ Deno.test("connect without TLS to a TLS port says so", async () => {
 });
 
 Deno.test("connect with TLS to a plain port says so", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   const { client } = await tlsSides();
   const tls = watch.address.replace("tcp:", "tls:");
   const error = await assertRejects(() => connect(tls, { ...client, ...hurried }), CommAuthError);
@@ -254,7 +260,7 @@ Deno.test("connect with TLS to a plain port says so", async () => {
 });
 
 Deno.test("connect and listen refuse each other's certificates if the CA differs", async () => {
-  await using watch = await watched("tls");
+  await using watch = await recordingListener("tls");
   const stranger = { context: await loadTlsContext(await Security.temporary(), "client") };
   await assertRejects(() => connect(watch.address, { ...stranger, ...hurried }), CommAuthError);
   await watch.refused(1);
@@ -265,7 +271,7 @@ Deno.test("connect and listen refuse each other's certificates if the CA differs
 Deno.test("connect reports the likely causes when the listener refuses its certificate", async () => {
   const [ours, theirs] = [await Security.temporary(), await Security.temporary()];
   const context = await loadTlsContext(ours, "scheduler");
-  await using watch = await watched("tls", { context });
+  await using watch = await recordingListener("tls", { context });
   const { tlsClientCert = "", tlsClientKey = "" } = theirs;
   const { tlsCaFile = "" } = ours;
   const stranger = { context: await loadTlsContext({ tlsCaFile, tlsClientCert, tlsClientKey }, "client") };
@@ -358,7 +364,7 @@ Deno.test("connect rejects with the reason of its signal, before and while it di
 });
 
 Deno.test("connect's signal does not close an established connection", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   const controller = new AbortController();
   const comm = await connect(watch.address, { signal: controller.signal });
   controller.abort();
@@ -372,7 +378,7 @@ Deno.test("connect to an inproc address where nobody listens fails at once", asy
 });
 
 Deno.test("a truncated message and a dying peer are distinguished from a graceful close", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   const wire = bytes(20, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0xa3, 0x61);
   const half = await RawPeer.greet(watch.address);
   await half.send(wire);
@@ -389,7 +395,7 @@ Deno.test("a truncated message and a dying peer are distinguished from a gracefu
 });
 
 Deno.test("a truncated message is distinguished from a graceful close over TLS, too", async () => {
-  await using watch = await watched("tls");
+  await using watch = await recordingListener("tls");
   const { client } = await tlsSides();
   const { host, port = 0 } = parseAddress(watch.address);
   assert(client.context !== undefined);
@@ -406,7 +412,7 @@ Deno.test("a truncated message is distinguished from a graceful close over TLS, 
 });
 
 Deno.test("deep nesting is refused message by message", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   using peer = await RawPeer.greet(watch.address);
   const deep = new Uint8Array(24 + 100_001).fill(0x91, 24);
   new DataView(deep.buffer).setBigUint64(0, 100_017n, true);
@@ -420,7 +426,7 @@ Deno.test("deep nesting is refused message by message", async () => {
 });
 
 Deno.test("a comm that is aborted while it yields to the event loop returns no message", async () => {
-  await using watch = await watched("tcp");
+  await using watch = await recordingListener("tcp");
   using peer = await RawPeer.greet(watch.address);
   await watch.stillServes(); // by then the handshake is complete
   const both = ["first", "second"].flatMap((message) =>
@@ -437,7 +443,7 @@ Deno.test("a comm that is aborted while it yields to the event loop returns no m
 });
 
 Deno.test("listen enforces the given limits on peers", async () => {
-  await using watch = await watched("tcp", {
+  await using watch = await recordingListener("tcp", {
     limits: { messageDepth: 16, messageFrames: 20, messageBytes: 70_000, messageValues: 1000 },
   });
   const nested = (depth: number): unknown => depth === 0 ? 1 : [nested(depth - 1)];
@@ -480,7 +486,7 @@ Deno.test("listen enforces the given limits on peers", async () => {
 Deno.test("listen over TLS rejects a host that opens too many connections, and counts the rejections", async () => {
   const { server } = await tlsSides();
   const { context } = server;
-  await using watch = await watched("tls", { limits: { handshakesPerHost: 2 } });
+  await using watch = await recordingListener("tls", { limits: { handshakesPerHost: 2 } });
   const { host, port = 0 } = parseAddress(watch.address);
   const open = () => Deno.connect({ hostname: host, port });
   using _first = await open();
@@ -493,7 +499,7 @@ Deno.test("listen over TLS rejects a host that opens too many connections, and c
 
 Deno.test("a burst of dials that a TLS listener rate-limits all succeed eventually", async () => {
   const { client } = await tlsSides();
-  await using watch = await watched("tls", { limits: { handshakesPerHost: 1 } });
+  await using watch = await recordingListener("tls", { limits: { handshakesPerHost: 1 } });
   const { host, port = 0 } = parseAddress(watch.address);
   const first = await Deno.connect({ hostname: host, port });
   const herd = 12;
@@ -511,7 +517,7 @@ Deno.test("a burst of dials that a TLS listener rate-limits all succeed eventual
 });
 
 Deno.test("Listener closes once, keeps accepted comms, and drops handshakes that wait", async () => {
-  const watch = await watched("tcp");
+  const watch = await recordingListener("tcp");
   const comm = await connect(watch.address);
   using waiting = await RawPeer.dial(watch.address);
   await waiting.read();

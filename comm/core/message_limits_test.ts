@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import type { Grant } from "../../protocol/messages/types/access_grant.ts";
 import { MessageTooLarge, UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair } from "../../tests/support/network/links.ts";
+import { CommPair } from "../../tests/support/network/comm_pair.ts";
 import { DEFAULT_CONNECTION_LIMITS } from "./limits/limits.ts";
 import { messageLimitsFor, parseMessageLimits } from "./message_limits.ts";
 
@@ -48,7 +48,7 @@ Deno.test("parseMessageLimits treats non-numbers as unlimited, and raises low li
 
 Deno.test("Comm.write rejects a message above the peer's limits, and the connection stays open", async () => {
   const limits = { messageValues: 100_000, messageFrames: 20, messageBytes: 70_000 };
-  await using pair = await LinkPair.make("tcp", { limits });
+  await using pair = await CommPair.make("tcp", { limits });
   const { client, server } = pair;
   assertEquals(client.peerLimits, { values: 100_000, frames: 20, bytes: 70_000 });
   const payloads = Array.from({ length: 10 }, () => new Serialized({}, [new Uint8Array(1)]));
@@ -66,7 +66,7 @@ Deno.test("Comm.write rejects a message above the peer's limits, and the connect
 });
 
 Deno.test("Comm.becomeStream raises the limits of both ends", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const { client, server } = pair;
   const much = Array(250_001).fill(0);
   await assertRejects(() => client.write(much), MessageTooLarge, "the peer accepts at most 250000");
@@ -78,7 +78,7 @@ Deno.test("Comm.becomeStream raises the limits of both ends", async () => {
 });
 
 Deno.test("Comm.read accepts references to repeated strings only on a stream", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const { client, server } = pair;
   const batch = [{ op: "update-graph", keys: ["k".repeat(40), "k".repeat(40)] }];
   client.becomeStream();
@@ -90,6 +90,6 @@ Deno.test("Comm.read accepts references to repeated strings only on a stream", a
 });
 
 Deno.test("Comm.peerLimits of an in-process comm are unlimited", async () => {
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   assertEquals(pair.client.peerLimits, UNLIMITED);
 });

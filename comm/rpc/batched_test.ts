@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { LinkPair } from "../../tests/support/network/links.ts";
+import { CommPair } from "../../tests/support/network/comm_pair.ts";
 import { Backlogs } from "./fairness/send_queue_limits.ts";
 import { BatchedSend } from "./batched.ts";
 import type { Comm } from "../core/comm.ts";
@@ -17,7 +17,7 @@ function countBatches(comm: Comm): () => number {
 }
 
 Deno.test("BatchedSend sends the messages of one event-loop turn as one batch, in order", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client);
   for (let i = 0; i < 1000; i++) stream.send({ op: "n", i });
@@ -31,7 +31,7 @@ Deno.test("BatchedSend sends the messages of one event-loop turn as one batch, i
 
 for (const scheme of ["tcp", "tls", "inproc"] as const) {
   Deno.test(`BatchedSend over ${scheme} splits a large batch to fit the peer's limits, in order`, async () => {
-    await using pair = await LinkPair.make(scheme);
+    await using pair = await CommPair.make(scheme);
     const stream = new BatchedSend(pair.client);
     for (let i = 0; i < 4001; i++) stream.send({ op: "n", i });
     const closing = stream.close();
@@ -49,7 +49,7 @@ for (const scheme of ["tcp", "tls", "inproc"] as const) {
 }
 
 Deno.test("BatchedSend writes the parts of a message separately and in order, without counting them as backlog", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const partsOf = (word: string) => word.length > 1 ? [...word] : undefined;
   const stream = new BatchedSend(pair.client, { partsOf, maxQueuedBytes: 1 });
   for (const word of ["a", "b", "cd", "ef", "g", "h"]) stream.send(word);
@@ -60,7 +60,7 @@ Deno.test("BatchedSend writes the parts of a message separately and in order, wi
 });
 
 Deno.test("BatchedSend sends a lone message at once", async () => {
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client);
   for (let i = 0; i < 3; i++) {
@@ -100,7 +100,7 @@ function linger() {
 }
 
 Deno.test("BatchedSend lets non-urgent messages linger for others, in order", async () => {
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   const { option, isTimed, end } = linger();
   const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client, { linger: option });
@@ -125,7 +125,7 @@ Deno.test("BatchedSend lets non-urgent messages linger for others, in order", as
 });
 
 Deno.test("BatchedSend sends lingering messages together with one that has a shorter delay", async () => {
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   const { option, time, end } = linger();
   const batches = countBatches(pair.client);
   await using stream = new BatchedSend(pair.client, { linger: option });
@@ -141,7 +141,7 @@ Deno.test("BatchedSend sends lingering messages together with one that has a sho
 });
 
 Deno.test("BatchedSend lets non-urgent messages linger also behind a batch that is being written", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const { option, isTimed, begun, end } = linger();
   const batches = countBatches(pair.client);
   const stream = new BatchedSend<{ op: string; data?: Uint8Array }>(pair.client, { linger: option });
@@ -158,7 +158,7 @@ Deno.test("BatchedSend lets non-urgent messages linger also behind a batch that 
 });
 
 Deno.test("BatchedSend collects the messages that are sent while a batch is being written", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client);
   const data = new Uint8Array(32 * 2 ** 20); // more than the sockets hold
@@ -178,7 +178,7 @@ Deno.test("BatchedSend collects the messages that are sent while a batch is bein
 
 for (const scheme of ["tcp", "tls"] as const) {
   Deno.test(`BatchedSend over ${scheme} reports its queued bytes`, async () => {
-    await using pair = await LinkPair.make(scheme);
+    await using pair = await CommPair.make(scheme);
     const stream = new BatchedSend(pair.client);
     assertEquals(stream.queuedBytes, 0);
     const size = 32 * 2 ** 20; // more than the sockets hold
@@ -192,7 +192,7 @@ for (const scheme of ["tcp", "tls"] as const) {
 }
 
 Deno.test("BatchedSend close flushes queued messages, then closes the comm", async () => {
-  await using pair = await LinkPair.make("tls");
+  await using pair = await CommPair.make("tls");
   const stream = new BatchedSend(pair.client);
   stream.send({ op: "last" });
   const closing = stream.close();
@@ -206,7 +206,7 @@ Deno.test("BatchedSend close flushes queued messages, then closes the comm", asy
 });
 
 Deno.test("BatchedSend abort discards queued messages", async () => {
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   const errors: unknown[] = [];
   const stream = new BatchedSend(pair.client, { onError: (error) => errors.push(error) });
   stream.send({ op: "lost" });
@@ -218,7 +218,7 @@ Deno.test("BatchedSend abort discards queued messages", async () => {
 });
 
 Deno.test("BatchedSend fails when its comm closes, and reports that once", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const failed = Promise.withResolvers<unknown>();
   let errors = 0;
   const stream = new BatchedSend(pair.client, {
@@ -231,7 +231,7 @@ Deno.test("BatchedSend fails when its comm closes, and reports that once", async
   await assertRejects(() => pair.client.read(), CommClosed);
   assert(stream.closed);
   assertThrows(() => stream.send({ op: "x" }), CommClosed, pair.client.peerAddress);
-  const other = await LinkPair.make("inproc");
+  const other = await CommPair.make("inproc");
   const sending = new BatchedSend(other.client, { onError: failed.resolve });
   sending.send({ op: "x" });
   other.server.abort(); // before the turn ends
@@ -242,7 +242,7 @@ Deno.test("BatchedSend fails when its comm closes, and reports that once", async
 });
 
 Deno.test("BatchedSend drops the stream if a message can't be encoded", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const failed = Promise.withResolvers<unknown>();
   const stream = new BatchedSend(pair.client, { onError: failed.resolve });
   stream.send({ op: "odd", f: () => 1 });
@@ -253,7 +253,7 @@ Deno.test("BatchedSend drops the stream if a message can't be encoded", async ()
 });
 
 Deno.test("BatchedSend drops a peer that does not read", async () => {
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   const errors: unknown[] = [];
   const stream = new BatchedSend(pair.client, { maxQueued: 3, onError: (error) => errors.push(error) });
   for (let i = 0; i < 3; i++) stream.send({ op: "n" });
@@ -268,7 +268,7 @@ Deno.test("BatchedSend drops a peer that does not read", async () => {
 
 for (const scheme of ["tcp", "tls"] as const) {
   Deno.test(`BatchedSend over ${scheme} need not wait for a peer that does not read to close`, async () => {
-    await using pair = await LinkPair.make(scheme);
+    await using pair = await CommPair.make(scheme);
     const stream = new BatchedSend(pair.client);
     stream.send({ op: "big", data: new Uint8Array(64 * 2 ** 20) });
     await Promise.resolve();
@@ -293,7 +293,7 @@ const bounds = [
 ] as const;
 for (const [scheme, counts, bound] of bounds) {
   Deno.test(`BatchedSend over ${scheme} that ${counts} drops a peer for which too many bytes wait`, async () => {
-    await using pair = await LinkPair.make(scheme);
+    await using pair = await CommPair.make(scheme);
     const errors: unknown[] = [];
     const stream = new BatchedSend(pair.client, {
       ...bound,
@@ -315,7 +315,7 @@ for (const [scheme, counts, bound] of bounds) {
 }
 
 Deno.test("BatchedSend reports a lagging peer before it drops it, until the peer has caught up", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const stream = new BatchedSend(pair.client, {
     backlogs: new Backlogs({ queuedBytes: 4_000_000, queuedBytesPerHost: 2 ** 30 }),
   });
@@ -332,8 +332,8 @@ Deno.test("BatchedSend reports a lagging peer before it drops it, until the peer
 });
 
 Deno.test("BatchedSend counts what its peer has read also while more is being written", async () => {
-  await using slow = await LinkPair.make("tcp");
-  await using other = await LinkPair.make("tcp");
+  await using slow = await CommPair.make("tcp");
+  await using other = await CommPair.make("tcp");
   const mib = 2 ** 20;
   const backlogs = new Backlogs({ queuedBytes: 2 ** 30, queuedBytesPerHost: 70 * mib });
   const batches = countBatches(slow.client);

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
-import { SCHEMES, sidesOf } from "../../tests/support/network/links.ts";
+import { SCHEMES, sidesOf } from "../../tests/support/network/comm_pair.ts";
 import { pollUntil } from "../../tests/support/poll.ts";
 import type { Comm, HandshakeInfo } from "../core/comm.ts";
 import { serve } from "./handlers.ts";

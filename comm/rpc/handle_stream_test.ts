@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Comm } from "../core/comm.ts";
-import { LinkPair } from "../../tests/support/network/links.ts";
+import { CommPair } from "../../tests/support/network/comm_pair.ts";
 import { handleStream } from "./handle_stream.ts";
 
 /** One end writes a lot, while the other sends a last message and closes. */
@@ -20,15 +20,15 @@ async function partWhileWriting(writer: Comm, reader: Comm): Promise<void> {
 
 for (const scheme of ["tcp", "tls"] as const) {
   Deno.test(`A peer's last messages are read even if this side was writing: ${scheme}`, async () => {
-    await using pair = await LinkPair.make(scheme);
+    await using pair = await CommPair.make(scheme);
     await partWhileWriting(pair.client, pair.server);
-    await using other = await LinkPair.make(scheme);
+    await using other = await CommPair.make(scheme);
     await partWhileWriting(other.server, other.client);
   });
 }
 
 Deno.test("handleStream delivers fewer messages at a time if each has many keys", async () => {
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   const counts = [1000, 1000, 400, 400, 400, 0, 1];
   const batch = counts.map((length) => ({ op: "many", keys: Array(length).fill("x") }));
   await pair.client.write([...batch, { op: "close-stream" }]);
@@ -38,7 +38,7 @@ Deno.test("handleStream delivers fewer messages at a time if each has many keys"
 });
 
 Deno.test("handleStream lets timers run between the parts of a message, also within a process", async () => {
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   const parts = Array.from({ length: 100 }, () => ({ op: "part", more: true }));
   const written = Promise.all([...parts, { op: "close-stream" }].map((one) => pair.client.write([one])));
   let [hasRung, before] = [false, 0];

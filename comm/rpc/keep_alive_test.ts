@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
 import { connect } from "../core/connect.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
-import { RawPeer } from "../../tests/support/network/links.ts";
+import { RawPeer } from "../../tests/support/network/comm_pair.ts";
 import { pollUntil } from "../../tests/support/poll.ts";
-import { served } from "../../tests/support/network/served.ts";
+import { testOperations } from "../../tests/support/network/test_operations.ts";
 import { call } from "./send_recv.ts";
 import { Server } from "./server.ts";
 
@@ -13,7 +13,7 @@ function holding(): { readonly server: Server; readonly answer: PromiseWithResol
   const server = new Server({
     name: "Test",
     silenceTimeout: 60,
-    operations: served({ hold: () => answer.promise, echo: ({ x }) => x }),
+    operations: testOperations({ hold: () => answer.promise, echo: ({ x }) => x }),
   });
   return { server, answer };
 }

@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
-import { served } from "../../tests/support/network/served.ts";
+import { testOperations } from "../../tests/support/network/test_operations.ts";
 import type { Address, RawMessage } from "../../protocol/messages/types/field_validators.ts";
-import { SCHEMES, sidesOf } from "../../tests/support/network/links.ts";
+import { SCHEMES, sidesOf } from "../../tests/support/network/comm_pair.ts";
 import type { Comm } from "../core/comm.ts";
 import { CommClosed, CommTimeoutError } from "../core/errors.ts";
 import { systemPlatform } from "../core/injected_dependencies.ts";
@@ -27,7 +27,7 @@ class Peer implements AsyncDisposable {
   private constructor() {
     this.#server = new Server({
       name: "Peer",
-      operations: served({
+      operations: testOperations({
         echo: (request, comm) => {
           this.comms.add(comm);
           return request["x"];

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { LinkPair, RawPeer } from "../../tests/support/network/links.ts";
+import { CommPair, RawPeer } from "../../tests/support/network/comm_pair.ts";
 import { BatchedSend } from "./batched.ts";
 import type { Comm } from "../core/comm.ts";
 import { connect } from "../core/connect.ts";
@@ -13,7 +13,7 @@ import { ADMINISTER, untyped } from "../../protocol/messages/types/operation_tab
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
-import { served as made } from "../../tests/support/network/served.ts";
+import { testOperations } from "../../tests/support/network/test_operations.ts";
 import { DONT_REPLY } from "./handlers.ts";
 import { Server, type ServerOptions } from "./server.ts";
 import { handleStream, type StreamEnd } from "./handle_stream.ts";
@@ -43,7 +43,7 @@ const refusals = {
 /** A server that replies like the scheduler in the test vectors, as far as comm/ is concerned. */
 const role: ServerOptions = {
   name: "Scheduler",
-  operations: made({
+  operations: testOperations({
     close: () => "OK",
     echo: (request) => {
       if (!("data" in request)) throw new TypeError("echo() misses data");
@@ -177,7 +177,7 @@ Deno.test("Server replies to an unknown operation with an error if the peer runs
 
 Deno.test("Server replies with the error that a handler throws, and the comm stays open", async () => {
   const { server, dial } = await served({
-    operations: made({
+    operations: testOperations({
       fails: () => Promise.reject(new RangeError("too far")),
       works: (request) => Promise.resolve(request["x"]),
     }),
@@ -190,7 +190,7 @@ Deno.test("Server replies with the error that a handler throws, and the comm sta
 });
 
 Deno.test("Server answers with an error if the reply can't be encoded", async () => {
-  const { server, dial } = await served({ operations: made({ odd: () => () => 1 }) });
+  const { server, dial } = await served({ operations: testOperations({ odd: () => () => 1 }) });
   const comm = await dial();
   await assertRejects(() => call(comm, untyped("odd"), {}), RpcError, "function");
   await server.close();
@@ -199,7 +199,7 @@ Deno.test("Server answers with an error if the reply can't be encoded", async ()
 Deno.test("Server lets a handler write by itself: the three steps of get_data", async () => {
   const confirmed = Promise.withResolvers<unknown>();
   const { server, dial } = await served({
-    operations: made({
+    operations: testOperations({
       get_data: async (_request, comm) => {
         await comm.write({ status: "OK", data: {} });
         confirmed.resolve(await comm.read());
@@ -216,7 +216,9 @@ Deno.test("Server lets a handler write by itself: the three steps of get_data", 
 });
 
 Deno.test("Server does not wait for OK after a busy reply", async () => {
-  const { server, dial } = await served({ operations: made({ get_data: () => ({ status: "busy" }) }) });
+  const { server, dial } = await served({
+    operations: testOperations({ get_data: () => ({ status: "busy" }) }),
+  });
   const comm = await dial();
   for (let i = 0; i < 2; i++) {
     assertEquals(await call(comm, WORKER_OPERATIONS.get_data, GET_DATA), { status: "busy" });
@@ -225,7 +227,10 @@ Deno.test("Server does not wait for OK after a busy reply", async () => {
 });
 
 Deno.test("Server drops comms above its limit", async () => {
-  const { server, dial } = await served({ limits: { links: 1 }, operations: made({ ping: () => "pong" }) });
+  const { server, dial } = await served({
+    limits: { links: 1 },
+    operations: testOperations({ ping: () => "pong" }),
+  });
   const first = await dial();
   const second = await dial();
   await assertRejects(() => second.read(), CommClosed);
@@ -238,7 +243,7 @@ Deno.test("Server closes comms, aborts its handlers' signal and waits for them",
   const started = Promise.withResolvers<void>();
   let ended = false;
   const { server, dial } = await served({
-    operations: made({
+    operations: testOperations({
       forever: async (_request, _comm, signal) => {
         const aborted = Promise.withResolvers<void>();
         signal.addEventListener("abort", () => aborted.resolve());
@@ -256,7 +261,7 @@ Deno.test("Server closes comms, aborts its handlers' signal and waits for them",
   assert(ended);
   await reply;
   await assertRejects(() => dial(), CommClosed);
-  const late = await LinkPair.make("inproc");
+  const late = await CommPair.make("inproc");
   server.serve(late.server);
   assert(late.server.closed);
   await late[Symbol.asyncDispose]();
@@ -265,7 +270,7 @@ Deno.test("Server closes comms, aborts its handlers' signal and waits for them",
 Deno.test("Server survives a handler whose peer goes away", async () => {
   const gone = Promise.withResolvers<void>();
   const { server, dial } = await served({
-    operations: made({
+    operations: testOperations({
       slow: async (_request, comm) => {
         await assertRejects(() => comm.read(), CommClosed);
         gone.resolve();
@@ -285,7 +290,7 @@ Deno.test("Server survives a handler whose peer goes away", async () => {
 Deno.test("a cancelled call aborts its comm and rejects with the reason", async () => {
   const asked = Promise.withResolvers<void>();
   const { server, dial } = await served({
-    operations: made({
+    operations: testOperations({
       never: (_request, _comm, signal) => {
         asked.resolve();
         const { promise, resolve } = Promise.withResolvers<void>();
@@ -305,7 +310,7 @@ Deno.test("a cancelled call aborts its comm and rejects with the reason", async 
 });
 
 async function stream(sent: readonly unknown[]): Promise<[RawMessage[][], StreamEnd]> {
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   const batches: RawMessage[][] = [];
   for (const message of sent) await pair.client.write(message);
   await pair.client.close();
@@ -333,7 +338,7 @@ Deno.test("handleStream aborts the comm when a message can't be handled", async 
   for (const odd of [[5], ["text"], [{ no: "op" }], [{ op: 1 }], 7]) {
     await assertRejects(() => stream([odd]), Error, `is not a map with an "op" field`);
   }
-  await using pair = await LinkPair.make("inproc");
+  await using pair = await CommPair.make("inproc");
   await pair.client.write([{ op: "bad" }]);
   const refuse = () => {
     throw new Error("unknown op");
@@ -353,7 +358,7 @@ Deno.test("Server and call go through get_data as Python's workers do", async ()
   assert(missing !== undefined && busy !== undefined);
   const replies = [missing, busy, missing];
   const { server, dial } = await served({
-    operations: made({
+    operations: testOperations({
       get_data: async (_request, comm) => {
         const reply = replies.shift();
         if (reply !== missing) return reply;
@@ -388,12 +393,12 @@ Deno.test("Server sends a refusal to a registering peer that expects no reply, a
     ["no handler", { name: "Worker", operations: [{ operation: client }, { operation: worker }] }],
     ["disallowed", {
       name: "Scheduler",
-      operations: made({ "register-client": fail, "register-worker": fail }, refusing),
+      operations: testOperations({ "register-client": fail, "register-worker": fail }, refusing),
       blockedHandlers: ["register-client", "register-worker"],
     }],
     ["no such thing", {
       name: "Scheduler",
-      operations: made({ "register-client": fail, "register-worker": fail }, refusing),
+      operations: testOperations({ "register-client": fail, "register-worker": fail }, refusing),
     }],
   ];
   for (const [text, options] of roles) {
@@ -420,7 +425,7 @@ Deno.test("Server blocks only the peer that does not read its large replies", as
   const all = Promise.withResolvers<void>();
   await using server = new Server({
     name: "Scheduler",
-    operations: made({
+    operations: testOperations({
       much: () => {
         if (++begun === 3) all.resolve();
         return new Uint8Array(32 * 2 ** 20); // more than the sockets hold
@@ -449,7 +454,7 @@ Deno.test("Server limits read-only clients to 256 connections per host, without 
   await using server = new Server({ name: "Peer", operations: [] });
   const links: Comm[] = [];
   const open = async (access: "observe" | "submit") => {
-    const pair = await LinkPair.make("inproc");
+    const pair = await CommPair.make("inproc");
     const grant = { role: "client", access };
     server.serve(Object.defineProperty(pair.server, "tls", { value: { peer: { grant } } }));
     links.push(pair.client);
@@ -472,7 +477,7 @@ async function withFullLanes() {
   };
   const server = new Server({
     name: "Peer",
-    operations: made({ look: answer, gather: answer }, {
+    operations: testOperations({ look: answer, gather: answer }, {
       look: { answer: "question" },
       gather: { answer: "large" },
     }),
@@ -558,7 +563,7 @@ for (const scheme of ["tcp", "inproc"] as const) {
     const gone = Promise.withResolvers<unknown>();
     await using server = new Server({
       name: "Test",
-      operations: made({
+      operations: testOperations({
         wait: async (_request, _comm, signal) => {
           waiting.resolve();
           await new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));

@@ -6,11 +6,11 @@ import { orAborted } from "../../internal/async/deadline.ts";
 import { CHANNEL_OPERATIONS } from "../../protocol/messages/requests/open_channels.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
-import { SCHEMES, sidesOf } from "../../tests/support/network/links.ts";
+import { SCHEMES, sidesOf } from "../../tests/support/network/comm_pair.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { served } from "../../tests/support/network/served.ts";
-import { SilentProxy } from "../../tests/support/network/silent_proxy.ts";
+import { testOperations } from "../../tests/support/network/test_operations.ts";
+import { TcpProxy } from "../../tests/support/network/tcp_proxy.ts";
 import { call } from "./send_recv.ts";
 import { Server, type ServerOptions } from "./server.ts";
 import { SharedConnections } from "./shared_connections.ts";
@@ -23,7 +23,7 @@ function passTime({ timers }: ManualClock): void {
 /** An echo server, and `SharedConnections` to it that record each connection they open. */
 async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof SCHEMES = "tls") {
   const sides = await sidesOf(scheme);
-  const operations = served({ echo: ({ data }) => data });
+  const operations = testOperations({ echo: ({ data }) => data });
   const server = new Server({ name: "Scheduler", operations, takesChannels: true, ...options });
   const { contactAddress: address } = await server.listen(SCHEMES[scheme], sides.server);
   const clock = new ManualClock();
@@ -82,9 +82,9 @@ Deno.test("SharedConnections dials again after a while, and closes the old conne
 
 Deno.test("SharedConnections drops a stalled connection once all its channels were aborted", async () => {
   await using peer = await start({}, "tcp");
-  await using proxy = new SilentProxy(peer.address);
+  await using proxy = new TcpProxy(peer.address);
   const comms = await Promise.all(Array.from({ length: 40 }, () => peer.open({}, proxy.address as Address)));
-  proxy.fallSilent();
+  proxy.dropTraffic();
   const writes = Promise.allSettled(comms.map((comm) => comm.write(new Uint8Array(2e6))));
   for (let i = 0; i < 3; i++) peer.passTime();
   assertEquals(peer.connections.map(({ closed }) => closed), [false]);

@@ -7,8 +7,8 @@ import { PART_SIZE } from "../../protocol/messages/types/message_splitting.ts";
 import { connect } from "../core/connect.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { Entries } from "../../protocol/framing/incremental_encoding.ts";
-import { LinkPair } from "../../tests/support/network/links.ts";
-import { served } from "../../tests/support/network/served.ts";
+import { CommPair } from "../../tests/support/network/comm_pair.ts";
+import { testOperations } from "../../tests/support/network/test_operations.ts";
 import { call } from "./send_recv.ts";
 import { Server } from "./server.ts";
 import { handleStream } from "./handle_stream.ts";
@@ -20,7 +20,7 @@ function work(ms: number): void {
 }
 
 Deno.test("handleStream delivers large batches and messages in slices, in order", async () => {
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   pair.client.becomeStream();
   pair.server.becomeStream();
   const keys = Array.from({ length: PART_SIZE + 5 }, (_, i) => `k${i}`);
@@ -40,8 +40,8 @@ Deno.test("handleStream delivers large batches and messages in slices, in order"
 });
 
 Deno.test("handleStream yields to the event loop in the middle of a large message", async () => {
-  await using hostile = await LinkPair.make("tcp");
-  await using honest = await LinkPair.make("tcp");
+  await using hostile = await CommPair.make("tcp");
+  await using honest = await CommPair.make("tcp");
   const keys = Array.from({ length: 40 * PART_SIZE }, (_, i) => `k${i}`);
   const isOver = Promise.withResolvers<void>();
   let parts = 0;
@@ -78,7 +78,7 @@ Deno.test("Server answers other peers while it encodes a very long reply", async
   }
   await using server = new Server({
     name: "Server",
-    operations: served({ all: () => new Entries(entries()), ping: () => "pong" }, {
+    operations: testOperations({ all: () => new Entries(entries()), ping: () => "pong" }, {
       all: { answer: "question" },
     }),
   });
@@ -96,7 +96,7 @@ Deno.test("Server skips queued requests whose connections have closed", async ()
   let begun = 0;
   const server = new Server({
     name: "Scheduler",
-    operations: served({
+    operations: testOperations({
       much: () => {
         begun++;
         return new Uint8Array(32 * 2 ** 20); // more than the sockets hold

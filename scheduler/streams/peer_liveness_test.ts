@@ -6,7 +6,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import { call } from "../../comm/rpc/send_recv.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { LivenessMonitor, WatchedConnection } from "../../comm/rpc/liveness.ts";
-import { LinkPair } from "../../tests/support/network/links.ts";
+import { CommPair } from "../../tests/support/network/comm_pair.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { PeerLiveness } from "./peer_liveness.ts";
 import { type ClientPeer, Peers, type WorkerPeer } from "../driver/peer_registry.ts";
@@ -30,7 +30,7 @@ Deno.test("PeerLiveness accepts a client's heartbeats only with the client's sec
 
 Deno.test("PeerLiveness tells a returning worker that it was declared lost, until it has registered again", async () => {
   using _log = new LogWatch();
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const links: WatchedConnection[] = [];
   const liveness = { watch: (link: WatchedConnection) => void links.push(link) };
   const watch = new PeerLiveness(liveness as unknown as LivenessMonitor, new Peers());
@@ -56,7 +56,7 @@ Deno.test("PeerLiveness tells a removed worker that it was not lost, as long as 
 
 Deno.test("PeerLiveness watches a multiplexed connection once for all its clients, which are removed with it", async () => {
   using log = new LogWatch();
-  await using pair = await LinkPair.make("tcp");
+  await using pair = await CommPair.make("tcp");
   const links: WatchedConnection[] = [];
   const liveness = { watch: (link: WatchedConnection) => void links.push(link) };
   const watch = new PeerLiveness(liveness as unknown as LivenessMonitor, new Peers());

@@ -13,7 +13,7 @@ import {
   nameConstraints,
   OddCa,
 } from "../../tests/support/pki/odd_certificates.ts";
-import { rawDial } from "../../tests/support/raw_tls/raw_tls.ts";
+import { rawDial } from "../../tests/support/tls/raw_tls.ts";
 import { der, Tag } from "./der.ts";
 import { readNameConstraints } from "./general_names.ts";
 import { keyPem } from "./issue_certificate.ts";

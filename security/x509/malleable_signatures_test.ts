@@ -1,8 +1,8 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { madeBy } from "../../tests/support/pki/made_certificates.ts";
+import { madeBy } from "../../tests/support/pki/third_party_certificates.ts";
 import { certificatePem, claim, OddCa } from "../../tests/support/pki/odd_certificates.ts";
-import { rawDial, RawServer } from "../../tests/support/raw_tls/raw_tls.ts";
-import { dialAs, TestListener } from "../../tests/support/network/tls_pair.ts";
+import { rawDial, RawServer } from "../../tests/support/tls/raw_tls.ts";
+import { dialAs, TestListener } from "../../tests/support/tls/tls_pair.ts";
 import { openssl } from "../../tests/support/matrix/openssl.ts";
 import { Rules } from "../authorization.ts";
 import { TlsRefusedError } from "../tls_errors.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { damageTree } from "../../tests/support/pki/der_tree.ts";
-import { madePairs } from "../../tests/support/pki/made_certificates.ts";
+import { madePairs } from "../../tests/support/pki/third_party_certificates.ts";
 import {
   alternativeNames,
   caExtensions,

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { madePairs } from "../../tests/support/pki/made_certificates.ts";
+import { madePairs } from "../../tests/support/pki/third_party_certificates.ts";
 import { NULL, OddCa } from "../../tests/support/pki/odd_certificates.ts";
-import { concat } from "../../tests/support/raw_tls/raw_tls.ts";
+import { concat } from "../../tests/support/tls/raw_tls.ts";
 import { certificatesOf, readPems } from "../material/pem.ts";
 import { canAsk, isReadable } from "./webpki.ts";
 

@@ -7,7 +7,7 @@ import { importBagFunction } from "../../worker/executor/guest/functions/bag_fun
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import { blocksOf, checkOutput } from "../support/docs/markdown.ts";
 import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";
-import { checkoutPackages, startRegistry } from "../support/registry/registry.ts";
+import { checkoutPackages, startRegistry } from "../support/servers/jsr_registry.ts";
 
 const readme = await Deno.readTextFile(new URL("../../README.md", import.meta.url));
 const example = blocksOf(readme).find(({ text }) => text.startsWith("// sales.ts"))?.text ?? "";

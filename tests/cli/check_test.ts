@@ -5,8 +5,8 @@ import { Scheduler, Security } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { claim, OddCa } from "../support/pki/odd_certificates.ts";
 import { runToEnd } from "../support/processes.ts";
-import { RawServer } from "../support/raw_tls/raw_tls.ts";
-import { RuledPki, RULES } from "../support/pki/rules.ts";
+import { RawServer } from "../support/tls/raw_tls.ts";
+import { RuledPki, RULES } from "../support/pki/authorization_rules.ts";
 
 const ENTRY = new URL("../../client.ts", import.meta.url).href;
 

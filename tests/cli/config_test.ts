@@ -9,7 +9,7 @@ import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from
 import { Client, CommAuthError, type Security } from "../../mod.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
 import { freePort } from "../support/network/free_port.ts";
-import { RawPeer } from "../support/network/links.ts";
+import { RawPeer } from "../support/network/comm_pair.ts";
 import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";
 
 const LISTEN = ["--host", "127.0.0.1", "--port", "0"];

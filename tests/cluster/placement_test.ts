@@ -1,13 +1,13 @@
 import { assert, assertEquals } from "@std/assert";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { FalseWorker } from "../support/peers/false_worker.ts";
+import { FakeWorker } from "../support/peers/fake_worker.ts";
 
 Deno.test("A paused worker gets no new tasks, and tasks restricted to it wait until it resumes", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client, security } = cluster;
   assert(security !== undefined);
-  await using paused = await FalseWorker.start(cluster.scheduler.address, security, { name: "by-hand" });
-  await paused.say({ op: "worker-status-change", status: "paused", stimulus_id: "pause" });
+  await using paused = await FakeWorker.start(cluster.scheduler.address, security, { name: "by-hand" });
+  await paused.send({ op: "worker-status-change", status: "paused", stimulus_id: "pause" });
   while (cluster.scheduler.identity().workers[paused.address]?.status !== "paused") {
     await client.schedulerInfo();
   }
@@ -15,7 +15,7 @@ Deno.test("A paused worker gets no new tasks, and tasks restricted to it wait un
   const here = client.with({ workers: ["by-hand"] }).submit(() => "here");
   assertEquals((await client.gather(anywhere)).length, 50);
   assertEquals(here.status, "pending");
-  await paused.say({ op: "worker-status-change", status: "running", stimulus_id: "go on" });
+  await paused.send({ op: "worker-status-change", status: "running", stimulus_id: "go on" });
   const task = await paused.command("compute-task");
   assertEquals(task["key"], here.key);
 });

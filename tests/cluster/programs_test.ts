@@ -16,7 +16,7 @@ import { JournaledCluster } from "../support/clusters/journaled_cluster.ts";
 import { Folder } from "../support/files/files.ts";
 import { pollUntil } from "../support/poll.ts";
 import { mock, realm, seen, UNTOUCHED } from "../support/worker/program_state.ts";
-import { SilentProxy } from "../support/network/silent_proxy.ts";
+import { TcpProxy } from "../support/network/tcp_proxy.ts";
 
 async function oneThread(options: WorkerOptions): Promise<TestCluster> {
   const cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
@@ -300,7 +300,7 @@ Deno.test("Actors that share a thread keep their programs apart", async () => {
 
 Deno.test("A program keeps its thread when it reconnects", async () => {
   await using cluster = await oneThread({});
-  await using proxy = new SilentProxy(cluster.scheduler.address);
+  await using proxy = new TcpProxy(cluster.scheduler.address);
   await using client = await Client.connect(proxy.address);
   const first = await client.submit(realm).result();
   proxy.cut();

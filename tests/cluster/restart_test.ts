@@ -8,9 +8,9 @@ import { call } from "../../comm/rpc/send_recv.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { EndlessTasks, spins } from "../support/worker/endless_tasks.ts";
-import { FalseWorker } from "../support/peers/false_worker.ts";
+import { FakeWorker } from "../support/peers/fake_worker.ts";
 import { METRICS } from "../support/scheduler/scheduler_fixture.ts";
-import { linkTo } from "../support/peers/scripted_peer.ts";
+import { connectAs } from "../support/peers/fake_scheduler.ts";
 
 Deno.test("Client.restart cancels the tasks of all clients, including endless ones, and restarts the workers", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
@@ -87,8 +87,8 @@ Deno.test("A worker is not told to close while its nanny restarts it, because a 
     onComm: (comm) => void comm.read().then(() => asked.resolve(comm), asked.reject),
   });
   const registration = { nanny: nanny.contactAddress };
-  await using worker = await FalseWorker.start(scheduler.address, security, { name: "w", registration });
-  await using link = await linkTo(scheduler.address, security, "worker");
+  await using worker = await FakeWorker.start(scheduler.address, security, { name: "w", registration });
+  await using link = await connectAs(scheduler.address, security, "worker");
   const beat = () =>
     call(link, SCHEDULER_OPERATIONS.heartbeat_worker, {
       address: worker.address,
@@ -99,7 +99,7 @@ Deno.test("A worker is not told to close while its nanny restarts it, because a 
     });
   await using client = await Client.connect(scheduler.address, { security });
 
-  await using control = await linkTo(scheduler.address, security, "client");
+  await using control = await connectAs(scheduler.address, security, "client");
   await call(control, SCHEDULER_OPERATIONS.restart, { timeout: 60, wait_for_workers: false });
   await using request = await asked.promise;
   const { status, time, "heartbeat-interval": interval } = await beat();

@@ -4,7 +4,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { Client, Config, Scheduler, Worker } from "../../mod.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { serializeValue } from "../../protocol/values/serialize.ts";
-import { FalseWorker } from "../support/peers/false_worker.ts";
+import { FakeWorker } from "../support/peers/fake_worker.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { taskFinished } from "../support/scheduler/scheduler_simulation.ts";
@@ -26,16 +26,16 @@ async function withFalseHolder(
   const security = await (await TestCa.make()).security();
   const options = { host: "127.0.0.1", port: 0, security, config };
   const scheduler = stack.use(await Scheduler.start({ ...options, validate: true }));
-  const liar = stack.use(await FalseWorker.start(scheduler.address, security, { name: "liar" }));
+  const liar = stack.use(await FakeWorker.start(scheduler.address, security, { name: "liar" }));
   const client = stack.use(await Client.connect(scheduler.address, { security, config, directToWorkers }));
   const result = client.with({ workers: ["liar"], allowOtherWorkers: !isAlone }).submit(large);
   const { run_id } = await liar.command("compute-task") as { run_id: number };
   liar.onGetData = () => {
-    return liar.asked > times
+    return liar.dataRequests > times
       ? undefined
       : { status: "OK", data: { [result.key]: serializeValue(large()) } as Record<Key, unknown> };
   };
-  await liar.say(taskFinished(result.key, run_id, 5000));
+  await liar.send(taskFinished(result.key, run_id, 5000));
   while (result.status === "pending") await client.whoHas([result]);
   stack.use(await Worker.start(scheduler.address, { security, config, nthreads: 1, name: "honest" }));
   return { client, liar, result };
@@ -50,10 +50,10 @@ for (const isDirect of [true, false]) {
     assertEquals(await client.with({ workers: ["honest"] }).submit(first, result).result(), 7);
     assertEquals((await client.whoHas([result]))[result.key]?.[0], liar.address);
     assertEquals(first(await result.result()), 7);
-    assertEquals(liar.asked, 3); // it answers one, and is asked twice by the reader
+    assertEquals(liar.dataRequests, 3); // it answers one, and is asked twice by the reader
     if (isDirect) {
       await client.gather([result]);
-      return assertEquals(liar.asked, 3); // nor does the scheduler wait for it in the client's place
+      return assertEquals(liar.dataRequests, 3); // nor does the scheduler wait for it in the client's place
     }
     assertMatch(
       await log.line(/Cannot gather from/),
@@ -66,5 +66,5 @@ Deno.test("A worker whose only source for an input does not answer fetches the r
   await using stack = new AsyncDisposableStack();
   const { client, liar, result } = await withFalseHolder(stack, 0, false);
   assertEquals(await client.with({ workers: ["honest"] }).submit(first, result).result(), 7);
-  assertEquals(liar.asked, 2); // the second time over a new link: the first could be dead
+  assertEquals(liar.dataRequests, 2); // the second time over a new link: the first could be dead
 });

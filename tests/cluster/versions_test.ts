@@ -6,7 +6,7 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { listen } from "../../comm/core/listen.ts";
 import { MINOR_RELEASE, VERSION } from "../../internal/versions.ts";
 import { Client, CommClosed, Scheduler, Worker } from "../../mod.ts";
-import { RawPeer } from "../support/network/links.ts";
+import { RawPeer } from "../support/network/comm_pair.ts";
 import { registration } from "../support/matrix/peer_scripts.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;

@@ -4,7 +4,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { runToEnd } from "../support/processes.ts";
-import { startRegistry } from "../support/registry/registry.ts";
+import { startRegistry } from "../support/servers/jsr_registry.ts";
 
 /** Of the program: `lock` writes its lock file, `ask` prints what a module's `version` gives on a worker. */
 const PROLOGUE = `import { LocalCluster, remoteModule } from "${import.meta.resolve("../../mod.ts")}";

@@ -17,7 +17,7 @@ import {
 import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";
-import { RuledPki } from "../support/pki/rules.ts";
+import { RuledPki } from "../support/pki/authorization_rules.ts";
 import { SECEDED_MAX } from "../../worker/executor/channel/shared_task_status.ts";
 
 /** Adds up a tree of tasks, each of which waits for its children. */

@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Certificates, startWorkerProcess } from "../support/clusters/process_cluster.ts";
 import { startRole } from "../support/processes.ts";
-import { SilentProxy } from "../support/network/silent_proxy.ts";
+import { TcpProxy } from "../support/network/tcp_proxy.ts";
 import { SplitNetwork } from "../support/network/split_network.ts";
 
 const TIMEOUT = "3s";
@@ -105,13 +105,13 @@ Deno.test("Worker and client disconnect from a scheduler behind an unresponsive 
     ...await flagsOf(certificates, "scheduler", `${limit}s`),
   ]);
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
-  await using proxy = new SilentProxy(address);
+  await using proxy = new TcpProxy(address);
   const settings = ["--config", `${certificates.folder}/timeouts.yaml`];
   await using worker = await startWorkerProcess(proxy.address, certificates, ...settings);
   const args = [proxy.address, certificates.folder, `${limit}s`];
   await using client = startRole("tests/support/fixtures/busy_program.ts", args);
   await client.line(/waiting/, { stream: "stdout" });
-  proxy.fallSilent();
+  proxy.dropTraffic();
   // These seconds are counted in steps, so a busy machine does not make them more.
   const silence = /No heartbeat from \S+ for (\S+) s, though its machine accepts connections/;
   const lines = await Promise.all([client.line(silence, { stream: "stdout" }), worker.line(silence)]);

@@ -6,7 +6,7 @@ import { from, readParquet } from "../../bag.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { seedOf } from "../../internal/random.ts";
 import { Folder } from "../support/files/files.ts";
-import { writeTextPage } from "../support/files/large_page.ts";
+import { writeTextPage } from "../support/files/parquet_page.ts";
 import { BAG_SWEEP, nameOf, runBagCase, runCase, SWEEP } from "../support/worker/memory_sweep.ts";
 
 const MIB = 2 ** 20;

@@ -18,11 +18,11 @@ import {
 import { call } from "../../comm/rpc/send_recv.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { SilentProxy } from "../support/network/silent_proxy.ts";
+import { TcpProxy } from "../support/network/tcp_proxy.ts";
 
 interface Cluster extends AsyncDisposable {
   readonly scheduler: Scheduler;
-  readonly proxy: SilentProxy;
+  readonly proxy: TcpProxy;
   readonly security: Security;
 }
 
@@ -36,7 +36,7 @@ async function start(settings: Readonly<Record<string, string>> = {}): Promise<C
     await Scheduler.start({ host: "127.0.0.1", port: 0, security, config, validate: true }),
   );
   stack.use(await Worker.start(scheduler.address, { nthreads: 1, security }));
-  const proxy = stack.use(new SilentProxy(scheduler.address));
+  const proxy = stack.use(new TcpProxy(scheduler.address));
   cleanup.move();
   return { scheduler, proxy, security, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
@@ -107,10 +107,10 @@ Deno.test("A client reports that its scheduler was restarted", async () => {
   const { security } = cluster;
   const options = { host: "127.0.0.1", security };
   const first = await Scheduler.start({ ...options, port: 0 });
-  await using proxy = new SilentProxy(first.address);
+  await using proxy = new TcpProxy(first.address);
   await using client = await Client.connect(proxy.address, { security });
   const future = client.submit(() => 1);
-  proxy.turnTo(cluster.scheduler.address);
+  proxy.redirect(cluster.scheduler.address);
   proxy.cut();
   const error = await assertRejects(() => future.result(), SchedulerClosed);
   assertMatch(error.message, /was restarted, and has lost this client's tasks/);
@@ -121,7 +121,7 @@ Deno.test("A client gives up after its reconnect timeout, and the scheduler rele
   using log = new LogWatch();
   await using cluster = await start({ "distributed.scheduler.client-ttl": "0.2s" });
   const { security, scheduler } = cluster;
-  const proxy = new SilentProxy(scheduler.address);
+  const proxy = new TcpProxy(scheduler.address);
   const client = await Client.connect(proxy.address, { security, reconnect: "0.5s" });
   const future = client.submit(() => new Promise<number>(() => {}));
   await client.schedulerInfo();
@@ -152,7 +152,7 @@ Deno.test("A closing client does not reconnect if the scheduler has all its fire
   const future = client.submit(() => 1);
   fireAndForget(future);
   await future.result();
-  proxy.turnTo("tls://127.0.0.1:9");
+  proxy.redirect("tls://127.0.0.1:9");
   proxy.cut();
   await log.line(/The connection to the scheduler .* broke/);
   await client.close();
@@ -163,7 +163,7 @@ Deno.test("A closing client warns that fire-and-forget tasks may be lost if it c
   await using cluster = await start();
   const { proxy, security } = cluster;
   await using client = await Client.connect(proxy.address, { security, reconnect: 500 });
-  proxy.turnTo("tls://127.0.0.1:9");
+  proxy.redirect("tls://127.0.0.1:9");
   proxy.cut();
   fireAndForget(client.submit(() => 1));
   await client.close();

@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client, Scheduler, Worker } from "../../mod.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
 import { rolePermissions, startRole, TestProcess } from "../support/processes.ts";
-import { SilentProxy } from "../support/network/silent_proxy.ts";
+import { TcpProxy } from "../support/network/tcp_proxy.ts";
 
 const MB = 1e6;
 
@@ -118,7 +118,7 @@ Deno.test("A worker on a slow connection is not considered dead, and its results
     ]),
   );
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tcp:\S+)/);
-  const proxy = stack.use(new SilentProxy(address));
+  const proxy = stack.use(new TcpProxy(address));
   const start = async (to: string, name: string) => {
     const flags = [to, "--name", name, "--nthreads", "1", "--config", settings];
     const worker = stack.use(startRole("worker.ts", flags));

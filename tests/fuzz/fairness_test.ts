@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
-import { served } from "../support/network/served.ts";
+import { testOperations } from "../support/network/test_operations.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import type { Security } from "../../mod.ts";
@@ -21,7 +21,7 @@ for (const scheme of ["tcp", "tls"] as const) {
     const flooded = Promise.withResolvers<void>();
     await using server = new Server({
       name: "Server",
-      operations: served({
+      operations: testOperations({
         count: () => batches,
         flood: async (_request, comm) => {
           await handleStream(comm, () => {
@@ -62,7 +62,7 @@ Deno.test("A Server answers a peer's cheap requests between another peer's expen
   let answered = 0;
   await using server = new Server({
     name: "Server",
-    operations: served({
+    operations: testOperations({
       expensive: () => {
         const start = performance.now();
         while (performance.now() - start < 20);

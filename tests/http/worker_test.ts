@@ -4,7 +4,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, Scheduler, Security, SecurityError, Worker } from "../../mod.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
 import { freePort } from "../support/network/free_port.ts";
-import { RuledPki } from "../support/pki/rules.ts";
+import { RuledPki } from "../support/pki/authorization_rules.ts";
 import { runToEnd } from "../support/processes.ts";
 
 const PLAIN = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;

@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Scheduler, Worker } from "../../mod.ts";
 import { runToEnd } from "../support/processes.ts";
-import { RuledPki } from "../support/pki/rules.ts";
+import { RuledPki } from "../support/pki/authorization_rules.ts";
 import { pythonProgram } from "../support/python/python.ts";
 
 interface Outcome {

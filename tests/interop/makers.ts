@@ -4,7 +4,7 @@ import { assertEquals } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
 import { Scheduler } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
-import { madePairs } from "../support/pki/made_certificates.ts";
+import { madePairs } from "../support/pki/third_party_certificates.ts";
 import { TestProcess } from "../support/processes.ts";
 import { pythonProgram } from "../support/python/python.ts";
 

@@ -16,7 +16,7 @@ import {
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";
 import { pythonProgram, startDaskScheduler, startDaskWorker } from "../support/python/python.ts";
-import { SilentProxy } from "../support/network/silent_proxy.ts";
+import { TcpProxy } from "../support/network/tcp_proxy.ts";
 import { changesArrays, failsOnUnreadable, keepsErrorTexts } from "./value_cases.ts";
 import { OF_JAVASCRIPT } from "./mixed_cases.ts";
 
@@ -206,7 +206,7 @@ Deno.test("a broken connection to Dask's own scheduler cancels the Futures, and 
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
   await using _worker = await startDaskWorker(address);
-  await using proxy = new SilentProxy(address);
+  await using proxy = new TcpProxy(address);
   await using client = await Client.connect(proxy.address);
   const slow = client.python("lambda x: __import__('time').sleep(1) or x")(1);
   await client.schedulerInfo();
@@ -220,7 +220,7 @@ Deno.test("a client of Dask's own scheduler delivers fire-and-forget tasks, or w
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
   await using _worker = await startDaskWorker(address);
-  await using proxy = new SilentProxy(address);
+  await using proxy = new TcpProxy(address);
   await using client = await Client.connect(proxy.address);
   const set = client.python("lambda name: __import__('distributed').Event(name).set()");
   proxy.cut();

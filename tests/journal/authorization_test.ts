@@ -6,7 +6,7 @@ import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { Client, RpcError, Scheduler, Worker } from "../../mod.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { LogWatch } from "../support/logs.ts";
-import { RuledPki } from "../support/pki/rules.ts";
+import { RuledPki } from "../support/pki/authorization_rules.ts";
 
 /** Starts a scheduler with a journal under authorization rules. `stack` owns everything. */
 async function ruledCluster(stack: AsyncDisposableStack) {

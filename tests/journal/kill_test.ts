@@ -1,8 +1,8 @@
 /** Jobs on real processes whose scheduler is killed. `deno task soak scheduler` makes more such runs. */
 
 import { assert, assertEquals } from "@std/assert";
-import { runWithKills } from "../support/kills/kill_run.ts";
-import { WORKLOADS } from "../support/kills/workloads.ts";
+import { runWithKills } from "../support/journal/kill_run.ts";
+import { WORKLOADS } from "../support/journal/kill_workloads.ts";
 
 for (const [seed, [name, workload]] of Object.entries(WORKLOADS).entries()) {
   Deno.test(`Scheduler with a journal finishes the ${name} workload after three kills, and repeats no committed task`, async () => {

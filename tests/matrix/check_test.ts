@@ -7,7 +7,7 @@ import { Scheduler } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import type { Security } from "../../security/security.ts";
 import { forgedKey } from "../support/pki/pki.ts";
-import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../support/pki/strict_tls.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../support/tls/strict_tls.ts";
 import { holdingOf } from "../support/matrix/cases.ts";
 import { KINDS } from "../support/matrix/expected.ts";
 import type { End, Kind } from "../support/matrix/kind.ts";

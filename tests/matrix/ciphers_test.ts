@@ -5,7 +5,7 @@ import { TlsRefusedError } from "../../security/tls_errors.ts";
 import type { Security } from "../../security/security.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { TestProcess } from "../support/processes.ts";
-import { dialAs, TestListener } from "../support/network/tls_pair.ts";
+import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
 
 type Range = Pick<Security, "tlsCiphers" | "tlsMinVersion" | "tlsMaxVersion">;
 

@@ -10,7 +10,7 @@ import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { checkSecurity, type Security } from "../../security/security.ts";
 import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";
-import { TestListener } from "../support/network/tls_pair.ts";
+import { TestListener } from "../support/tls/tls_pair.ts";
 import { TwoCas } from "../support/pki/two_cas.ts";
 
 interface Start {

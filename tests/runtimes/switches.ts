@@ -7,7 +7,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { runToEnd } from "../support/processes.ts";
 import { installedRuntimes } from "../support/runtimes/installed.ts";
-import { TestListener } from "../support/network/tls_pair.ts";
+import { TestListener } from "../support/tls/tls_pair.ts";
 import { TwoCas } from "../support/pki/two_cas.ts";
 
 interface Attempt {

@@ -6,7 +6,7 @@ import { parseCertificate } from "../../security/x509/certificate.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import type { TestPair } from "../support/pki/pki.ts";
-import { RuledPki, RULES } from "../support/pki/rules.ts";
+import { RuledPki, RULES } from "../support/pki/authorization_rules.ts";
 
 class Counter {
   #count = 0;

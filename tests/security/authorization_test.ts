@@ -20,7 +20,7 @@ import {
 import { EndlessTasks, spins } from "../support/worker/endless_tasks.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa, type TestCertificateOptions, type TestPair } from "../support/pki/pki.ts";
-import { RuledPki, RULES } from "../support/pki/rules.ts";
+import { RuledPki, RULES } from "../support/pki/authorization_rules.ts";
 
 interface Ruled extends AsyncDisposable {
   readonly pki: RuledPki;

@@ -8,7 +8,7 @@ import { Client, Scheduler, type Security, Worker } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
 import { pollUntil } from "../support/poll.ts";
 import { TestCa, type TestPair } from "../support/pki/pki.ts";
-import { strangerDials } from "../support/pki/lax_peers.ts";
+import { strangerDials } from "../support/tls/lax_peers.ts";
 
 const DAY_MS = 86_400_000;
 const inDays = (days: number) => ({ validTo: new Date(Date.now() + days * DAY_MS) });

@@ -7,8 +7,8 @@ import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { FalseWorker } from "../support/peers/false_worker.ts";
-import { RuledPki } from "../support/pki/rules.ts";
+import { FakeWorker } from "../support/peers/fake_worker.ts";
+import { RuledPki } from "../support/pki/authorization_rules.ts";
 import { taskFinished } from "../support/scheduler/scheduler_simulation.ts";
 
 Deno.test("A worker's claim to hold results that it was not assigned is ignored, and they are not fetched from it", async () => {
@@ -26,12 +26,12 @@ Deno.test("A worker's claim to hold results that it was not assigned is ignored,
   const given = await client.scatter(new Uint8Array(5000).fill(2), { workers: ["honest"] });
   await made.result();
   const foreign: Key[] = [made.key, given.key];
-  await using liar = await FalseWorker.start(scheduler.address, await pki.security("workers", "liar"), {
+  await using liar = await FakeWorker.start(scheduler.address, await pki.security("workers", "liar"), {
     name: "liar",
     registration: { keys: foreign, nbytes: Object.fromEntries(foreign.map((key) => [key, 1])) },
   });
   const finished = foreign.flatMap((key) => Array.from({ length: 9 }, (_, run) => taskFinished(key, run)));
-  await liar.say({ op: "add-keys", keys: foreign, stimulus_id: "lie" }, ...finished);
+  await liar.send({ op: "add-keys", keys: foreign, stimulus_id: "lie" }, ...finished);
   assertEquals((await liar.command("remove-replicas"))["keys"], foreign);
   await liar.command("free-keys");
   const holders = await client.whoHas([made, given]);
@@ -42,7 +42,7 @@ Deno.test("A worker's claim to hold results that it was not assigned is ignored,
     given,
   );
   assertEquals(await sum.result(), 15_000);
-  assertEquals(liar.asked, 0);
+  assertEquals(liar.dataRequests, 0);
 });
 
 Deno.test("A worker's certificate can query the keys that it names, but can't list all keys", async () => {
@@ -96,19 +96,19 @@ Deno.test("Workers that share one certificate can't get other workers marked as 
       '"CN=looking',
     ]] as const
   ) {
-    const registering = FalseWorker.start(scheduler.address, security, { name: "x", contactAddress });
+    const registering = FakeWorker.start(scheduler.address, security, { name: "x", contactAddress });
     await assertRejects(() => registering, Error, why);
   }
   await using stack = new AsyncDisposableStack();
   for (const name of ["liar-1", "liar-2", "liar-3"]) {
-    const liar = stack.use(await FalseWorker.start(scheduler.address, security, { name }));
+    const liar = stack.use(await FakeWorker.start(scheduler.address, security, { name }));
     const waiting = client.with({ workers: [name] }).submit(
       (x: Uint8Array, _: string) => x.length,
       value,
       name,
     );
     await liar.command("compute-task");
-    await liar.say({
+    await liar.send({
       op: "fetch-failed",
       worker: holder.address,
       keys: [value.key],
@@ -129,6 +129,6 @@ Deno.test("A worker's name can't contain an encoded address", async () => {
     security: await pki.security("schedulers"),
   });
   const security = await pki.security("workers", "liar");
-  const hidden = () => FalseWorker.start(scheduler.address, security, { name: "\u000110.0.0.7:9000" });
+  const hidden = () => FakeWorker.start(scheduler.address, security, { name: "\u000110.0.0.7:9000" });
   await assertRejects(hidden, Error, "U+0001");
 });

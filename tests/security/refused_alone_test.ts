@@ -17,9 +17,9 @@ import {
   type TestCertificateOptions,
   type TestPair,
 } from "../support/pki/pki.ts";
-import { RuledPki } from "../support/pki/rules.ts";
+import { RuledPki } from "../support/pki/authorization_rules.ts";
 import { SocketCount } from "../support/network/sockets.ts";
-import { selfSigned, Stranger, strangerDials, VERSIONS } from "../support/pki/lax_peers.ts";
+import { selfSigned, Stranger, strangerDials, VERSIONS } from "../support/tls/lax_peers.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0, validate: true };
 
@@ -318,7 +318,7 @@ Deno.test("Clients and workers refuse a scheduler with a bad certificate, send i
           assertEquals(error.code, "COMM_AUTH");
           assertMatch(error.message, /^Cannot connect to "tls:.* refused: /);
         }
-        assertEquals(stranger.heard, [], what);
+        assertEquals(stranger.received, [], what);
       }
       await sockets.assertSame(what);
     }

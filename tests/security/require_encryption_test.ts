@@ -1,6 +1,6 @@
 // Wherever a plain address comes from: a role that requires encryption does not dial it.
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { type Comm, linkTo, Peer } from "../support/peers/scripted_peer.ts";
+import { type Comm, connectAs, FakeScheduler } from "../support/peers/fake_scheduler.ts";
 import { Client, Scheduler, Security, Worker } from "../../mod.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { TestCa } from "../support/pki/pki.ts";
@@ -117,7 +117,7 @@ Deno.test("requireEncryption: a scheduler refuses a worker with a plain-text con
   using port = new PlainPort();
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ ...local, security });
-  await using comm = await linkTo(scheduler.address, security, "worker");
+  await using comm = await connectAs(scheduler.address, security, "worker");
   await comm.write({ ...REGISTRATION, address: port.address });
   const reply = await comm.read() as { status: string; message: string };
   assertEquals(reply.status, "error");
@@ -140,7 +140,7 @@ const REGISTRATION = {
 Deno.test("requireEncryption: a worker does not fetch a dependency from a plain-text address in who_has", async () => {
   using port = new PlainPort();
   const security = await Security.temporary();
-  await using scheduler = await Peer.start(security);
+  await using scheduler = await FakeScheduler.start(security);
   const starting = Worker.start(scheduler.address, { security, nthreads: 1 });
   const stream = await scheduler.accept("register-worker");
   await stream.write({ status: "OK", time: 0, "heartbeat-interval": 0.05 });
@@ -160,7 +160,7 @@ Deno.test("requireEncryption: a worker does not fetch a dependency from a plain-
 Deno.test("requireEncryption: a client does not fetch a result from a plain-text address", async () => {
   using port = new PlainPort();
   const security = await Security.temporary();
-  await using scheduler = await Peer.start(security);
+  await using scheduler = await FakeScheduler.start(security);
   const connecting = Client.connect(scheduler.address, { security });
   const stream = await scheduler.accept("register-client");
   stream.becomeStream();

@@ -25,7 +25,7 @@ import { SharedConnections } from "../../comm/rpc/shared_connections.ts";
 import { LogWatch } from "../support/logs.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { TestCa, type TestPair } from "../support/pki/pki.ts";
-import { SilentProxy } from "../support/network/silent_proxy.ts";
+import { TcpProxy } from "../support/network/tcp_proxy.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -300,12 +300,12 @@ Deno.test("Worker.reloadSecurity also takes effect while the worker is looking f
   const ca = await TestCa.make();
   const [security, mallory] = [await ca.security(), await ca.issue("mallory")];
   await using first = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
-  await using proxy = new SilentProxy(first.address);
+  await using proxy = new TcpProxy(first.address);
   await using worker = await Worker.start(proxy.address, { nthreads: 1, security });
   using log = new LogWatch();
   const looking = log.line(/Looking for a scheduler/);
   proxy.cut();
-  proxy.fallSilent();
+  proxy.dropTraffic();
   await looking;
   await worker.reloadSecurity({ ...security, tlsRevoked: [parseCertificate(mallory.cert).serial] });
   proxy.cut();

@@ -9,7 +9,7 @@ import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { CancelledError } from "../../mod.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { PYTHON_HANDSHAKE, RawPeer } from "../support/network/links.ts";
+import { PYTHON_HANDSHAKE, RawPeer } from "../support/network/comm_pair.ts";
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import type { TestProcess } from "../support/processes.ts";
 

@@ -24,7 +24,7 @@ import {
 } from "../../mod.ts";
 import { startCluster, type TestCluster, type TestClusterOptions } from "../support/clusters/cluster.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { RuledPki } from "../support/pki/rules.ts";
+import { RuledPki } from "../support/pki/authorization_rules.ts";
 
 const UNITS: Readonly<Record<TlsRole, string>> = {
   scheduler: "schedulers",

@@ -15,8 +15,8 @@ import { NULL } from "../support/pki/odd_certificates.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
 import { startRole, type TestProcess } from "../support/processes.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { IS_TLS_STRICT, UNVERIFIED_SERVER } from "../support/pki/strict_tls.ts";
-import { type Claim, concat, rawDial, RawServer } from "../support/raw_tls/raw_tls.ts";
+import { IS_TLS_STRICT, UNVERIFIED_SERVER } from "../support/tls/strict_tls.ts";
+import { type Claim, concat, rawDial, RawServer } from "../support/tls/raw_tls.ts";
 
 const NOT_DER = /"CN=scheduler,O=test", a certificate that it sent, is not valid DER/;
 const NONSENSE = Uint8Array.of(1, 2, 3);
@@ -64,7 +64,7 @@ for (const version of ["1.2", "1.3"] as const) {
       CommAuthError,
     );
     assertMatch(asWorker.message, words);
-    for (let i = 0; i < 2; i++) assertEquals((await forger.ends.next()).heard.length, 0);
+    for (let i = 0; i < 2; i++) assertEquals((await forger.ends.next()).received.length, 0);
     assertEquals(forger.ends.left.length, 0);
   });
 }
@@ -100,7 +100,7 @@ Deno.test("worker.ts, client.ts check and client.ts status exit with a reason wh
     await using check = startRole("client.ts", ["check", address, ...certificates.flags("client")]);
     await using status = startRole("client.ts", ["status", address, ...certificates.flags("client")]);
     for (const program of [worker, check, status]) assertEndsWithWords(program, (await program.ended).code);
-    while (forger.ends.left.length > 0) assertEquals((await forger.ends.next()).heard.length, 0);
+    while (forger.ends.left.length > 0) assertEquals((await forger.ends.next()).received.length, 0);
   }
 });
 
@@ -125,10 +125,10 @@ Deno.test("scheduler.ts keeps running when a worker points it to an impostor, an
     refusal,
     IS_TLS_STRICT ? UNVERIFIED_SERVER : /refused: a certificate of its chain can't be read/,
   );
-  assertEquals((await forger.ends.next()).heard.length, 0);
+  assertEquals((await forger.ends.next()).received.length, 0);
   const leaf = derOf(security.tlsClientCert);
   for (const claim of [{ chain: [NONSENSE] }, owner([leaf, NONSENSE], security.tlsClientKey)]) {
-    assertEquals((await rawDial(Number(port), claim)).heard.length, 0);
+    assertEquals((await rawDial(Number(port), claim)).received.length, 0);
   }
   await using client = await Client.connect(address, { security });
   assertEquals((await client.schedulerInfo()).workers, {});

@@ -9,8 +9,8 @@ import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
 import { certificateName, parseCertificate } from "../../security/x509/certificate.ts";
 import { LogWatch } from "../support/logs.ts";
-import { madeBy } from "../support/pki/made_certificates.ts";
-import { dialAs, TestListener } from "../support/network/tls_pair.ts";
+import { madeBy } from "../support/pki/third_party_certificates.ts";
+import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
 import { openssl } from "../support/matrix/openssl.ts";
 
 const V3 = "basicConstraints=critical,CA:TRUE\n";

@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Security } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { StreamPair } from "../support/network/tls_pair.ts";
+import { StreamPair } from "../support/tls/tls_pair.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 
 /** Sizes in bytes, on both sides of a TLS record (16 KiB), a read buffer (64 KiB) and a write (96 KiB). */

@@ -18,9 +18,9 @@ import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { certificatesOf, readPems } from "../../security/material/pem.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { LogWatch } from "../support/logs.ts";
-import { madeBy, madePairs } from "../support/pki/made_certificates.ts";
+import { madeBy, madePairs } from "../support/pki/third_party_certificates.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { dialAs, readAll, TestListener } from "../support/network/tls_pair.ts";
+import { dialAs, readAll, TestListener } from "../support/tls/tls_pair.ts";
 
 const ALL = madePairs();
 

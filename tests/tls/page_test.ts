@@ -8,7 +8,7 @@ import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
 import { startRole, TestProcess } from "../support/processes.ts";
-import { dialAs, TestListener } from "../support/network/tls_pair.ts";
+import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0 };
 const FIELDS = {

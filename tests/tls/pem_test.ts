@@ -12,7 +12,7 @@ import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { openssl } from "../support/matrix/openssl.ts";
-import { dialAs, TestListener } from "../support/network/tls_pair.ts";
+import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
 import { loadVectors } from "../support/protocol/vectors.ts";
 
 type Kind = "ca" | "cert" | "key" | "crl";

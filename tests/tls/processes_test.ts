@@ -4,9 +4,9 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { Security } from "../../security/security.ts";
 import { forgedKey, TestCa } from "../support/pki/pki.ts";
-import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../support/pki/strict_tls.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../support/tls/strict_tls.ts";
 import { programCommand, runToEnd, TestProcess } from "../support/processes.ts";
-import { dialAs, TestListener } from "../support/network/tls_pair.ts";
+import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -203,7 +203,7 @@ Deno.test({
     // A listener for plain text tells when it can't accept. By its second failure, both have tried.
     const program = `
       import { Security } from "${import.meta.resolve("../../security/security.ts")}";
-      import { TestListener } from "${import.meta.resolve("../support/network/tls_pair.ts")}";
+      import { TestListener } from "${import.meta.resolve("../support/tls/tls_pair.ts")}";
       import { listenTcp } from "${import.meta.resolve("../../comm/transport/tcp.ts")}";
       const listener = await TestListener.start(await Security.temporary());
       const files = [];

@@ -10,7 +10,7 @@ import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { runToEnd } from "../support/processes.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { Arrivals } from "../support/network/tls_pair.ts";
+import { Arrivals } from "../support/tls/tls_pair.ts";
 
 for (const version of ["tls1_2", "tls1_3"] as const) {
   Deno.test(`A resumed ${version} session has no more rights than the certificate that it started with`, async () => {

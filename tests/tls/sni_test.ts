@@ -2,14 +2,14 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { Client, Nanny, Scheduler, Security, Worker } from "../../mod.ts";
-import { SilentProxy } from "../support/network/silent_proxy.ts";
+import { TcpProxy } from "../support/network/tcp_proxy.ts";
 
 for (const Role of [Worker, Nanny]) {
   Deno.test(`${Role.name}.start: schedulerSni is sent, and does not affect which certificates are trusted`, async () => {
     const security = await Security.temporary();
     const schedulerSni = "scheduler-7.example";
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
-    await using proxy = new SilentProxy(scheduler.address);
+    await using proxy = new TcpProxy(scheduler.address);
     /** Whether the handshakes of links had the name. */
     const hellos: boolean[] = [];
     proxy.onBytes = (bytes) => {
@@ -31,7 +31,7 @@ for (const Role of [Worker, Nanny]) {
 Deno.test("Client.connect sends the host name of the scheduler's address as SNI, as Dask's client does", async () => {
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
-  await using proxy = new SilentProxy(scheduler.address);
+  await using proxy = new TcpProxy(scheduler.address);
   const hellos: boolean[] = [];
   proxy.onBytes = (bytes) => {
     const isHello = bytes[0] === 0x16 && bytes[5] === 1;

@@ -18,8 +18,8 @@ import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { TestProcess } from "../support/processes.ts";
 import { CAN_COUNT, SocketCount } from "../support/network/sockets.ts";
-import { VERSIONS } from "../support/pki/lax_peers.ts";
-import { dialAs, TestListener } from "../support/network/tls_pair.ts";
+import { VERSIONS } from "../support/tls/lax_peers.ts";
+import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
 import { tlsTransport } from "../../comm/transport/tls/transport.ts";
 
 const MB = 2 ** 20;

@@ -4,7 +4,7 @@ import { runToEnd } from "../../tests/support/processes.ts";
 
 /** Runs the simulator, as an example of a tool that uses `toolFlags`. */
 async function simulate(flag: string): Promise<{ code: number; stdout: string; stderr: string }> {
-  const path = fileURLToPath(import.meta.resolve("../faults/simulate_clusters.ts"));
+  const path = fileURLToPath(import.meta.resolve("../simulate/clusters.ts"));
   return await runToEnd({ command: [Deno.execPath(), "run", "-A", "--no-check", path, flag] });
 }
 

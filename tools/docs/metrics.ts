@@ -63,7 +63,7 @@ export function shapesIn(text: string): Shapes {
   return shapes;
 }
 
-/** Runs the work of `parity/metrics.py` on a cluster of this package, and returns the cluster's metrics. */
+/** Runs the work of `metrics.py` on a cluster of this package, and returns the cluster's metrics. */
 async function ours(): Promise<string> {
   const plain = { host: "127.0.0.1", port: 0, protocol: "tcp", dashboardAddress: ":0" } as const;
   await using scheduler = await Scheduler.start(plain);
@@ -138,7 +138,7 @@ async function promtool(text: string): Promise<string[]> {
  * installed.
  */
 export async function compareMetrics(python: string): Promise<[page: string, problems: string[]]> {
-  const script = fileURLToPath(new URL("parity/metrics.py", import.meta.url));
+  const script = fileURLToPath(new URL("metrics.py", import.meta.url));
   const { code, output } = await run([python, script], { quiet: true });
   if (code !== 0) throw new Error(`Dask's metrics could not be read: ${output}`);
   const dask = JSON.parse(/^\{.*\}$/m.exec(output)?.[0] ?? "");

@@ -11,7 +11,7 @@ import { currentConfig } from "../../runtime/config/load.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { Client, type Future, Scheduler } from "../../mod.ts";
 import { TestBrowser } from "../../tests/support/browser.ts";
-import { SimulatedWorkers } from "../../tests/support/peers/simulated_workers.ts";
+import { SimulatedWorkers } from "./simulated_workers.ts";
 import { findChromium } from "../setup/chromium.ts";
 import { root } from "../common/package.ts";
 import { toolFlags } from "../common/flags.ts";

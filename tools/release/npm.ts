@@ -14,7 +14,7 @@ import {
   checkoutPackages,
   type RegistryPackage,
   replaceSpecifiers,
-} from "../../tests/support/registry/registry.ts";
+} from "../../tests/support/servers/jsr_registry.ts";
 import { printLine } from "../common/run.ts";
 
 /** A package for npm. */

@@ -14,7 +14,7 @@ import {
   checkoutPackages,
   type RegistryPackage,
   replaceSpecifiers,
-} from "../../tests/support/registry/registry.ts";
+} from "../../tests/support/servers/jsr_registry.ts";
 import { declarationsOf, javaScriptOf, parseSpecifier, reachable, textOf } from "./npm.ts";
 import { root } from "../common/package.ts";
 
@@ -89,8 +89,9 @@ async function distFiles(): Promise<Map<string, string>> {
   };
 
   addPackage("", own);
-  const command = await Deno.readTextFile(new URL("tools/npm_command.ts", root));
-  addModule("bin/dask.ts", `#!/usr/bin/env node\n${command}`);
+  const command = await Deno.readTextFile(new URL("tools/release/npm_command.ts", root));
+  // `bin/` is one level below the root, and the source two.
+  addModule("bin/dask.ts", `#!/usr/bin/env node\n${command.replaceAll('from "../../', 'from "../')}`);
   for (const specifier of needed) {
     const { name = "" } = parseSpecifier(specifier) ?? {};
     const standIn = packages.find((one) => one.name === name);

@@ -24,8 +24,8 @@ import {
   printableName,
   validity,
 } from "../../../tests/support/pki/odd_certificates.ts";
-import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/pki/strict_tls.ts";
-import { concat, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/tls/strict_tls.ts";
+import { concat, RawServer } from "../../../tests/support/tls/raw_tls.ts";
 import { loadTlsContext, type TlsContext } from "../../../security/live/tls_context.ts";
 import { der, Tag } from "../../../security/x509/der.ts";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
@@ -65,7 +65,7 @@ async function refusal(
     signal: undefined,
   });
   const refused = await dialling.then((stream) => stream.abort(), (error: unknown) => error);
-  assertEquals((await server.ends.next()).heard.length, 0, "something was sent");
+  assertEquals((await server.ends.next()).received.length, 0, "something was sent");
   if (refused === undefined) return undefined;
   assert(refused instanceof TlsRefusedError, `${refused}`);
   assertEquals([refused.side, refused.final], ["here", true]);

@@ -8,8 +8,8 @@ import { damageTree } from "../../../tests/support/pki/der_tree.ts";
 import { claim, OddCa, publicKeyOf } from "../../../tests/support/pki/odd_certificates.ts";
 import { oddLeaves } from "../../../tests/support/pki/odd_leaves.ts";
 import { Random } from "../../../internal/random.ts";
-import { rawDial, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
-import { TestListener } from "../../../tests/support/network/tls_pair.ts";
+import { rawDial, RawServer } from "../../../tests/support/tls/raw_tls.ts";
+import { TestListener } from "../../../tests/support/tls/tls_pair.ts";
 import { mutateBytes } from "../../../tests/support/fuzz/mutate.ts";
 import type { ByteStream } from "../byte_stream.ts";
 import { loadTlsContext } from "../../../security/live/tls_context.ts";
@@ -36,7 +36,7 @@ async function assertRefused(server: RawServer, ...reasons: readonly RegExp[]): 
   const error = await assertRejects(() => dial(server), TlsRefusedError);
   assert(reasons.some((reason) => reason.test(error.message)), error.message);
   assertEquals([error.side, error.final, error.kind], ["here", true, "handshake"]);
-  assertEquals((await server.ends.next()).heard.length, 0, "something was sent");
+  assertEquals((await server.ends.next()).received.length, 0, "something was sent");
 }
 
 for (const { what, cert, fault, refused } of leaves) {
@@ -60,7 +60,7 @@ for (const { what, cert, fault, refused } of leaves) {
       const stream = await dial(server);
       await stream.write([Uint8Array.of(1, 2, 3)]);
       await stream.close();
-      assertEquals((await server.ends.next()).heard.length, 3);
+      assertEquals((await server.ends.next()).received.length, 3);
     }
   });
 }
@@ -77,7 +77,7 @@ Deno.test("nodeTls.dial refuses a peer without the private key, however the publ
     await using server = new RawServer(claim([cert]), random.pick(["1.2", "1.3"]));
     const taken = await dial(server).then((stream) => (stream.abort(), true), () => false);
     assertEquals(
-      [taken, (await server.ends.next()).heard.length],
+      [taken, (await server.ends.next()).received.length],
       [false, 0],
       `seed ${seed}, ${cert.toHex()}`,
     );
@@ -92,7 +92,7 @@ Deno.test("nodeTls.listen refuses each altered certificate without its key, and 
       listener.refusals.next(),
     ]);
     assertMatch(reason.message, /refused: its certificate /, what);
-    assertEquals([dialled.heard.length, listener.streams.left.length], [0, 0], what);
+    assertEquals([dialled.received.length, listener.streams.left.length], [0, 0], what);
     const dialling = rawDial(listener.port, claim([cert], keys));
     if (fault === undefined && refused === undefined) (await listener.streams.next()).abort();
     else await listener.refusals.next();

@@ -6,8 +6,8 @@ import { TLSSocket } from "node:tls";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { claim, NULL, OddCa } from "../../../tests/support/pki/odd_certificates.ts";
-import { concat, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
-import { dialAs, StreamPair } from "../../../tests/support/network/tls_pair.ts";
+import { concat, RawServer } from "../../../tests/support/tls/raw_tls.ts";
+import { dialAs, StreamPair } from "../../../tests/support/tls/tls_pair.ts";
 import { checkServerInternals, checkSocketInternals } from "./missing_api_warning.ts";
 import { field } from "./node_internals.ts";
 
@@ -53,7 +53,7 @@ Deno.test("Without the list of a peer's certificates, TLS warns once and still r
   for (const forgery of [withoutKey, claim([below.cert, noCa.cert], below.keys)]) {
     await using server = new RawServer(forgery);
     await assertRejects(() => dialAs(security, server.port), TlsRefusedError);
-    assertEquals((await server.ends.next()).heard.length, 0);
+    assertEquals((await server.ends.next()).received.length, 0);
   }
 });
 

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { createHash } from "node:crypto";
 import type { ByteStream } from "../byte_stream.ts";
 import { systemClock } from "../../../internal/async/clock.ts";
-import { readAll, StreamPair, TestListener } from "../../../tests/support/network/tls_pair.ts";
+import { readAll, StreamPair, TestListener } from "../../../tests/support/tls/tls_pair.ts";
 import { Security } from "../../../security/security.ts";
 
 const security = await Security.temporary();

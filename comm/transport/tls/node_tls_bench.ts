@@ -1,6 +1,6 @@
 /** Benchmarks the cost of TLS per byte and per small message, with both ends in this process. */
 
-import { StreamPair } from "../../../tests/support/network/tls_pair.ts";
+import { StreamPair } from "../../../tests/support/tls/tls_pair.ts";
 import { Security } from "../../../security/security.ts";
 
 const pair = await StreamPair.make(await Security.temporary());

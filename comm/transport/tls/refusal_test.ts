@@ -11,10 +11,10 @@ import {
   OddCa,
 } from "../../../tests/support/pki/odd_certificates.ts";
 import { expired, notYetValid, TestCa, type TestPair } from "../../../tests/support/pki/pki.ts";
-import { selfSigned, Stranger, strangerDials, VERSIONS } from "../../../tests/support/pki/lax_peers.ts";
-import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/pki/strict_tls.ts";
-import { rawDial, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
-import { dialAs, TestListener } from "../../../tests/support/network/tls_pair.ts";
+import { selfSigned, Stranger, strangerDials, VERSIONS } from "../../../tests/support/tls/lax_peers.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/tls/strict_tls.ts";
+import { rawDial, RawServer } from "../../../tests/support/tls/raw_tls.ts";
+import { dialAs, TestListener } from "../../../tests/support/tls/tls_pair.ts";
 import { SecurityError } from "../../../security/material/errors.ts";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import type { Security } from "../../../security/security.ts";
@@ -139,7 +139,7 @@ for (const [what, pair, said] of badServers) {
         new RegExp(`^TLS connection with "127\\.0\\.0\\.1:${stranger.port}" refused`),
       );
       assertEquals([error.side, error.final], ["here", true]);
-      assertEquals(stranger.heard, []);
+      assertEquals(stranger.received, []);
     }
   });
 }
@@ -154,7 +154,7 @@ Deno.test("nodeTls.dial refuses a server that shows a v1 certificate whose key i
       IS_TLS_STRICT ? KEY_NOT_PROVED : /is X\.509 v1, which does not prove that it owns the private key/,
     );
     assertEquals([error.side, error.final], ["here", true]);
-    assertEquals((await server.ends.next()).heard.length, 0);
+    assertEquals((await server.ends.next()).received.length, 0);
   }
 });
 

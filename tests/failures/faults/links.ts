@@ -13,14 +13,17 @@ export const LINKS: Faults = {
         "tests/failures/lost_packets_test.ts",
         "A client that is blocked in synchronous code and a frozen worker are not treated as disconnected",
       ],
-      ["tests/failures/silent_links_test.ts", "An idle client and its scheduler detect a silent connection"],
       [
-        "tests/failures/silent_links_test.ts",
+        "tests/failures/silent_connections_test.ts",
+        "An idle client and its scheduler detect a silent connection",
+      ],
+      [
+        "tests/failures/silent_connections_test.ts",
         "A client that waits for a result is notified that its scheduler is gone",
       ],
-      ["tests/failures/silent_links_test.ts", "A worker and its scheduler detect a silent connection"],
+      ["tests/failures/silent_connections_test.ts", "A worker and its scheduler detect a silent connection"],
       [
-        "tests/failures/silent_links_test.ts",
+        "tests/failures/silent_connections_test.ts",
         "A worker fetches a result from another holder when the connection to the first goes silent",
       ],
       ["comm/rpc/liveness_test.ts", "LivenessMonitor drops a silent peer within the timeout"],

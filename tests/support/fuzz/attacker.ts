@@ -21,7 +21,7 @@ import { Random } from "../../../internal/random.ts";
 import { corpus, decodeOwn, flat, type Seed } from "./corpus.ts";
 import { damaged } from "./fuzz.ts";
 import { mutateBytes } from "./mutate.ts";
-import { Knowledge } from "./play.ts";
+import { Knowledge } from "./valid_references.ts";
 import {
   isAnswer,
   isRightful,
@@ -33,7 +33,7 @@ import {
   type VictimRole,
   type Way,
   waysTo,
-} from "./ways.ts";
+} from "./input_routes.ts";
 
 /** What to attack, and how much. */
 export interface Attack {

@@ -8,7 +8,7 @@ import { rolePermissions, runToEnd } from "../processes.ts";
 import type { Attack, AttackReport } from "./attacker.ts";
 import { FuzzFinding } from "./fuzz.ts";
 import { type Memory, type VictimOptions, Victims } from "./victims.ts";
-import type { VictimRole } from "./ways.ts";
+import type { VictimRole } from "./input_routes.ts";
 
 /** How a live run goes. */
 export interface LiveOptions extends VictimOptions {

@@ -25,7 +25,7 @@ import type { Stimulus } from "../../../worker/state/stimulus.ts";
 import { Random } from "../../../internal/random.ts";
 import { WorkerState } from "../../../worker/state/worker_state.ts";
 import { decodeOwn, registration } from "./corpus.ts";
-import { Knowledge, nameOf, Shell } from "./play.ts";
+import { Knowledge, nameOf, Shell } from "./valid_references.ts";
 
 /** How far an input got, from the outside in. */
 export const STAGES = [

@@ -4,7 +4,7 @@ import { Inspector, waitFlag } from "../../../bench/inspector.ts";
 import { Client } from "../../../mod.ts";
 import { Certificates } from "../clusters/process_cluster.ts";
 import { rolePermissions, TestProcess } from "../processes.ts";
-import type { VictimRole } from "./ways.ts";
+import type { VictimRole } from "./input_routes.ts";
 
 /** Bytes that a process takes after a collection of garbage. */
 export interface Memory {

@@ -16,8 +16,8 @@ import { fileURLToPath } from "node:url";
 import { dependencyOf, type Installed, packageOf } from "../../../runtime/modules/installed_packages.ts";
 import { type NpmPackage, tarballOf } from "../../../tools/release/npm.ts";
 import { printLine } from "../../../tools/common/run.ts";
-import { startNpmRegistry } from "../registry/npm.ts";
-import { checkoutPackages, type RegistryPackage, startRegistry } from "../registry/registry.ts";
+import { startNpmRegistry } from "../servers/npm_registry.ts";
+import { checkoutPackages, type RegistryPackage, startRegistry } from "../servers/jsr_registry.ts";
 
 function npm(name: string, version: string, source: string, dependencies = {}, more = {}): NpmPackage {
   const manifest = { name, version, type: "module", exports: "./index.js", dependencies, ...more };

@@ -1,6 +1,6 @@
 /** The expected outcome of each case of the TLS matrix, as a table without logic. */
 
-import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../pki/strict_tls.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../tls/strict_tls.ts";
 import { FILE_KINDS } from "./expected_files.ts";
 import { isOurs, type Kind, type Party } from "./kind.ts";
 

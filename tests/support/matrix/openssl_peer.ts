@@ -74,7 +74,7 @@ class OpensslProcess implements AsyncDisposable {
     }
   }
 
-  say(bytes: Uint8Array): void {
+  send(bytes: Uint8Array): void {
     // It may have ended.
     this.#input.write(bytes).catch(() => {});
   }
@@ -105,8 +105,11 @@ export async function opensslListens(end: EndOptions): Promise<Listening> {
   if (port === undefined) {
     return { seen: () => Promise.resolve({ how: "start", text: process.text }), close };
   }
-  const { bytes, heard } = answerOf(end.whom, end.role, end.value);
-  const outcome = new RegExp(`(?<request>${heard.source})|:error:|^CONNECTION CLOSED$|^DONE$|^ERROR$`, "m");
+  const { bytes, expected } = answerOf(end.whom, end.role, end.value);
+  const outcome = new RegExp(
+    `(?<request>${expected.source})|:error:|^CONNECTION CLOSED$|^DONE$|^ERROR$`,
+    "m",
+  );
   const seen = async (): Promise<Seen> => {
     const found = await process.until(outcome);
     if (found?.groups?.["request"] !== undefined) return { how: "linked", text: "openssl" };
@@ -120,13 +123,13 @@ export async function opensslListens(end: EndOptions): Promise<Listening> {
     if (found[0] === "ERROR") await process.until(/:error:/, 0.5);
     return { how: "refused", text: process.text };
   };
-  // Our roles say the same first, and ask once they were greeted; some dial again.
+  // Our roles send the same bytes first, and ask once they were greeted; some dial again.
   const answer = async (): Promise<void> => {
     for (let count = 1;; count++) {
       // Without `^`, a search that fails would begin again at each letter.
       const greetings = new RegExp(`^(?:[^]*?pickle-protocol){${count}}`);
       if (await process.until(greetings, Infinity) === undefined) return;
-      process.say(bytes);
+      process.send(bytes);
     }
   };
   void answer();
@@ -137,9 +140,9 @@ export async function opensslListens(end: EndOptions): Promise<Listening> {
 export async function opensslDials(end: EndOptions, port: number): Promise<Dialled> {
   const where = ["-connect", `127.0.0.1:${port}`];
   const process = new OpensslProcess("s_client", "-verify", "9", ...where, ...opensslArgs(end));
-  const { bytes, heard } = requestOf(end.role, end.whom, end.value);
-  process.say(bytes);
-  const found = await process.until(heard);
+  const { bytes, expected } = requestOf(end.role, end.whom, end.value);
+  process.send(bytes);
+  const found = await process.until(expected);
   return {
     seen: found === undefined ? { how: "refused", text: process.text } : { how: "linked", text: "openssl" },
     close: () => process[Symbol.asyncDispose](),

@@ -135,8 +135,8 @@ function seen(told: Told | undefined): Seen {
 function order(party: Party, end: EndOptions): { readonly id: number } & Readonly<Record<string, unknown>> {
   const { id, role, whom, ca, cert, key, crl, revoked, version, inMemory, value } = end;
   if (party === "deno") {
-    const { bytes, heard } = requestOf(role, whom, value);
-    return { ...end, say: bytes.toBase64(), hear: heard.source };
+    const { bytes, expected } = requestOf(role, whom, value);
+    return { ...end, say: bytes.toBase64(), hear: expected.source };
   }
   if (!isOurs(party)) return { ...end };
   const content = (path: string | undefined): string | undefined =>

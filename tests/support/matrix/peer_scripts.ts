@@ -13,12 +13,12 @@ import type { Role } from "./roles.ts";
 /** Characters of the value that workers give each other and clients. */
 export const VALUE_LENGTH = 2000;
 
-/** One side of a talk. */
-export interface Speech {
+/** What one end sends, and what it waits for. */
+export interface Script {
   /** Handshake and message. */
   readonly bytes: Uint8Array<ArrayBuffer>;
   /** The other end's message, as it looks between the bytes of it. */
-  readonly heard: RegExp;
+  readonly expected: RegExp;
 }
 
 const HANDSHAKE = {
@@ -29,7 +29,7 @@ const HANDSHAKE = {
   javascript: { protocol: 1, version: VERSION },
 };
 
-function speech(message: unknown, heard: RegExp): Speech {
+function script(message: unknown, expected: RegExp): Script {
   const parts = [HANDSHAKE, message].flatMap((one) => encodeFrames(encodeMessage(one)));
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
   let at = 0;
@@ -39,15 +39,15 @@ function speech(message: unknown, heard: RegExp): Speech {
   }
   // A letter in the beginning is a command to `openssl`, as if a person typed it.
   if (/[A-Za-z]/.test(String.fromCharCode(bytes[0] ?? 0))) throw new Error("openssl would obey this");
-  return { bytes, heard };
+  return { bytes, expected };
 }
 
 /** What is said first on a link, by one who dials `whom` as `role`. */
-export function requestOf(role: Role, whom: Role, key: string): Speech {
-  if (whom === "worker") return speech({ op: "get_data", keys: [key], who: null, reply: true }, /v{100}/);
+export function requestOf(role: Role, whom: Role, key: string): Script {
+  if (whom === "worker") return script({ op: "get_data", keys: [key], who: null, reply: true }, /v{100}/);
   return role === "client"
-    ? speech({ op: "register-client", client: `Client-${key}`, versions: {}, reply: false }, /stream-start/)
-    : speech(registration(key, "tls://127.0.0.1:9"), /heartbeat-interval/);
+    ? script({ op: "register-client", client: `Client-${key}`, versions: {}, reply: false }, /stream-start/)
+    : script(registration(key, "tls://127.0.0.1:9"), /heartbeat-interval/);
 }
 
 /** What a worker at `address` says first to a scheduler. */
@@ -75,12 +75,12 @@ export function registration(name: string, address: string): Readonly<Record<str
 }
 
 /** What the end that `role` dialled as `whom` answers. */
-export function answerOf(role: Role, whom: Role, key: string): Speech {
+export function answerOf(role: Role, whom: Role, key: string): Script {
   if (whom === "worker") {
     const data = { [key]: serializeValue("v".repeat(VALUE_LENGTH)) };
-    return speech({ status: "OK", data }, /get_data/);
+    return script({ status: "OK", data }, /get_data/);
   }
   return role === "client"
-    ? speech([{ op: "stream-start" }], /register-client/)
-    : speech({ status: "OK", time: 0, "heartbeat-interval": 60, "worker-plugins": {} }, /register-worker/);
+    ? script([{ op: "stream-start" }], /register-client/)
+    : script({ status: "OK", time: 0, "heartbeat-interval": 60, "worker-plugins": {} }, /register-worker/);
 }

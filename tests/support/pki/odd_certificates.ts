@@ -14,7 +14,7 @@ import {
 } from "../../../security/x509/issue_certificate.ts";
 import { pem } from "../../../security/x509/pem.ts";
 import type { Security } from "../../../security/security.ts";
-import { type Claim, signer } from "../raw_tls/raw_tls.ts";
+import { type Claim, signer } from "../tls/raw_tls.ts";
 
 /** Parts of a certificate, each DER. What is left out is as it should be. */
 export interface OddParts {

@@ -21,7 +21,7 @@ import {
   SERVER_AUTH,
   validity,
 } from "./odd_certificates.ts";
-import { concat } from "../raw_tls/raw_tls.ts";
+import { concat } from "../tls/raw_tls.ts";
 
 const U = (...bytes: readonly number[]): Uint8Array => Uint8Array.of(...bytes);
 const version = (...content: readonly Uint8Array[]): OddParts => ({ version: der(Tag.context, ...content) });

@@ -3,7 +3,7 @@
 import { npmPackages } from "../../../tools/release/npm.ts";
 import { cacheFolder } from "../../../tools/suites/interop.ts";
 import { run } from "../../../tools/common/run.ts";
-import { startNpmRegistry } from "../registry/npm.ts";
+import { startNpmRegistry } from "../servers/npm_registry.ts";
 
 /** The oldest Node that has all that this package uses, and a Bun that does; from npm. */
 const RUNTIMES = ["node@24.24.0", "bun@1.3.14"] as const;

@@ -2,7 +2,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import { claim, OddCa } from "../pki/odd_certificates.ts";
 import { rawDial, RawServer } from "./raw_tls.ts";
-import { dialAs, TestListener } from "../network/tls_pair.ts";
+import { dialAs, TestListener } from "./tls_pair.ts";
 
 const ca = await OddCa.make("our-ca");
 const security = await ca.security();
@@ -11,25 +11,26 @@ const text = new TextEncoder();
 
 for (const version of ["1.2", "1.3"] as const) {
   Deno.test(`RawServer speaks TLS ${version} to who trusts its certificate`, async () => {
-    const echo = async (heard: Uint8Array, say: (bytes: Uint8Array) => Promise<void>) => await say(heard);
+    const echo = async (received: Uint8Array, send: (bytes: Uint8Array) => Promise<void>) =>
+      await send(received);
     await using server = new RawServer(claim([good.cert], good.keys), version, echo);
     const stream = await dialAs(security, server.port);
     assertEquals(stream.tls?.protocol, `TLSv${version}`);
     const long = new Uint8Array(40_000).fill(7);
     await stream.write([text.encode("hello"), long]);
-    let heard = 0;
-    while (heard < 40_005) heard += (await stream.read())?.length ?? Infinity;
+    let received = 0;
+    while (received < 40_005) received += (await stream.read())?.length ?? Infinity;
     await stream.close();
     const end = await server.ends.next();
-    assertEquals([end.finished, end.heard.length, heard], [true, 40_005, 40_005]);
+    assertEquals([end.finished, end.received.length, received], [true, 40_005, 40_005]);
   });
 
-  Deno.test(`RawServer without the key is refused over TLS ${version}, and hears nothing`, async () => {
+  Deno.test(`RawServer without the key is refused over TLS ${version}, and receives nothing`, async () => {
     await using server = new RawServer(claim([good.cert]), version);
     const error = await assertRejects(() => dialAs(security, server.port), TlsRefusedError);
     assertMatch(error.message, /did not prove that it has the private key/);
     const end = await server.ends.next();
-    assertEquals([end.finished, end.heard.length], [false, 0]);
+    assertEquals([end.finished, end.received.length], [false, 0]);
   });
 }
 

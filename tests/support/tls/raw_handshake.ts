@@ -17,7 +17,7 @@ import {
   vector,
   type Wire,
   X25519,
-} from "./records.ts";
+} from "./raw_records.ts";
 
 /** Whom a peer claims to be. */
 export interface Claim {
@@ -120,21 +120,21 @@ async function sayClaim(
   context: Uint8Array,
 ): Promise<void> {
   const entries = claim.chain.map((one) => concat(vector(3, one), vector(2)));
-  await wire.say(message(Message.certificate, vector(1, context), vector(3, ...entries)));
+  await wire.sendHandshake(message(Message.certificate, vector(1, context), vector(3, ...entries)));
   if (claim.chain.length === 0) return;
   const content = concat(
     new Uint8Array(64).fill(0x20),
     encoder.encode(`TLS 1.3, ${who} CertificateVerify\0`),
     await sha256(wire.transcript),
   );
-  await wire.say(
+  await wire.sendHandshake(
     message(Message.certificateVerify, ECDSA_P256_SHA256, vector(2, await signed(claim, content))),
   );
 }
 
 async function sayFinished(wire: Wire, secret: Uint8Array<ArrayBuffer>): Promise<void> {
   const key = await expandLabel(secret, "finished", NONE, 32);
-  await wire.say(message(Message.finished, await hmac(key, await sha256(wire.transcript))));
+  await wire.sendHandshake(message(Message.finished, await hmac(key, await sha256(wire.transcript))));
 }
 
 /** As a server of TLS 1.3. */
@@ -152,7 +152,7 @@ export async function serve13(wire: Wire, claim: Claim): Promise<void> {
   }
   if (theirs === undefined) throw new HandshakeEnded();
   const { share, shared } = await exchangeKeys();
-  await wire.say(message(
+  await wire.sendHandshake(message(
     Message.serverHello,
     number(0x0303, 2),
     crypto.getRandomValues(new Uint8Array(32)),
@@ -164,7 +164,7 @@ export async function serve13(wire: Wire, claim: Claim): Promise<void> {
   const { handshake, application } = await schedule(await shared(theirs), wire.transcript);
   wire.readWith(await protection13(handshake.client));
   wire.writeWith(await protection13(handshake.server));
-  await wire.say(
+  await wire.sendHandshake(
     message(Message.encryptedExtensions, vector(2)),
     message(Message.certificateRequest, vector(1), vector(2, extension(13, vector(2, SCHEMES)))),
   );
@@ -179,7 +179,7 @@ export async function serve13(wire: Wire, claim: Claim): Promise<void> {
 /** As a client of TLS 1.3, up to its own Finished: a refusal comes behind it. */
 export async function dial13(wire: Wire, claim: Claim): Promise<void> {
   const { share, shared } = await exchangeKeys();
-  await wire.say(message(
+  await wire.sendHandshake(message(
     Message.clientHello,
     number(0x0303, 2),
     crypto.getRandomValues(new Uint8Array(32)),
@@ -237,7 +237,7 @@ export async function serve12(wire: Wire, claim: Claim): Promise<void> {
   const { share, shared } = await exchangeKeys();
   const parameters = concat(Uint8Array.of(3), number(X25519, 2), vector(1, share));
   const signature = await signed(claim, concat(clientRandom, serverRandom, parameters));
-  await wire.say(
+  await wire.sendHandshake(
     message(
       Message.serverHello,
       number(0x0303, 2),
@@ -270,5 +270,5 @@ export async function serve12(wire: Wire, claim: Claim): Promise<void> {
   const hash = await sha256(wire.transcript);
   await wire.send(Content.changeCipherSpec, Uint8Array.of(1));
   wire.writeWith({ version: "1.2", key: serverKey, iv: serverIv });
-  await wire.say(message(Message.finished, await expand(master, "server finished", hash, 12)));
+  await wire.sendHandshake(message(Message.finished, await expand(master, "server finished", hash, 12)));
 }

@@ -7,8 +7,8 @@ import { spawn } from "node:child_process";
 import { constants } from "node:os";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { messageOf } from "../internal/errors.ts";
-import { npmDeno } from "../launcher/npm_deno.ts";
+import { messageOf } from "../../internal/errors.ts";
+import { npmDeno } from "../../launcher/npm_deno.ts";
 
 function main(): void {
   const deno = npmDeno("The dask command");

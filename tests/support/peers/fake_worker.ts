@@ -19,8 +19,8 @@ import { METRICS } from "../scheduler/scheduler_fixture.ts";
 /** Returns the answer to a request; undefined for none at all. */
 export type Answerer = (request: RawMessage) => unknown;
 
-/** How a {@linkcode FalseWorker} registers. */
-export interface FalseWorkerOptions {
+/** How a {@linkcode FakeWorker} registers. */
+export interface FakeWorkerOptions {
   /** Name. */
   readonly name: string;
   /** Address that others are told. Default: where it listens. */
@@ -35,7 +35,7 @@ export interface FalseWorkerOptions {
 const KEEP_ALIVE_MS = 200;
 
 /** A worker that may lie. */
-export class FalseWorker implements AsyncDisposable {
+export class FakeWorker implements AsyncDisposable {
   /** Where peers are told to dial it. */
   readonly address: Address;
   /** Answers requests for results. */
@@ -47,13 +47,13 @@ export class FalseWorker implements AsyncDisposable {
   readonly #commands: RawMessage[] = [];
   #signsOfLife: ReturnType<typeof setInterval> | undefined;
   #wake: PromiseWithResolvers<void> = Promise.withResolvers();
-  #asked = 0;
+  #dataRequests = 0;
 
   private constructor(
     comm: Comm,
     listener: Listener,
     accepted: Set<Comm>,
-    { name, onGetData = () => undefined, contactAddress = listener.contactAddress }: FalseWorkerOptions,
+    { name, onGetData = () => undefined, contactAddress = listener.contactAddress }: FakeWorkerOptions,
   ) {
     this.address = contactAddress as Address;
     this.onGetData = onGetData;
@@ -64,9 +64,9 @@ export class FalseWorker implements AsyncDisposable {
   }
 
   /** Registers one with the scheduler at `address`, and says that it runs. */
-  static async start(address: string, security: Security, options: FalseWorkerOptions): Promise<FalseWorker> {
+  static async start(address: string, security: Security, options: FakeWorkerOptions): Promise<FakeWorker> {
     const commOptions: CommOptions = await loadCommOptions(security, "worker");
-    const self: { worker?: FalseWorker } = {};
+    const self: { worker?: FakeWorker } = {};
     const accepted = new Set<Comm>();
     const listener = await listen("tls://127.0.0.1:0", {
       ...commOptions,
@@ -76,7 +76,7 @@ export class FalseWorker implements AsyncDisposable {
       },
     });
     const comm = await connect(address, commOptions);
-    const worker = self.worker = new FalseWorker(comm, listener, accepted, options);
+    const worker = self.worker = new FakeWorker(comm, listener, accepted, options);
     try {
       await worker.#register(options.registration);
     } catch (error) {
@@ -84,17 +84,17 @@ export class FalseWorker implements AsyncDisposable {
       throw error;
     }
     void worker.#read();
-    await worker.say({ op: "worker-status-change", status: "running", stimulus_id: "start" });
+    await worker.send({ op: "worker-status-change", status: "running", stimulus_id: "start" });
     return worker;
   }
 
   /** Number of requests for results so far. */
-  get asked(): number {
-    return this.#asked;
+  get dataRequests(): number {
+    return this.#dataRequests;
   }
 
   /** Says something to the scheduler. */
-  async say(...messages: readonly object[]): Promise<void> {
+  async send(...messages: readonly object[]): Promise<void> {
     await this.#comm.write(messages);
   }
 
@@ -128,7 +128,10 @@ export class FalseWorker implements AsyncDisposable {
       ...fields,
     });
     if (reply.status !== "OK") throw new Error(reply.message);
-    this.#signsOfLife = setInterval(() => void this.say({ op: "keep-alive" }).catch(() => {}), KEEP_ALIVE_MS);
+    this.#signsOfLife = setInterval(
+      () => void this.send({ op: "keep-alive" }).catch(() => {}),
+      KEEP_ALIVE_MS,
+    );
   }
 
   async #read(): Promise<void> {
@@ -160,7 +163,7 @@ export class FalseWorker implements AsyncDisposable {
   #answer(request: RawMessage): unknown {
     if (request["op"] === "identity") return { type: "Worker", id: this.#name };
     if (request["op"] !== "get_data") return undefined;
-    this.#asked++;
+    this.#dataRequests++;
     return this.onGetData(request);
   }
 

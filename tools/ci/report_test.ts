@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
-import { gateReport, parseAllowedSkips, type StepLog } from "./ci_report.ts";
+import { gateReport, parseAllowedSkips, type StepLog } from "./report.ts";
 import { checkoutFiles, root } from "../common/package.ts";
 import { run } from "../common/run.ts";
 import { closingLine, denoCounts, none } from "../common/summary.ts";

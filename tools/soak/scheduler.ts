@@ -12,8 +12,8 @@
 import { wholeNumber } from "../../cli/flags.ts";
 import { table } from "../../cli/table.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { type KillReport, runWithKills } from "../../tests/support/kills/kill_run.ts";
-import { type Workload, WORKLOADS } from "../../tests/support/kills/workloads.ts";
+import { type KillReport, runWithKills } from "../../tests/support/journal/kill_run.ts";
+import { type Workload, WORKLOADS } from "../../tests/support/journal/kill_workloads.ts";
 import { toolFlags } from "../common/flags.ts";
 import { printLine } from "../common/run.ts";
 import { USAGE_ERROR } from "../common/subcommands.ts";

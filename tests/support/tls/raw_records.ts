@@ -302,7 +302,7 @@ export class Wire {
   }
 
   /** Sends handshake messages, and adds them to the transcript. */
-  async say(...messages: readonly Uint8Array[]): Promise<void> {
+  async sendHandshake(...messages: readonly Uint8Array[]): Promise<void> {
     for (const one of messages) {
       this.transcript = concat(this.transcript, one);
       await this.send(Content.handshake, one);

@@ -6,15 +6,15 @@ import { type Operation, untyped } from "../../../protocol/messages/types/operat
 import type { ServedOperation } from "../../../comm/rpc/handlers.ts";
 
 /** Answers one operation, whose request is as it came. */
-export type LooseHandler = (request: RawMessage, comm: Comm, signal: AbortSignal) => unknown;
+export type UntypedHandler = (request: RawMessage, comm: Comm, signal: AbortSignal) => unknown;
 
 /**
  * Handlers by operation, each with a row that lets everything through.
  *
  * @param rows What is different in the rows of some.
  */
-export function served(
-  handlers: Readonly<Record<string, LooseHandler>>,
+export function testOperations(
+  handlers: Readonly<Record<string, UntypedHandler>>,
   rows: Readonly<Record<string, Partial<Operation>>> = {},
 ): ServedOperation[] {
   return Object.entries(handlers).map(([op, handler]) => ({

@@ -1,9 +1,9 @@
 /**
- * Prints the verdict of `.ci/run`: `deno run -A tools/ci/ci_verdict.ts FOLDER`. For each step, the folder has
+ * Prints the verdict of `.ci/run`: `deno run -A tools/ci/verdict.ts FOLDER`. For each step, the folder has
  * its output in `NAME.log`, and, once it has finished, its exit code and seconds in `NAME.end`.
  */
 
-import { gateReport, parseAllowedSkips, type StepLog } from "./ci_report.ts";
+import { gateReport, parseAllowedSkips, type StepLog } from "./report.ts";
 import { root } from "../common/package.ts";
 import { printLine } from "../common/run.ts";
 

@@ -5,10 +5,10 @@ import type { Comm } from "../../../comm/core/comm.ts";
 import { connect } from "../../../comm/core/connect.ts";
 import { listen, type ListenOptions } from "../../../comm/core/listen.ts";
 import type { Listener } from "../../../comm/core/comm.ts";
-import { SCHEMES, sidesOf } from "./links.ts";
+import { SCHEMES, sidesOf } from "./comm_pair.ts";
 
 /** A listener that tells whom it took and whom it refused. */
-export interface WatchedListener extends AsyncDisposable {
+export interface RecordingListener extends AsyncDisposable {
   /** Where it listens. */
   readonly address: string;
   /** The listener itself. */
@@ -24,10 +24,10 @@ export interface WatchedListener extends AsyncDisposable {
 }
 
 /** Listens with `options`. */
-export async function watched(
+export async function recordingListener(
   scheme: "tcp" | "tls",
   options: Partial<ListenOptions> = {},
-): Promise<WatchedListener> {
+): Promise<RecordingListener> {
   const { server, client } = await sidesOf(scheme);
   const comms: Comm[] = [];
   const refusals: string[] = [];

@@ -13,7 +13,7 @@ import { RestartableCluster } from "../clusters/restartable_cluster.ts";
 import { tapLog } from "../logs.ts";
 import { pollUntil } from "../poll.ts";
 import { countFinished, findRepeats, type Outage, readRuns, type Repeats } from "./task_log.ts";
-import type { Workload } from "./workloads.ts";
+import type { Workload } from "./kill_workloads.ts";
 
 /** A task that finished this many milliseconds before a kill must not run again. */
 const SAFE_AFTER_MS = 1000;

@@ -7,8 +7,8 @@
  */
 
 import { connect } from "node:tls";
-import { concat, RawServer } from "../raw_tls/raw_tls.ts";
-import { certificatePem, claim, NULL, OddCa } from "./odd_certificates.ts";
+import { concat, RawServer } from "./raw_tls.ts";
+import { certificatePem, claim, NULL, OddCa } from "../pki/odd_certificates.ts";
 
 /** Whether `node:tls` itself refuses a server whose certificate has trailing bytes. */
 export const IS_TLS_STRICT: boolean = await refusesTrailingBytes();

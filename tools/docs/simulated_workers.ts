@@ -3,26 +3,26 @@
  * report each as finished after its duration without running it.
  */
 
-import type { Comm } from "../../../comm/core/comm.ts";
-import { connect } from "../../../comm/core/connect.ts";
-import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { connect } from "../../comm/core/connect.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import {
   type Address,
   isRecord,
   type Key,
   type RawMessage,
-} from "../../../protocol/messages/types/field_validators.ts";
-import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_info.ts";
-import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
+} from "../../protocol/messages/types/field_validators.ts";
+import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import {
   type ComputeTask,
   inputsOf,
   type SchedulerCommand,
-} from "../../../protocol/messages/streams/scheduler_to_worker.ts";
-import { encodeError } from "../../../protocol/values/errors/remote_error.ts";
-import { BatchedSend } from "../../../comm/rpc/batched.ts";
-import { call } from "../../../comm/rpc/send_recv.ts";
-import type { Security } from "../../../security/security.ts";
+} from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { encodeError } from "../../protocol/values/errors/remote_error.ts";
+import { BatchedSend } from "../../comm/rpc/batched.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
+import type { Security } from "../../security/security.ts";
 
 /** What a task costs. */
 export interface SimulatedTask {

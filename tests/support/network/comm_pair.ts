@@ -21,16 +21,16 @@ export const SCHEMES: Readonly<Record<"tcp" | "tls" | "inproc", string>> = {
 };
 
 /** Options of the dialling and of the listening side. */
-export interface LinkSides {
+export interface CommSides {
   /** Who dials. */
   readonly client: CommOptions;
   /** Who listens. */
   readonly server: CommOptions;
 }
 
-let shared: Promise<LinkSides> | undefined;
+let shared: Promise<CommSides> | undefined;
 
-async function makeTlsSides(): Promise<LinkSides> {
+async function makeTlsSides(): Promise<CommSides> {
   const security = await Security.temporary();
   return {
     client: { context: await loadTlsContext(security, "client") },
@@ -39,17 +39,17 @@ async function makeTlsSides(): Promise<LinkSides> {
 }
 
 /** Certificates of one CA for both sides; made once per process. */
-export function tlsSides(): Promise<LinkSides> {
+export function tlsSides(): Promise<CommSides> {
   return shared ??= makeTlsSides();
 }
 
 /** The options that links of `scheme` need. */
-export async function sidesOf(scheme: keyof typeof SCHEMES): Promise<LinkSides> {
+export async function sidesOf(scheme: keyof typeof SCHEMES): Promise<CommSides> {
   return scheme === "tls" ? await tlsSides() : { client: {}, server: {} };
 }
 
 /** Two ends of one link. */
-export class LinkPair implements AsyncDisposable {
+export class CommPair implements AsyncDisposable {
   /** Who dialled. */
   readonly client: Comm;
   /** Who accepted. */
@@ -63,12 +63,12 @@ export class LinkPair implements AsyncDisposable {
   }
 
   /** Makes a link. */
-  static async make(scheme: keyof typeof SCHEMES, options: CommOptions = {}): Promise<LinkPair> {
+  static async make(scheme: keyof typeof SCHEMES, options: CommOptions = {}): Promise<CommPair> {
     const sides = await sidesOf(scheme);
     const accepted = Promise.withResolvers<Comm>();
     const listener = await listen(SCHEMES[scheme], { ...sides.server, ...options, onComm: accepted.resolve });
     const client = await connect(listener.contactAddress, { ...sides.client, ...options });
-    return new LinkPair(client, await accepted.promise, listener);
+    return new CommPair(client, await accepted.promise, listener);
   }
 
   /** Drops both ends. */

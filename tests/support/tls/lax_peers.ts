@@ -3,7 +3,7 @@
 import { connect, createServer, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";
 import { type KeyPair, keyPem, makeCertificate, makeKeys } from "../../../security/x509/issue_certificate.ts";
-import type { TestPair } from "./pki.ts";
+import type { TestPair } from "../pki/pki.ts";
 
 const LAX = { rejectUnauthorized: false, checkServerIdentity: () => undefined };
 
@@ -17,7 +17,7 @@ export const VERSIONS: readonly Version[] = ["TLSv1.2", "TLSv1.3"];
 export interface StrangerTalk {
   /** Said as soon as TLS lets it. */
   readonly words?: Uint8Array;
-  /** Hangs up when it hears that. Default: never. */
+  /** Hangs up when it receives that. Default: never. */
   readonly until?: RegExp;
   /** Hangs up when it is aborted. */
   readonly signal?: AbortSignal;
@@ -31,24 +31,24 @@ export async function strangerDials(
   { words, until, signal }: StrangerTalk = {},
 ): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<void>();
-  let heard = "";
+  let received = "";
   const socket = connect({ ...LAX, ...pair, host: "127.0.0.1", port, maxVersion: version });
   if (words !== undefined) socket.once("secureConnect", () => socket.write(words));
   socket.on("data", (bytes) => {
-    heard += String(bytes);
-    if (until?.test(heard) === true) socket.destroy();
+    received += String(bytes);
+    if (until?.test(received) === true) socket.destroy();
   });
   signal?.addEventListener("abort", () => socket.destroy(), { once: true });
   socket.on("error", () => {});
   socket.on("close", () => resolve());
   await promise;
-  return heard;
+  return received;
 }
 
 /** A server that is somebody else's, for one test. */
 export class Stranger implements AsyncDisposable {
   /** What was said to it. */
-  readonly heard: string[] = [];
+  readonly received: string[] = [];
   readonly #sockets = new Set<TLSSocket>();
   readonly #server: ReturnType<typeof createServer>;
 
@@ -56,7 +56,7 @@ export class Stranger implements AsyncDisposable {
     this.#server = createServer(options, (socket) => {
       this.#sockets.add(socket);
       socket.on("error", () => {});
-      socket.on("data", (bytes) => this.heard.push(String(bytes)));
+      socket.on("data", (bytes) => this.received.push(String(bytes)));
       socket.on("close", () => this.#sockets.delete(socket));
     });
     this.#server.on("tlsClientError", (_error, socket) => socket.destroy());

@@ -10,12 +10,12 @@ import type { TlsRole } from "../../../security/roles.ts";
 export type { Comm } from "../../../comm/core/comm.ts";
 
 /** A link to `address` as `role`. */
-export async function linkTo(address: string, security: Security, role: TlsRole): Promise<Comm> {
+export async function connectAs(address: string, security: Security, role: TlsRole): Promise<Comm> {
   return await connect(address, await loadCommOptions(security, role));
 }
 
 /** Listens as a scheduler, and hands out who comes by the first thing that it asks. */
-export class Peer implements AsyncDisposable {
+export class FakeScheduler implements AsyncDisposable {
   readonly #listener: Listener;
   readonly #comms: Comm[];
   readonly #first = new Map<string, PromiseWithResolvers<Comm>>();
@@ -26,9 +26,9 @@ export class Peer implements AsyncDisposable {
   }
 
   /** Starts one on loopback. */
-  static async start(security: Security): Promise<Peer> {
+  static async start(security: Security): Promise<FakeScheduler> {
     const comms: Comm[] = [];
-    const self: { peer?: Peer } = {};
+    const self: { peer?: FakeScheduler } = {};
     const listener = await listen("tls://127.0.0.1:0", {
       ...await loadCommOptions(security, "scheduler"),
       onComm: (comm) => {
@@ -37,7 +37,7 @@ export class Peer implements AsyncDisposable {
         if (peer !== undefined) void peer.#greet(comm).catch(() => comm.abort());
       },
     });
-    return self.peer = new Peer(listener, comms);
+    return self.peer = new FakeScheduler(listener, comms);
   }
 
   /** Where it listens. */

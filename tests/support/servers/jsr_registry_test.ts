@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { rolePermissions, runToEnd } from "../processes.ts";
-import { packageOf, rewriteSpecifiers, startRegistry } from "./registry.ts";
+import { packageOf, rewriteSpecifiers, startRegistry } from "./jsr_registry.ts";
 
 Deno.test("rewriteSpecifiers puts in what bare specifiers stand for, and nothing else", () => {
   const imports = { "@std/cli": "jsr:@std/cli@^1", "acorn": "npm:acorn@8.19.0", "acorn-walk": "npm:w@1" };

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { findings, misdescribed, type Rules, wideText } from "./arch_rules.ts";
+import { findings, misdescribed, type Rules, wideText } from "./rules.ts";
 
 const rules: Rules = {
   layers: [

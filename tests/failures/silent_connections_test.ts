@@ -3,7 +3,7 @@
 import { assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { Client, Config, DistributedError, Scheduler, SchedulerClosed, Security, Worker } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
-import { SilentProxy } from "../support/network/silent_proxy.ts";
+import { TcpProxy } from "../support/network/tcp_proxy.ts";
 
 /** Short, so that the tests are; long enough for a machine on which nobody gets a core at once. */
 const config = new Config().with({
@@ -14,7 +14,7 @@ const config = new Config().with({
 
 interface Behind extends AsyncDisposable {
   readonly scheduler: Scheduler;
-  readonly proxy: SilentProxy;
+  readonly proxy: TcpProxy;
   readonly options: { readonly config: Config; readonly security?: Security };
 }
 
@@ -28,7 +28,7 @@ async function schedulerBehindProxy(protocol: "tcp" | "tls"): Promise<Behind> {
     validate: true,
     ...options,
   });
-  const proxy = new SilentProxy(scheduler.address);
+  const proxy = new TcpProxy(scheduler.address);
   return {
     scheduler,
     proxy,
@@ -45,7 +45,7 @@ for (const protocol of ["tcp", "tls"] as const) {
     using log = new LogWatch();
     await using cluster = await schedulerBehindProxy(protocol);
     await using client = await Client.connect(cluster.proxy.address, cluster.options);
-    cluster.proxy.fallSilent();
+    cluster.proxy.dropTraffic();
     await log.line(/ERROR - Lost the scheduler at "t.*": No heartbeat from "t.*" for \S+ s/);
     const line = await log.line(/No heartbeat from "t.* for .*Client Client-\S+ may still reconnect/);
     assertMatch(line, /WARNING/);
@@ -60,7 +60,7 @@ Deno.test("A client that waits for a result is notified that its scheduler is go
   await using client = await Client.connect(cluster.proxy.address, cluster.options);
   const future = client.submit(() => new Promise<number>(() => {}));
   await client.schedulerInfo();
-  cluster.proxy.fallSilent();
+  cluster.proxy.dropTraffic();
   const waits = [future.result(), client.gather([future])].map(async (waiting) => {
     const error = await assertRejects(() => waiting);
     assertInstanceOf(error, SchedulerClosed);
@@ -78,7 +78,7 @@ Deno.test("A worker and its scheduler detect a silent connection", async () => {
   using log = new LogWatch();
   await using cluster = await schedulerBehindProxy("tls");
   await using worker = await Worker.start(cluster.proxy.address, { nthreads: 1, ...cluster.options });
-  cluster.proxy.fallSilent();
+  cluster.proxy.dropTraffic();
   await log.line(/ERROR - Connection to scheduler broken.* No heartbeat from /);
   const line = await log.line(/Removing worker/);
   assertMatch(line, /though it answers on new connections .*its tasks will run elsewhere/);
@@ -92,7 +92,7 @@ Deno.test("A worker fetches a result from another holder when the connection to 
   const probe = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const { port } = probe.addr;
   probe.close();
-  await using proxy = new SilentProxy(`tls://127.0.0.1:${port}`);
+  await using proxy = new TcpProxy(`tls://127.0.0.1:${port}`);
   await using _holder = await Worker.start(scheduler.address, {
     name: "holder",
     nthreads: 1,
@@ -107,7 +107,7 @@ Deno.test("A worker fetches a result from another holder when the connection to 
   await client.with({ workers: ["reader"] }).submit((x: Uint8Array) => x.length, big).result();
   const other = client.with({ workers: ["holder"] }).submit(() => new Uint8Array(2e5));
   await other.exception();
-  proxy.fallSilent();
+  proxy.dropTraffic();
   const size = client.with({ workers: ["reader"] }).submit((x: Uint8Array) => x.length, other);
   await log.line(/Cannot get 1 results from .*(No heartbeat from|accepted a request, but did not answer)/);
   size.release();

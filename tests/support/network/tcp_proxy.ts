@@ -8,7 +8,7 @@ import type { Address } from "../../../protocol/messages/types/field_validators.
 import { acceptAll } from "../../../comm/transport/tcp.ts";
 
 /** Forwards connections to one address until it falls silent. */
-export class SilentProxy implements AsyncDisposable {
+export class TcpProxy implements AsyncDisposable {
   /** Where it listens: as the target, with another port. */
   readonly address: Address;
   #target: { readonly hostname: string; readonly port: number };
@@ -38,7 +38,7 @@ export class SilentProxy implements AsyncDisposable {
   }
 
   /** From now on nothing arrives at either end, and no end is told. New connections are accepted. */
-  fallSilent(): void {
+  dropTraffic(): void {
     this.#isSilent = true;
   }
 
@@ -50,7 +50,7 @@ export class SilentProxy implements AsyncDisposable {
   }
 
   /** Forwards new connections to another address. */
-  turnTo(target: string): void {
+  redirect(target: string): void {
     this.#target = placeOf(target);
   }
 

@@ -4,13 +4,13 @@
  * wrong.
  */
 
-import { type Claim, dial13, HandshakeEnded, serve12, serve13 } from "./handshake.ts";
+import { type Claim, dial13, HandshakeEnded, serve12, serve13 } from "./raw_handshake.ts";
 import { ecdsaSignature, type KeyPair } from "../../../security/x509/issue_certificate.ts";
-import { concat, Content, Wire } from "./records.ts";
-import { Arrivals } from "../network/tls_pair.ts";
+import { concat, Content, Wire } from "./raw_records.ts";
+import { Arrivals } from "./tls_pair.ts";
 
-export type { Claim } from "./handshake.ts";
-export { concat } from "./records.ts";
+export type { Claim } from "./raw_handshake.ts";
+export { concat } from "./raw_records.ts";
 
 /** The connection broke, or was dropped here: it ended. */
 const GONE = [
@@ -25,13 +25,13 @@ export interface RawEnd {
   /** Whether the other end completed the handshake. */
   readonly finished: boolean;
   /** What it sent behind the handshake. */
-  readonly heard: Uint8Array;
+  readonly received: Uint8Array;
   /** The alert that it sent last, if any. */
   readonly alert: number | undefined;
 }
 
-/** Answers what was heard. */
-export type Answer = (heard: Uint8Array, say: (bytes: Uint8Array) => Promise<void>) => Promise<void>;
+/** Answers what was received. */
+export type Answer = (received: Uint8Array, send: (bytes: Uint8Array) => Promise<void>) => Promise<void>;
 
 /** A server. */
 export class RawServer implements AsyncDisposable {
@@ -92,7 +92,7 @@ export async function rawDial(port: number, claim: Claim): Promise<RawEnd> {
 async function follow(wire: Wire, handshake: Promise<void>, answer: Answer | undefined): Promise<RawEnd> {
   const end = {
     finished: false,
-    heard: new Uint8Array() as Uint8Array,
+    received: new Uint8Array() as Uint8Array,
     alert: undefined as number | undefined,
   };
   try {
@@ -101,7 +101,7 @@ async function follow(wire: Wire, handshake: Promise<void>, answer: Answer | und
     for (let next = await wire.next(); next !== undefined; next = await wire.next()) {
       if (next.type === Content.alert) end.alert = next.data[1];
       if (next.type !== Content.data) continue;
-      end.heard = concat(end.heard, next.data);
+      end.received = concat(end.received, next.data);
       await answer?.(next.data, (bytes) => wire.send(Content.data, bytes));
     }
   } catch (error) {

@@ -13,7 +13,7 @@ import { asCompleted, type Client, type Future } from "../../mod.ts";
 import { ProcessCluster, startWorkerProcess } from "../../tests/support/clusters/process_cluster.ts";
 import type { TestProcess } from "../../tests/support/processes.ts";
 import { Random } from "../../internal/random.ts";
-import { SilentProxy } from "../../tests/support/network/silent_proxy.ts";
+import { TcpProxy } from "../../tests/support/network/tcp_proxy.ts";
 import { toolFlags } from "../common/flags.ts";
 import { printLine } from "../common/run.ts";
 import { closingLine, none } from "../common/summary.ts";
@@ -35,7 +35,7 @@ const GROWTH_BYTES_MAX = 60e6;
 interface Member {
   readonly name: string;
   readonly process: TestProcess;
-  readonly proxy: SilentProxy;
+  readonly proxy: TcpProxy;
 }
 
 /** Injects faults into the workers of a cluster. */
@@ -56,7 +56,7 @@ class Chaos implements AsyncDisposable {
   /** Starts a worker that connects to the scheduler through its own proxy. */
   async addWorker(): Promise<void> {
     const name = `soak-${this.#count++}`;
-    const proxy = new SilentProxy(this.#cluster.address);
+    const proxy = new TcpProxy(this.#cluster.address);
     const flags = ["--name", name, "--death-timeout", "120s"];
     const process = await startWorkerProcess(proxy.address, this.#cluster.certificates, ...flags);
     this.#members.push({ name, process, proxy });
@@ -104,7 +104,7 @@ class Chaos implements AsyncDisposable {
       case "cut":
         return proxy.cut();
       case "silence":
-        proxy.fallSilent();
+        proxy.dropTraffic();
         return later(5000, () => proxy.cut());
       case "slow":
         proxy.delayMs = 50;
