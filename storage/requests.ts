@@ -3,6 +3,7 @@
 import { systemClock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";
 import { runtime } from "../internal/js_runtime_compat.ts";
+import { retry } from "../internal/async/retry.ts";
 import { displayUrl, FileChangedError, type FileInfo, NoRangesError, StorageError } from "./backend.ts";
 
 /** Pauses before the retries of a request, in milliseconds. Each is shortened at random by up to half. */
@@ -21,39 +22,29 @@ export class TransientError extends Error {
   }
 }
 
-/** Counts the failures of one operation, and pauses between its attempts. */
-class Retries {
-  #failures = 0;
-
-  /** Waits before the next attempt. Throws if `error` is permanent, or the attempts are used up. */
-  async after(error: unknown, url: string): Promise<void> {
-    if (!(error instanceof TransientError)) throw error;
-    const pause = PAUSES_MS[this.#failures++];
-    if (pause === undefined) {
-      throw new StorageError(
-        `Cannot reach ${displayUrl(url)} in ${this.#failures} attempts: ${error.message}`,
-      );
-    }
-    if (error.waitMs > WAIT_MAX_MS) {
-      throw new StorageError(
-        `Cannot reach ${displayUrl(url)}: ${error.message}, and asks to wait ${
-          Math.ceil(error.waitMs / 1000)
-        } s. The limit is ${WAIT_MAX_MS / 1000} s. Run the job again later.`,
-      );
-    }
-    await systemClock.sleep(error.waitMs + pause * (1 - Math.random() / 2));
+/** Returns the milliseconds before the next attempt. Throws if the attempts are used up. */
+function delayAfter(error: TransientError, failures: number, url: string): number {
+  const pause = PAUSES_MS[failures - 1];
+  if (pause === undefined) {
+    throw new StorageError(`Cannot reach ${displayUrl(url)} in ${failures} attempts: ${error.message}`);
   }
+  if (error.waitMs > WAIT_MAX_MS) {
+    throw new StorageError(
+      `Cannot reach ${displayUrl(url)}: ${error.message}, and asks to wait ${
+        Math.ceil(error.waitMs / 1000)
+      } s. The limit is ${WAIT_MAX_MS / 1000} s. Run the job again later.`,
+    );
+  }
+  return error.waitMs + pause * (1 - Math.random() / 2);
 }
 
 /** Runs `attempt` until it ends without a {@linkcode TransientError}, at most six times. */
-export async function retrying<T>(url: string, attempt: () => Promise<T>): Promise<T> {
-  for (const retries = new Retries();;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      await retries.after(error, url);
-    }
-  }
+export function retrying<T>(url: string, attempt: () => Promise<T>): Promise<T> {
+  return retry(attempt, {
+    clock: systemClock,
+    shouldRetry: (error) => error instanceof TransientError,
+    delayMs: (failures, error) => delayAfter(error as TransientError, failures, url),
+  });
 }
 
 /** A response. Its body must be read or discarded. */
@@ -146,7 +137,7 @@ export async function* readRange(
   const hasRanges = file.size < Infinity;
   /** Set once bytes have been passed on: the strong validator of their reply. */
   let begun: { validator: string | undefined } | undefined;
-  for (let retries = new Retries(); start < end;) {
+  for (let failures = 0; start < end;) {
     try {
       const reply = await server.get(file.url, hasRanges ? { range: `bytes=${start}-${end - 1}` } : {});
       const { status, headers } = reply;
@@ -172,20 +163,21 @@ export async function* readRange(
         if (wanted.length === 0) continue;
         start += wanted.length;
         begun ??= { validator };
-        if (hasRanges) retries = new Retries();
+        if (hasRanges) failures = 0;
         yield wanted;
         if (position > end) return;
       }
       if (!hasRanges) return;
       if (start < end) throw new TransientError("the response ended early");
     } catch (error) {
-      if (error instanceof TransientError && start < end && begun && begun.validator === undefined) {
+      if (!(error instanceof TransientError)) throw error;
+      if (start < end && begun && begun.validator === undefined) {
         throw new StorageError(
           `The download of ${displayUrl(file.url)} broke (${error.message}). It can't be resumed, because ` +
             "the server sends no strong ETag or Last-Modified. Give the Bag retries, or copy the file first.",
         );
       }
-      await retries.after(error, file.url);
+      await systemClock.sleep(delayAfter(error, ++failures, file.url));
     }
   }
 }

@@ -9,6 +9,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Ids } from "../../internal/ids.ts";
+import { retry } from "../../internal/async/retry.ts";
 import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
@@ -184,21 +185,18 @@ async function reconnectWithRetries(
   const { platform: { clock, ids } } = options;
   const limited = { ...options, timeout: registration.reconnectMs };
   using search = new SchedulerSearch({ address, isPlainByDefault: false }, limited);
-  for (let answerMs = firstAnswerMs;;) {
-    try {
-      const comm = await search.reach();
-      using answer = new Deadline(
-        { signal: search.signal, timeout: answerMs },
-        () => new Unanswered(),
-        clock,
-      );
-      return await registerAgain(comm, registration, ids, answer.signal);
-    } catch (error) {
-      if (!mayPass(error)) throw error;
-      if (error instanceof Unanswered) answerMs *= 2;
-      await clock.sleep(PAUSE_MS, search.signal);
-    }
-  }
+  const { signal } = search;
+  let timeout = firstAnswerMs;
+  const attempt = async () => {
+    const comm = await search.reach();
+    using answer = new Deadline({ signal, timeout }, () => new Unanswered(), clock);
+    return await registerAgain(comm, registration, ids, answer.signal);
+  };
+  const shouldRetry = (error: unknown) => {
+    if (error instanceof Unanswered) timeout *= 2;
+    return mayPass(error);
+  };
+  return await retry(attempt, { clock, signal, shouldRetry, delayMs: PAUSE_MS });
 }
 
 /** The scheduler accepted the connection, but did not reply. */

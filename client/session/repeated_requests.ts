@@ -3,7 +3,7 @@
  * request with an id only once, even across a restart.
  */
 
-import { CommAuthError, isConnectionFailure } from "../../comm/core/errors.ts";
+import { isTransientFailure } from "../../comm/core/errors.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { ClientId } from "../../protocol/messages/types/field_validators.ts";
@@ -75,5 +75,5 @@ export class RepeatedRequests {
 
 function isOutage(error: unknown): boolean {
   if (error instanceof RpcError) return error.remote.fields?.["code"] === "SCHEDULER_CLOSING";
-  return isConnectionFailure(error) && !(error instanceof CommAuthError);
+  return isTransientFailure(error);
 }

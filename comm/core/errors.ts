@@ -93,3 +93,8 @@ export class CommTimeoutError extends TimeoutError {
 export function isConnectionFailure(error: unknown): error is CommClosed | CommTimeoutError {
   return error instanceof CommClosed || error instanceof CommTimeoutError;
 }
+
+/** Whether an error is a connection failure that another attempt may avoid, so not a refused certificate. */
+export function isTransientFailure(error: unknown): boolean {
+  return isConnectionFailure(error) && !(error instanceof CommAuthError);
+}

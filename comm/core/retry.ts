@@ -9,15 +9,14 @@ import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { CommAuthError, CommClosed, CommTimeoutError } from "./errors.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { exponentialBackoff, retry } from "../../internal/async/retry.ts";
 import { ClosedBeforeHandshake, HandshakeError, SpeaksTlsError } from "./handshake.ts";
 
-/** Initial back-off in milliseconds; it doubles with each attempt, as in Dask. */
-const BACKOFF_MS = 10;
 /**
- * Maximum back-off in milliseconds, so that a peer that starts late is found soon. Dask has no maximum.
+ * Back-off from 10 ms, as in Dask. Dask has no maximum; with 2 s, a peer that starts late is found soon.
  * Delays are random, so a thousand workers that wait for a scheduler arrive spread over this time.
  */
-const BACKOFF_MAX_MS = 2000;
+const backoffMs = exponentialBackoff(10, 2000);
 /**
  * Maximum number of attempts if the peer disconnects right after the TLS handshake. The peer may be
  * restarting, so it is retried; after this many attempts it is assumed to refuse our certificate.
@@ -65,38 +64,40 @@ export async function withRetries<T>(
 ): Promise<T> {
   const { timeoutMs, signal, tries: most = Infinity, clock = systemClock, random = Math.random } = options;
   const end = clock.now() + timeoutMs;
-  let cap = most > 1 ? timeoutMs / 5 : timeoutMs;
   let closesAfterTls = 0;
   let cause: unknown;
-  for (let tries = 0;; tries++) {
-    const left = end - clock.now();
-    if (left <= 0) throw timedOut(address, timeoutMs, cause);
-    let last: unknown;
-    try {
-      return await attemptWithTimeout(attempt, Math.min(cap, left), most === 1, signal, clock);
-    } catch (error) {
-      if (signal?.aborted === true) throw signal.reason;
-      last = error;
+  const leftMs = () => end - clock.now();
+  let isLate = false;
+  const timedAttempt = (failures: number) => {
+    const left = leftMs();
+    isLate = left <= 0;
+    if (isLate) throw timedOut(address, timeoutMs, cause);
+    const cap = failures === 0 && most > 1 ? timeoutMs / 5 : timeoutMs;
+    return attemptWithTimeout(attempt, Math.min(cap, left), most === 1, signal, clock);
+  };
+  return await retry(timedAttempt, {
+    clock,
+    signal,
+    shouldRetry(error, failures) {
+      if (isLate) return false;
+      signal?.throwIfAborted();
       cause = moreInformative(cause, error);
-      cap = timeoutMs;
       options.onFailure?.(error);
-    }
-    checkFinal(address, last);
-    if (closedAfterTls(last) && ++closesAfterTls >= CLOSED_AFTER_TLS_TRIES) {
-      throw probableRefusal(address, last);
-    }
-    if (tries + 1 >= most) {
-      const why = closedAfterTls(last) ? probableRefusalReason(closesAfterTls, last) : messageOf(cause);
+      checkFinal(address, error);
+      if (closedAfterTls(error) && ++closesAfterTls >= CLOSED_AFTER_TLS_TRIES) {
+        throw probableRefusal(address, error);
+      }
+      if (failures < most) return true;
+      const why = closedAfterTls(error) ? probableRefusalReason(closesAfterTls, error) : messageOf(cause);
       throw new CommTimeoutError(address, `Cannot connect to "${address}": ${why}`, { cause });
-    }
-    const longest = closedAfterTls(last)
-      ? CLOSED_AFTER_TLS_PAUSE_MS
-      : Math.min(BACKOFF_MS * 2 ** tries, BACKOFF_MAX_MS);
+    },
     // Wait a random fraction of the delay ("full jitter"). If the peer disconnected right after TLS, it may
     // be restarting, so wait at least half of the delay.
-    const share = closedAfterTls(last) ? 0.5 + random() / 2 : random();
-    await clock.sleep(Math.min(longest, Math.max(0, end - clock.now())) * share, signal);
-  }
+    delayMs: (failures, error) =>
+      closedAfterTls(error)
+        ? Math.min(CLOSED_AFTER_TLS_PAUSE_MS, leftMs()) * (0.5 + random() / 2)
+        : Math.min(backoffMs(failures), leftMs()) * random(),
+  });
 }
 
 /** Milliseconds within which a running peer usually answers. */

@@ -82,7 +82,7 @@ Deno.test("withRetries draws each pause between zero and the current maximum", a
   const tries = attempts(clock, 0, [refused, refused, refused, () => "link"]);
   const draws = [0, 0.25, 0.999];
   await withRetries(address, tries.attempt, { timeoutMs: 30_000, clock, random: () => draws.shift() ?? 0 });
-  assertEquals(clock.sleeps, [0, 5, 39.96]);
+  assertEquals(clock.sleeps, [5, 39.96]); // a pause of 0 sets no timer
 });
 
 Deno.test("withRetries gives the first try a fifth of the budget and later ones what is left", async () => {

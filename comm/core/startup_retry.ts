@@ -4,16 +4,15 @@ import type { Logger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { type DeadlineOptions, timeoutMs } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
+import { exponentialBackoff, retry } from "../../internal/async/retry.ts";
 import { CommAuthError, CommClosed } from "./errors.ts";
 import { HandshakeError } from "./handshake.ts";
 
-/** Milliseconds before the first retry. The delay doubles with each retry. */
-const PAUSE_MS = 200;
 /**
- * Maximum delay between retries, in ms. It is short because a lost connection need not mean that the
- * scheduler died: a healthy scheduler sometimes has to close all its connections.
+ * The maximum delay is short because a lost connection need not mean that the scheduler died: a healthy
+ * scheduler sometimes has to close all its connections.
  */
-const PAUSE_MAX_MS = 30_000;
+const delayMs = exponentialBackoff(200, 30_000);
 
 /** Options of {@linkcode startWithRetries}. */
 export interface StartupRetryOptions extends DeadlineOptions {
@@ -40,16 +39,17 @@ export async function startWithRetries<T>(
   { clock, logger, signal, timeout, hasReached = () => true }: StartupRetryOptions,
 ): Promise<T> {
   const end = clock.now() + timeoutMs(timeout);
-  for (let pause = PAUSE_MS;; pause = Math.min(2 * pause, PAUSE_MAX_MS)) {
-    try {
-      return await start(Math.max(end - clock.now(), 1));
-    } catch (error) {
-      const isOver = signal?.aborted === true || clock.now() + pause >= end;
-      if (isOver || !hasReached() || !isConnectionLost(error)) throw error;
+  return await retry(() => start(Math.max(end - clock.now(), 1)), {
+    clock,
+    signal,
+    delayMs,
+    shouldRetry(error, failures) {
+      const isOver = signal?.aborted === true || clock.now() + delayMs(failures) >= end;
+      if (isOver || !hasReached() || !isConnectionLost(error)) return false;
       logger.warning(`Cannot register: ${messageOf(error)}. Looking for a scheduler again`);
-    }
-    await clock.sleep(pause, signal);
-  }
+      return true;
+    },
+  });
 }
 
 /** Whether an established connection was lost, as opposed to a refusal or a protocol mismatch. */

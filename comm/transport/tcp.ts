@@ -4,6 +4,7 @@ import { type ByteStream, LISTEN_BACKLOG, type SocketAddress } from "./byte_stre
 import { systemClock } from "../../internal/async/clock.ts";
 import type { TcpConn } from "../../internal/node_socket_adapter.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { exponentialBackoff, retry, type RetryOptions } from "../../internal/async/retry.ts";
 
 /**
  * The read buffer starts small, so that a thousand idle connections cost little, and grows with the traffic.
@@ -101,19 +102,20 @@ export function acceptAll<T>(
 ): { readonly finished: Promise<void>; abort(): void } {
   const controller = new AbortController();
   const { signal } = controller;
+  const options: RetryOptions = {
+    clock: systemClock,
+    signal,
+    delayMs: exponentialBackoff(...backoffMs),
+    shouldRetry(error) {
+      if (!signal.aborted) onError(error);
+      return !signal.aborted;
+    },
+  };
   const loop = async (): Promise<void> => {
-    let wait = backoffMs[0];
-    while (!signal.aborted) {
-      try {
-        const accepted = await accept();
-        wait = backoffMs[0];
-        onAccepted(accepted);
-      } catch (error) {
-        if (signal.aborted) return;
-        onError(error);
-        await systemClock.sleep(wait, signal).catch(() => {}); // aborted: the loop ends
-        wait = Math.min(wait * 2, backoffMs[1]);
-      }
+    try {
+      while (!signal.aborted) await retry(() => accept().then(onAccepted), options);
+    } catch (error) {
+      if (!signal.aborted) throw error;
     }
   };
   return { finished: loop(), abort: () => controller.abort() };

@@ -3,7 +3,7 @@
  * have the same access rights as a client opened inside the task (see `task_connection_proxy.ts`).
  */
 
-import { CommAuthError, isConnectionFailure } from "../../comm/core/errors.ts";
+import { isTransientFailure } from "../../comm/core/errors.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
@@ -100,7 +100,7 @@ export class ActorRoutes {
       for await (const part of answer) pass(part);
     } catch (error) {
       if (signal.aborted) return;
-      const isLost = isConnectionFailure(error) && !(error instanceof CommAuthError);
+      const isLost = isTransientFailure(error);
       if (isLost) this.#members.delete(request.worker);
       const reply: ActorReply = { status: isLost ? "lost" : "error", exception: encodeError(error) };
       onPart({ replies: Array.from({ length: open }, () => reply), hasMore: false });

@@ -7,6 +7,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { mayPass } from "../../internal/js_runtime_compat.ts";
+import { retry } from "../../internal/async/retry.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -31,21 +32,24 @@ export class ReadRetries {
 
   /** Calls `read` until it succeeds. Throws if the error persists, or the result is no longer wanted. */
   async run<T>(read: () => Promise<T>, isWanted: () => boolean): Promise<T> {
-    for (let waited = 0;; waited += RETRY_MS) {
-      try {
-        const value = await read();
-        this.#last = -Infinity;
-        return value;
-      } catch (error) {
-        // Also limit `waited`, because other reads may succeed meanwhile and reset the shared budget.
-        if (!mayPass(error) || this.#noteFault() >= GIVE_UP_MS || waited >= GIVE_UP_MS) throw error;
-        if (waited === 0 && this.#first === this.#last) {
+    const attempt = (failures: number) =>
+      failures === 0 || isWanted() ? read() : Promise.reject(new Error("the result is no longer wanted"));
+    const value = await retry(attempt, {
+      clock: this.#clock,
+      signal: this.#signal,
+      delayMs: RETRY_MS,
+      shouldRetry: (error, failures) => {
+        if (!mayPass(error)) return false;
+        // Also limit this read's own wait, because other reads may succeed and reset the shared budget.
+        if (this.#noteFault() >= GIVE_UP_MS || failures * RETRY_MS > GIVE_UP_MS) return false;
+        if (failures === 1 && this.#first === this.#last) {
           logger.warning(`${messageOf(error)}. Trying again for ${GIVE_UP_MS / 1000} s`);
         }
-        await this.#clock.sleep(RETRY_MS, this.#signal);
-        if (!isWanted()) throw error;
-      }
-    }
+        return true;
+      },
+    });
+    this.#last = -Infinity;
+    return value;
   }
 
   /** Records a failure. Returns how long reads have been failing, in milliseconds. */

@@ -1,11 +1,12 @@
 /** Waits for a scheduler that has a journal to come back, while the worker keeps its results and tasks. */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import { CommAuthError, isConnectionFailure } from "../../comm/core/errors.ts";
+import { isTransientFailure } from "../../comm/core/errors.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_discovery.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
+import { exponentialBackoff, retry } from "../../internal/async/retry.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 
 /** Milliseconds before the next attempt, if a connection broke during the registration. */
@@ -27,14 +28,12 @@ export async function reachAgain<Reply>(
 ): Promise<Reply> {
   using search = new SchedulerSearch({ address, isPlainByDefault: false }, options);
   try {
-    for (;;) {
-      try {
-        return await register(await search.reach(), search.signal);
-      } catch (error) {
-        if (!isConnectionLoss(error)) throw error;
-      }
-      await options.platform.clock.sleep(PAUSE_MS, search.signal);
-    }
+    return await retry(async () => await register(await search.reach(), search.signal), {
+      clock: options.platform.clock,
+      signal: search.signal,
+      shouldRetry: isConnectionLoss,
+      delayMs: PAUSE_MS,
+    });
   } catch (cause) {
     if (!(cause instanceof TimeoutError)) throw cause;
     const text = `${lost.message}. Reconnecting failed: ${messageOf(cause)}`;
@@ -43,17 +42,11 @@ export async function reachAgain<Reply>(
 }
 
 /** Calls `attempt` until it ends otherwise than by a connection failure, or `signal` is aborted. */
-export async function repeatUntilAnswered<Reply>(
+export function repeatUntilAnswered<Reply>(
   attempt: () => Promise<Reply>,
   signal: AbortSignal,
   clock: Pick<Clock, "sleep">,
 ): Promise<Reply> {
-  for (let pauseMs = PAUSE_MS;; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (!isConnectionFailure(error) || error instanceof CommAuthError) throw error;
-    }
-    await clock.sleep(pauseMs, signal);
-  }
+  const delayMs = exponentialBackoff(PAUSE_MS, PAUSE_MAX_MS);
+  return retry(attempt, { clock, signal, shouldRetry: isTransientFailure, delayMs });
 }
