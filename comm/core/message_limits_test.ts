@@ -77,18 +77,6 @@ Deno.test("Comm.becomeStream raises the limits of both ends", async () => {
   await written;
 });
 
-Deno.test("Comm.read accepts references to repeated strings only on a stream", async () => {
-  await using pair = await CommPair.make("tcp");
-  const { client, server } = pair;
-  const batch = [{ op: "update-graph", keys: ["k".repeat(40), "k".repeat(40)] }];
-  client.becomeStream();
-  await client.write(batch);
-  await assertRejects(() => server.read(), Error, "string table expand to");
-  server.becomeStream();
-  await client.write(batch);
-  assertEquals(await server.read(), batch);
-});
-
 Deno.test("Comm.peerLimits of an in-process comm are unlimited", async () => {
   await using pair = await CommPair.make("inproc");
   assertEquals(pair.client.peerLimits, UNLIMITED);

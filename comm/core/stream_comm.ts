@@ -154,7 +154,6 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
     const decoding = decodeLimits({
       depth: limits.messageDepth,
       mapEntries: options.isAccepted ? MAP_ENTRIES : Infinity,
-      repeatedBytes: 0, // Back-references to repeated byte strings are allowed only after `becomeStream`.
       forms: formsFor(remote),
     });
     return new StreamComm(stream, reader, {
@@ -310,8 +309,7 @@ class StreamComm implements Comm {
     this.#use = "stream";
     this.#reader.limits = this.#ours.stream;
     this.#encoding = { ...this.#encoding, limits: this.#theirs.stream, forms: this.#decoding.forms };
-    const { values, bytes } = this.#ours.stream;
-    this.#decoding = { ...this.#decoding, values, repeatedBytes: bytes, mapEntries: Infinity };
+    this.#decoding = { ...this.#decoding, values: this.#ours.stream.values, mapEntries: Infinity };
   }
 
   startMultiplexing(accept?: (channel: Comm) => void): Channels {

@@ -7,7 +7,6 @@
 import { Slab } from "../../internal/v8/slab.ts";
 import type { Compression } from "./compression.ts";
 import type { DecodeLimits } from "../msgpack/decode_limits.ts";
-import { StringCache } from "../msgpack/string_cache.ts";
 import { Decoder, type PayloadSource } from "../msgpack/decode.ts";
 import { checkMessageSize, type MessageLimits } from "./message_limits.ts";
 import { DEPTH_MAX, Encoder } from "../msgpack/encode.ts";
@@ -50,10 +49,8 @@ export function encodeMessage(message: unknown, options?: EncodeOptions): Uint8A
       ? splitPayload(payload, compression, shardBytes)
       : payload
   );
-  let repeatedBytes = 0;
-  if (options?.forms !== undefined && Array.isArray(message)) {
-    repeatedBytes = bodies.messages(message, options.forms);
-  } else bodies.value(message);
+  if (options?.forms !== undefined && Array.isArray(message)) bodies.messages(message, options.forms);
+  else bodies.value(message);
   const payloads = bodies.takePayloads();
   let { values } = bodies;
   const frames: Uint8Array[] = [bodies.end(slab)];
@@ -64,7 +61,7 @@ export function encodeMessage(message: unknown, options?: EncodeOptions): Uint8A
     frames.push(header.bytes);
     for (let j = 0; j < payload.frames.length; j++) frames.push(payload.frames[j] as Uint8Array);
   }
-  if (options?.limits !== undefined) checkMessageSize(frames, values, options.limits, repeatedBytes);
+  if (options?.limits !== undefined) checkMessageSize(frames, values, options.limits);
   return frames;
 }
 
@@ -116,13 +113,11 @@ const LONG_KEYS = 32;
 
 /** Builds the limits for decoding a peer's message. Options that are omitted are unlimited. */
 export function decodeLimits(limits: Partial<DecodeLimits> = {}): DecodeLimits {
-  const { values = Infinity, depth = DEPTH_MAX, mapEntries = Infinity, repeatedBytes = Infinity, forms } =
-    limits;
+  const { values = Infinity, depth = DEPTH_MAX, mapEntries = Infinity, forms } = limits;
   return {
     values,
     depth,
     mapEntries,
-    repeatedBytes,
     stringBytes: STRING_BYTES_MAX,
     numericKeys: NUMERIC_KEYS,
     longKeys: LONG_KEYS,
@@ -142,12 +137,10 @@ export function decodeMessage(frames: readonly Uint8Array[], limits: DecodeLimit
   return decoder.decode(bodyOf(frames), new FramePayloads(frames), limits);
 }
 
-/** The string cache. All decoders share it, because large and small messages have the same field names. */
-const strings = new StringCache();
-const decoder = new Decoder(strings);
+const decoder = new Decoder();
 
 /** A reusable decoder for large messages; `undefined` while it is in use. */
-let spare: Decoder | undefined = new Decoder(strings);
+let spare: Decoder | undefined = new Decoder();
 
 /**
  * Like {@linkcode decodeMessage}, for large messages: yields every few milliseconds. Other messages can be
@@ -157,7 +150,7 @@ export function* decodeMessageInSlices(
   frames: readonly Uint8Array[],
   limits: DecodeLimits = DEFAULT_LIMITS,
 ): Generator<undefined, unknown> {
-  const own = spare ?? new Decoder(strings);
+  const own = spare ?? new Decoder();
   spare = undefined;
   try {
     return yield* own.decodeInSlices(bodyOf(frames), new FramePayloads(frames), limits);

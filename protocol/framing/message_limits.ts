@@ -71,11 +71,10 @@ export function checkMessageSize(
   frames: readonly Uint8Array[],
   values: number,
   limits: MessageLimits,
-  repeatedBytes = 0,
 ): void {
   if (values > limits.values) throw tooLarge("values", values, limits.values);
   if (frames.length > limits.frames) throw tooLarge("frames", frames.length, limits.frames);
-  let bytes = repeatedBytes; // see `DecodeLimits.repeatedBytes`
+  let bytes = 0;
   for (let i = 0; i < frames.length; i++) bytes += (frames[i] as Uint8Array).byteLength; // hot: per frame
   if (bytes > limits.bytes) throw tooLarge("bytes", bytes, limits.bytes);
 }

@@ -32,6 +32,9 @@ export interface ValueReader {
   repeated(): unknown;
 }
 
+/** An object that names every field of `T`, the optional ones too. A missing field is a compile error. */
+export type EveryField<T> = Readonly<Record<keyof T, unknown>>;
+
 /** A compact form: how to write and read the messages of one operation without field names. */
 export interface CompactForm<Message = never> {
   /** Operation of the messages that can have this form. */
@@ -43,18 +46,15 @@ export interface CompactForm<Message = never> {
   /** Writes the values. */
   write(message: Message, to: ValueWriter): void;
   /** Reads a message. Like any decoded message, it still has to be validated. */
-  read(from: ValueReader): Readonly<Record<string, unknown>>;
+  read(from: ValueReader): [Message] extends [never] ? object : EveryField<Message>;
 }
 
 /** The compact forms that both ends of a connection support. Their order is part of the protocol. */
 export class CompactForms {
   readonly #forms: readonly CompactForm[];
   readonly #numbers: ReadonlyMap<unknown, number>;
-  readonly #graphs: readonly unknown[];
 
-  /** `graphs` lists the operations whose messages repeat task keys, and so benefit from the string table. */
-  constructor(forms: readonly CompactForm[], { graphs }: { readonly graphs: readonly string[] }) {
-    this.#graphs = graphs;
+  constructor(forms: readonly CompactForm[]) {
     this.#forms = forms;
     this.#numbers = new Map(forms.map(({ op }, number) => [op, number]));
   }
@@ -63,11 +63,6 @@ export class CompactForms {
   numberFor(message: unknown): number | undefined { // hot: per message
     const number = this.#numbers.get(opOf(message));
     return number !== undefined && this.#forms[number]?.fits(message as never) === true ? number : undefined;
-  }
-
-  /** Whether to use the string table (`string_table.ts`) for this message and the rest of its batch. */
-  repeatsStrings(message: unknown): boolean { // hot: per message
-    return this.#graphs.includes(opOf(message));
   }
 
   /** Returns a form by its number. */

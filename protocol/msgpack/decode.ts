@@ -9,12 +9,11 @@
  * | map with string keys alone | plain object |
  * | other map | `Map` |
  * | Dask's `__Set__`, `__Enum__` | `Set`, {@linkcode EnumMember} |
- * | extension | refused: Dask writes none. `string_table.ts` uses two of their tags |
+ * | extension | refused: Dask writes none |
  */
 
 import { canonicalKey } from "./canonical_keys.ts";
 import { type DecodeLimits, NO_LIMITS } from "./decode_limits.ts";
-import { READ_BYTES, StringCache } from "./string_cache.ts";
 import {
   checkEntries,
   type Container,
@@ -34,17 +33,10 @@ import {
 } from "./containers.ts";
 import { MsgpackError } from "./error.ts";
 import { bytesAfterTag, endOfNumbers, NUMBER_BYTES, readNumber, readNumbers } from "./numbers.ts";
-import { StringTableReader, TABLE_REFERENCE, TABLE_STRING } from "./string_table.ts";
 import { type PackedName, type RecordShape, type RecordShapeCache, shapeCacheFor } from "./record_shapes.ts";
-import {
-  COMPACT_FORM,
-  COMPACT_FORM_VALUES,
-  type CompactForms,
-  REPEATED_FIELDS,
-  type ValueReader,
-} from "./compact_forms.ts";
+import { COMPACT_FORM, COMPACT_FORM_VALUES, REPEATED_FIELDS, type ValueReader } from "./compact_forms.ts";
 import { Float } from "./serialized.ts";
-import { readShortUtf8 } from "./short_utf8.ts";
+import { readShortAscii, readShortUtf8 } from "./short_utf8.ts";
 import { decodeUtf8 } from "./utf8.ts";
 import { isWide, wideRecords } from "./wide_records.ts";
 
@@ -94,9 +86,7 @@ export class Decoder implements ValueReader {
   #valuesMax = Infinity;
   #limits = NO_LIMITS;
   #payloads: PayloadSource | undefined = undefined;
-  readonly #strings: StringCache;
   readonly #longKeys = new LongKeys();
-  readonly #stringTable = new StringTableReader();
   /** Position at which {@linkcode Decoder.decodeInSlices} next checks whether to yield. */
   #stepEnd = 0;
   /**
@@ -110,11 +100,6 @@ export class Decoder implements ValueReader {
   #field = 0;
   /** Bit mask of the fields that the sender omitted because they equal those of the previous message. */
   #same = 0;
-
-  /** @param strings The string cache, which decoders may share. */
-  constructor(strings: StringCache = new StringCache()) {
-    this.#strings = strings;
-  }
 
   /**
    * Reads the single value in `bytes`.
@@ -210,13 +195,12 @@ export class Decoder implements ValueReader {
 
   /**
    * Drops all references to the decoded message. This frees its memory, and keeps the next message, which may
-   * be from another peer, from referring to its strings and fields.
+   * be from another peer, from referring to its fields.
    */
   #reset(): void {
     this.#bytes = NO_BYTES;
     this.#numbers = undefined;
     this.#payloads = undefined;
-    this.#stringTable.clear();
     if (this.#lastFields.length > 0) this.#lastFields = this.#fields = [];
   }
 
@@ -336,22 +320,10 @@ export class Decoder implements ValueReader {
       case 0xdf:
         return this.#map(this.#uint32());
       case COMPACT_FORM:
-      case TABLE_STRING:
-      case TABLE_REFERENCE:
-        return this.#extension(tag);
+        return this.#compact();
       default:
         return this.#number(tag);
     }
-  }
-
-  /** Reads this package's extensions of MessagePack: compact forms and string-table entries. */
-  #extension(tag: number): unknown { // hot: per message
-    const { forms, repeatedBytes } = this.#limits;
-    if (forms === undefined) return this.#number(tag); // throws, because the tag is not a number's
-    if (tag === COMPACT_FORM) return this.#compact(forms);
-    if (tag === TABLE_REFERENCE) return this.#stringTable.repeat(this.#uint32(), repeatedBytes);
-    const count = this.#uint8();
-    return this.#stringTable.add(this.#string(count), count);
   }
 
   /** Reads the next value. Only for the `read` callback of a compact form or a series. */
@@ -380,7 +352,9 @@ export class Decoder implements ValueReader {
    * Reads a message in compact form. It has few values, so this does not yield. A compact form must not
    * contain another one: nested repeated fields would let a few bytes expand to billions of values.
    */
-  #compact(forms: CompactForms): unknown { // hot: per message
+  #compact(): unknown { // hot: per message
+    const { forms } = this.#limits;
+    if (forms === undefined) return this.#number(COMPACT_FORM); // throws, because the tag is not a number's
     if (this.#depth !== 1) {
       throw new MsgpackError("Cannot decode: a compact form is only allowed as a message of a batch");
     }
@@ -562,8 +536,7 @@ export class Decoder implements ValueReader {
   #string(count: number): string { // hot: per string
     const at = this.#take(count);
     if (count === 0) return "";
-    const known = count > READ_BYTES ? undefined : this.#strings.read(this.#bytes, at, count);
-    return known ?? this.#plainString(at, count);
+    return readShortAscii(this.#bytes, at, count) ?? this.#plainString(at, count);
   }
 
   #plainString(at: number, count: number): string {

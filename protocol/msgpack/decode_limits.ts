@@ -26,11 +26,6 @@ export interface DecodeLimits {
    * once, which blocks the event loop.
    */
   readonly mapEntries: number;
-  /**
-   * Maximum total bytes that string-table references expand to. A peer that forwards the message may have to
-   * write all of those bytes.
-   */
-  readonly repeatedBytes: number;
   /** Compact forms that the sender may use. Default: none. */
   readonly forms?: CompactForms | undefined;
   /**
@@ -49,5 +44,4 @@ export const NO_LIMITS: DecodeLimits = {
   numericKeys: Infinity,
   longKeys: Infinity,
   mapEntries: Infinity,
-  repeatedBytes: Infinity,
 };

@@ -10,7 +10,6 @@ import { mayBeFloatList } from "../../internal/v8/float_arrays.ts";
 import { LONG_STRING_LENGTH, LongStrings } from "./long_strings.ts";
 import { MsgpackError } from "./error.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./numbers.ts";
-import { StringTableWriter } from "./string_table.ts";
 import { hasHiddenNames, isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
 import { type PackedName, type RecordShape, shapeCacheFor } from "./record_shapes.ts";
 import {
@@ -66,8 +65,6 @@ export const REPEATED_MAX = 2 ** 20;
 const BEFORE_TABLE_BYTES = 16 * 1024;
 
 const textEncoder = new TextEncoder();
-// All encoders can share one table, because batches are written one at a time.
-const stringTable = new StringTableWriter();
 
 /**
  * Writes values into one growing buffer. Not re-entrant: {@linkcode Encoder.begin}, any number of values,
@@ -98,8 +95,6 @@ export class Encoder implements ValueWriter {
   #nextFrame = 1;
   #prepare: PreparePayload | undefined = undefined;
   #values = 0;
-  /** Whether the string table is in use, for the rest of this batch. */
-  #usesStringTable = false;
   /**
    * For each compact form (a message encoding without field names), the field values of its previous message,
    * which the next message may omit.
@@ -208,27 +203,15 @@ export class Encoder implements ValueWriter {
     for (let i = 0; i < values.length; i++) this.value(values[i]);
   }
 
-  /**
-   * Writes a batch of messages, in compact form where possible. Returns the total bytes of the strings that
-   * were replaced by string-table references.
-   */
-  messages(messages: readonly unknown[], forms: CompactForms): number { // hot: per message
+  /** Writes a batch of messages, in compact form where possible. */
+  messages(messages: readonly unknown[], forms: CompactForms): void { // hot: per message
     this.#head(messages.length, 0x90, 0xdc);
     this.#lastFields = [];
-    try {
-      for (let i = 0; i < messages.length; i++) {
-        const message = messages[i];
-        const number = forms.numberFor(message);
-        if (number !== undefined) this.#compact(message, forms.at(number) as CompactForm, number);
-        else {
-          this.#usesStringTable ||= forms.repeatsStrings(message);
-          this.value(message);
-        }
-      }
-      return stringTable.repeatedBytes;
-    } finally {
-      if (this.#usesStringTable) stringTable.clear();
-      this.#usesStringTable = false;
+    for (let i = 0; i < messages.length; i++) {
+      const message = messages[i];
+      const number = forms.numberFor(message);
+      if (number === undefined) this.value(message);
+      else this.#compact(message, forms.at(number) as CompactForm, number);
     }
   }
 
@@ -237,7 +220,6 @@ export class Encoder implements ValueWriter {
     const values = this.#values;
     const payloads = this.#payloads.length;
     const nextFrame = this.#nextFrame;
-    const texts = stringTable.size;
     this.#reserve(4);
     this.#bytes[length] = COMPACT_FORM;
     this.#bytes[length + 1] = number;
@@ -256,7 +238,6 @@ export class Encoder implements ValueWriter {
     this.#values = values;
     this.#payloads.length = payloads;
     this.#nextFrame = nextFrame;
-    stringTable.truncate(texts);
     this.#lastFields[number] = undefined;
     this.value(message);
   }
@@ -559,10 +540,6 @@ export class Encoder implements ValueWriter {
     this.#reserve(5 + 3 * length);
     const start = this.#length;
     const bytes = this.#bytes;
-    if (this.#usesStringTable) {
-      this.#length = stringTable.write(value, bytes, start);
-      if (this.#length > start) return;
-    }
     const at = start + (length < 32 ? 1 : 2);
     if (length > LOOP_LENGTH || !writeAscii(value, length, bytes, at)) return this.#longString(value, start);
     bytes[start] = length < 32 ? 0xa0 | length : 0xd9;

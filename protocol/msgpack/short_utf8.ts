@@ -7,12 +7,24 @@ import { codeAt } from "../../internal/char_code_at.ts";
 
 /** Maximum bytes of a string decoded here. Longer ones are left to `TextDecoder`. */
 const BYTES_MAX = 48;
+/** The same limit for ASCII, whose loop is faster (`msgpack_bench.ts`). */
+const ASCII_BYTES_MAX = 64;
 
 /** The smallest valid code point for each number of continuation bytes, to reject overlong encodings. */
 const LEAST = [0, 0x80, 0x800, 0x10000];
 
 /** A reusable array of UTF-16 code units per length, the fastest input for `fromCharCode`. */
 const unitsByLength = new Array<number[] | undefined>(2 * BYTES_MAX + 1).fill(undefined);
+
+/** Decodes `count` bytes at `at`; undefined if they are too long or not ASCII. */
+// hot: per string
+export function readShortAscii(bytes: Uint8Array, at: number, count: number): string | undefined {
+  if (count > ASCII_BYTES_MAX) return undefined;
+  const units = unitsByLength[count] ??= new Array<number>(count).fill(0);
+  let bits = 0;
+  for (let i = 0; i < count; i++) bits |= units[i] = bytes[at + i] as number;
+  return bits < 0x80 ? String.fromCharCode.apply(null, units) : undefined;
+}
 
 /** Decodes the bytes from `start` to `end`; undefined if they are too long or not UTF-8. */
 // hot: per string

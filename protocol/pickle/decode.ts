@@ -13,7 +13,7 @@
  */
 
 import { toHex } from "../../internal/bytes.ts";
-import { READ_BYTES, StringCache } from "../msgpack/string_cache.ts";
+import { readShortAscii } from "../msgpack/short_utf8.ts";
 import { decodePythonString } from "./strings.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 
@@ -83,9 +83,6 @@ const SAFE_LONG_BYTES = 6;
  * refer to one long name many times.
  */
 const NAME_MAX = 1000;
-
-/** Decodes and caches short strings, several times faster than `TextDecoder`. */
-const strings = new StringCache();
 
 /** Maps a dict key or set member to the value to store; undefined omits it. It may throw. */
 export type KeyFilter = (key: unknown) => unknown;
@@ -398,7 +395,7 @@ class PickleReader {
 
   #text(count: number): string {
     const at = this.#take(count);
-    const known = count > READ_BYTES ? undefined : strings.read(this.#bytes, at, count);
+    const known = readShortAscii(this.#bytes, at, count);
     return known ?? decodePythonString(this.#bytes.subarray(at, at + count));
   }
 

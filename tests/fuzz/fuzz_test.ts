@@ -14,7 +14,6 @@ import { WORKER_COMMANDS } from "../../protocol/messages/streams/scheduler_to_wo
 import { WORKER_STREAM } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
-import { TABLE_REFERENCE } from "../../protocol/msgpack/string_table.ts";
 import { COMPACT_FORM } from "../../protocol/msgpack/compact_forms.ts";
 import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import { corpus, flat } from "../support/fuzz/corpus.ts";
@@ -61,13 +60,12 @@ Deno.test("The fuzzer's inputs are deterministic", () => {
   for (let i = 0; i < 50; i++) assertEquals(inputOf(SEEDS, 7, i), inputOf(SEEDS, 7, i));
 });
 
-Deno.test("The corpus contains each compact encoding, and a repeated string", () => {
+Deno.test("The corpus contains each compact encoding", () => {
   const has = (first: number, second: number) =>
     SEEDS.own.some(({ frames: [body] }) => body?.some((byte, i) => byte === first && body[i + 1] === second));
   for (let form = 0; COMPACT_FORMS.at(form) !== undefined; form++) {
     assert(has(COMPACT_FORM, form), `form ${form}`);
   }
-  assert(has(TABLE_REFERENCE, 0));
 });
 
 Deno.test("The corpus has a message for each implemented operation", () => {

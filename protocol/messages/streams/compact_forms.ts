@@ -2,15 +2,21 @@
  * Compact forms of the messages that are sent once per task. Only peers that both run this package use them;
  * see `docs/wire.md`.
  *
- * A field that a form does not write is silently dropped. So when one of these messages gets a new field,
- * make `fits` reject the messages that have it, or add a new form.
+ * `read` must name every field of its message, so a new field does not compile until its form handles it:
+ * either `write` writes it, or `fits` rejects the messages in which it differs from the constant in `read`.
  */
 
-import { type CompactForm, CompactForms, type ValueReader } from "../../msgpack/compact_forms.ts";
+import {
+  type CompactForm,
+  CompactForms,
+  type EveryField,
+  type ValueReader,
+} from "../../msgpack/compact_forms.ts";
 import { EMPTY } from "../types/field_validators.ts";
 import type { KeyInMemory } from "./scheduler_to_client.ts";
 import type { ComputeTask } from "./scheduler_to_worker.ts";
 import { isNative, type NativeSpec } from "../types/run_spec.ts";
+import type { StartStop } from "../types/start_stop.ts";
 import type { ReleaseWorkerData, TaskFinished } from "./worker_to_scheduler.ts";
 
 /** A task with more dependencies than this is written as a map, which can be decoded incrementally. */
@@ -58,6 +64,7 @@ const computeTask: CompactForm<ComputeTask> = { // hot: per task
     program: from.repeated() ?? undefined,
     actor: false,
     span_id: null,
+    skip_rule: undefined,
   }),
 };
 
@@ -106,8 +113,11 @@ const taskFinished: CompactForm<TaskFinished> = { // hot: per task
   }),
 };
 
+/** The step that computes a result. Only a transfer has a source. */
+type Run = Omit<StartStop, "source">;
+
 function readSteps(from: ValueReader): unknown { // hot: per task
-  const run = { action: "compute", start: from.next(), stop: from.next() };
+  const run: EveryField<Run> = { action: "compute", start: from.next(), stop: from.next() };
   const earlier = from.next();
   if (earlier === null) return [run];
   return Array.isArray(earlier) ? [...earlier, run] : earlier; // the message's parser rejects non-arrays
@@ -148,7 +158,6 @@ const releaseWorkerData: CompactForm<ReleaseWorkerData> = { // hot: per task
 /** All compact forms. Their order and their fields are part of the wire format (`docs/wire.md`). */
 export const COMPACT_FORMS: CompactForms = new CompactForms(
   [computeTask, taskFinished, keyInMemory, releaseWorkerData],
-  { graphs: ["update-graph"] },
 );
 
 function isEmpty(record: object): boolean {
