@@ -36,8 +36,7 @@ import { bytesAfterTag, endOfNumbers, NUMBER_BYTES, readNumber, readNumbers } fr
 import { type PackedName, type RecordShape, type RecordShapeCache, shapeCacheFor } from "./record_shapes.ts";
 import { COMPACT_FORM, COMPACT_FORM_VALUES, REPEATED_FIELDS, type ValueReader } from "./compact_forms.ts";
 import { Float } from "./serialized.ts";
-import { readShortAscii, readShortUtf8 } from "./short_utf8.ts";
-import { decodeUtf8 } from "./utf8.ts";
+import { decodeUtf8, readShortAscii, readShortUtf8 } from "./utf8.ts";
 import { isWide, wideRecords } from "./wide_records.ts";
 
 /** Returns the payloads for placeholders in the body of a message. */

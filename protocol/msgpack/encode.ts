@@ -29,7 +29,7 @@ import {
   REPEATED_FIELDS,
   type ValueWriter,
 } from "./compact_forms.ts";
-import { writeAscii, writeShortUtf8 } from "./short_utf8.ts";
+import { writeAscii, writeShortUtf8 } from "./utf8.ts";
 import { HAS_TABLE, isTable } from "./columnar_heuristics.ts";
 
 /** Stands for the previous message's field values before there is such a message. It equals no real value. */

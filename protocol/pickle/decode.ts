@@ -13,7 +13,7 @@
  */
 
 import { toHex } from "../../internal/bytes.ts";
-import { readShortAscii } from "../msgpack/short_utf8.ts";
+import { readShortAscii } from "../msgpack/utf8.ts";
 import { decodePythonString } from "./strings.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 

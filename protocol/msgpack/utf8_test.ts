@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { readShortUtf8, writeShortUtf8 } from "./short_utf8.ts";
+import { readShortUtf8, writeShortUtf8 } from "./utf8.ts";
 
 Deno.test("writeShortUtf8 and readShortUtf8 agree with TextEncoder on every character", () => {
   const bytes = new Uint8Array(100);
