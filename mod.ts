@@ -118,8 +118,8 @@ export {
   type DelayedFunction,
   type GraphOptions,
   type Later,
-} from "./client/submit/delayed.ts";
-export type { MapStreamOptions, ResultStream } from "./client/submit/result_stream.ts";
+} from "./client/graph/delayed.ts";
+export type { MapStreamOptions, ResultStream } from "./client/streams/result_stream.ts";
 export type { RetryPolicy } from "./client/submit/retry_policy.ts";
 export { span, type TaskSpan } from "./client/submit/span.ts";
 export type { TaskOptions } from "./client/submit/task_options.ts";

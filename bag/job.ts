@@ -3,7 +3,7 @@
 import { type Future, markAwaited } from "../client/futures/future.ts";
 import { progress, progressOf } from "../client/futures/progress.ts";
 import type { ProgressReport } from "../client/futures/progress_report.ts";
-import type { Delayed } from "../client/submit/delayed.ts";
+import type { Delayed } from "../client/graph/delayed.ts";
 import { type TaskOptions, withSignal } from "../client/submit/task_options.ts";
 import { type Submitter, withoutOptions } from "../client/submitter.ts";
 import { DistributedError } from "../internal/errors.ts";

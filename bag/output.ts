@@ -3,7 +3,7 @@
  * then replaces the earlier output.
  */
 
-import type { Delayed } from "../client/submit/delayed.ts";
+import type { Delayed } from "../client/graph/delayed.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { displayUrl, joinUrl } from "../storage/storage.ts";

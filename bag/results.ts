@@ -1,8 +1,8 @@
 /** Runs the last stage of a Bag, for the results that are more than one graph. */
 
 import type { Future } from "../client/futures/future.ts";
-import { isDelayed } from "../client/submit/delayed.ts";
-import { delayedIn } from "../client/submit/graph.ts";
+import { isDelayed } from "../client/graph/delayed.ts";
+import { delayedIn } from "../client/graph/graph.ts";
 import { replaceHandles } from "../client/submit/nested_futures.ts";
 import type { Job } from "./job.ts";
 import { inBlocks, type LaterPiece, passes, passFunction, type Stage } from "./stages.ts";

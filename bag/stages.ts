@@ -4,7 +4,7 @@
  */
 
 import type { Future } from "../client/futures/future.ts";
-import { type Delayed, delayed } from "../client/submit/delayed.ts";
+import { type Delayed, delayed } from "../client/graph/delayed.ts";
 import type { TaskOptions } from "../client/submit/task_options.ts";
 import type { Job } from "./job.ts";
 import { taskFunction } from "./task_functions.ts";

@@ -8,7 +8,7 @@ import { bodyHash } from "../client/functions/body_hash.ts";
 import { type AnyFunction, ownBody } from "../client/functions/function_source.ts";
 import { placeholderFor } from "../client/functions/known_bodies.ts";
 import { closure } from "../client/submit/closure.ts";
-import { type Delayed, delayed, type Later } from "../client/submit/delayed.ts";
+import { type Delayed, delayed, type Later } from "../client/graph/delayed.ts";
 import type { TaskOptions } from "../client/submit/task_options.ts";
 import { VERSION } from "../internal/versions.ts";
 import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";

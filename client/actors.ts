@@ -37,7 +37,7 @@ import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, markAwaited, stateOf } from "./futures/future.ts";
 import type { Session } from "./session/session.ts";
 import { extractFutures } from "./submit/arguments.ts";
-import { argumentsToSend } from "./submit/inproc_payload_copies.ts";
+import { argumentsToSend } from "./connection/inproc_payload_copies.ts";
 
 /**
  * Milliseconds for which replies to calls are still accepted after the scheduler reports an actor as lost.

@@ -80,13 +80,13 @@ import { Semaphore } from "./shared/semaphore.ts";
 import { type Subscription, type TaskLine, Topic } from "./shared/topic.ts";
 import type { PlainValue } from "./shared/plain_data.ts";
 import { Queue, Variable } from "./shared/variable_and_queue.ts";
-import { registerOpenClient } from "./session/unclosed_client_warning.ts";
+import { registerOpenClient } from "./connection/client_activity.ts";
 import "./error_registration.ts";
 import { Session } from "./session/session.ts";
 import type { KeyState } from "./state/key_state.ts";
 import { currentClient, noteCurrent, runAsCurrent } from "./submit/current_client.ts";
-import type { Computed, Delayed, GraphOptions } from "./submit/delayed.ts";
-import type { MapStreamOptions, ResultStream } from "./submit/result_stream.ts";
+import type { Computed, Delayed, GraphOptions } from "./graph/delayed.ts";
+import type { MapStreamOptions, ResultStream } from "./streams/result_stream.ts";
 import type { TaskOptions } from "./submit/task_options.ts";
 import type {
   ArgsOf,

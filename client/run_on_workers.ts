@@ -14,9 +14,9 @@ import { deserializeValue, serializeArguments } from "../protocol/values/seriali
 import { argumentsFor, functionBody } from "./functions/function_source.ts";
 import { taskError } from "./futures/task_error.ts";
 import type { Session } from "./session/session.ts";
-import { noWorkersMessage, typescriptWorkers } from "./session/wait_for_workers.ts";
+import { noWorkersMessage, typescriptWorkers } from "./connection/wait_for_workers.ts";
 import { extractFutures } from "./submit/arguments.ts";
-import { argumentsToSend } from "./submit/inproc_payload_copies.ts";
+import { argumentsToSend } from "./connection/inproc_payload_copies.ts";
 import { NO_RUN_IN_SANDBOX } from "../protocol/messages/types/sandbox.ts";
 import { annotationsOf, type TaskOptions } from "./submit/task_options.ts";
 

@@ -20,9 +20,9 @@ import {
   type GraphOptions,
   isDelayed,
   persisted,
-} from "./submit/delayed.ts";
-import { delayedIn, GraphSubmission } from "./submit/graph.ts";
-import type { MapStreamOptions, ResultStream } from "./submit/result_stream.ts";
+} from "./graph/delayed.ts";
+import { delayedIn, GraphSubmission } from "./graph/graph.ts";
+import type { MapStreamOptions, ResultStream } from "./streams/result_stream.ts";
 import { pathText, replaceFutures, replaceHandles, WITHOUT_PATHS } from "./submit/nested_futures.ts";
 import { TaskSubmitter } from "./submit/submit.ts";
 import { timesOf } from "./submit/retry_policy.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { RUN_CALL_PY } from "../client/submit/embedded.generated.ts";
+import { RUN_CALL_PY } from "../client/python/embedded.generated.ts";
 import { TEXT_ATTRIBUTE } from "../protocol/values/errors/remote_error.ts";
 import { declaration, staleModules } from "./embed.ts";
 

@@ -14,7 +14,7 @@ import {
   ownerOf,
   stateOf,
 } from "../futures/future.ts";
-import { Source } from "../submit/iterable_reader.ts";
+import { Source } from "../streams/iterable_reader.ts";
 import { replaceFutures, WITHOUT_PATHS } from "../submit/nested_futures.ts";
 import { logFirstFailure, onFirstFailure } from "./first_failure.ts";
 

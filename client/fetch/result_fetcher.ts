@@ -20,7 +20,7 @@ import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_opera
 import type { GetDataReply } from "../../protocol/messages/requests/data_transfer.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { deserializeInline, deserializeValue } from "../../protocol/values/serialize.ts";
-import { sharesMemory } from "../submit/inproc_payload_copies.ts";
+import { sharesMemory } from "../connection/inproc_payload_copies.ts";
 import type { FetchWindow } from "../futures/prefetch_window.ts";
 import { FetchBatcher, type Fetched } from "./fetch_batching.ts";
 import { whileWorkerAlive } from "./worker_liveness.ts";

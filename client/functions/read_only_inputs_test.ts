@@ -1,5 +1,5 @@
 import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
-import { delayed } from "../submit/delayed.ts";
+import { delayed } from "../graph/delayed.ts";
 import { functionBody, FunctionSourceError } from "./function_source.ts";
 import { readOnly } from "./read_only_inputs.ts";
 import { WITHOUT_SYS } from "../../tests/support/without_sys.ts";

@@ -21,7 +21,7 @@ import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
 import { hasAuthority, seedTls } from "../../security/live/tls_warm_up.ts";
 import type { ClientOptions } from "./client_options.ts";
-import { firstAttempt, type FirstConnection, type Registration, type Ticket } from "./register.ts";
+import { firstAttempt, type FirstConnection, type Registration, type Ticket } from "../connection/register.ts";
 import { JOURNAL_WAIT_MS } from "../../protocol/messages/types/journal.ts";
 
 const logger = getLogger("distributed.client");

@@ -11,7 +11,7 @@ import { DistributedError, messageOf, TimeoutError } from "../../internal/errors
 import { inParts } from "../../comm/rpc/split_requests.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { clientPool } from "./multiplexed_connection_pool.ts";
+import { clientPool } from "../connection/multiplexed_connection_pool.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
@@ -25,7 +25,7 @@ import type { Address, ClientId, Key } from "../../protocol/messages/types/field
 import { isKeyInUse } from "../../protocol/messages/types/keys.ts";
 import { isSchedulerFull } from "../../protocol/messages/types/scheduler_full.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
-import { NoWorkerWarning, runningWorkers } from "./wait_for_workers.ts";
+import { NoWorkerWarning, runningWorkers } from "../connection/wait_for_workers.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
@@ -52,21 +52,21 @@ import { follow } from "../fetch/progress_feed.ts";
 import { ResultFetcher } from "../fetch/result_fetcher.ts";
 import { TaskValues } from "../fetch/task_values.ts";
 import { WorkerRoutes } from "../fetch/worker_reachability.ts";
-import { awaitFireAndForget, Reconnector, warnOfFireAndForget } from "./reconnect.ts";
-import { ClientActivity, Wait } from "./unclosed_client_warning.ts";
-import { Driver } from "./driver.ts";
+import { awaitFireAndForget, Reconnector, warnOfFireAndForget } from "../connection/reconnect.ts";
+import { ClientActivity, Wait } from "../connection/client_activity.ts";
+import { Driver } from "../connection/driver.ts";
 import { connectAndRegister, type SessionOptions, type SessionSettings } from "./connect.ts";
-import type { FirstConnection } from "./register.ts";
-import type { SchedulerConnection } from "./scheduler_connection.ts";
+import type { FirstConnection } from "../connection/register.ts";
+import type { SchedulerConnection } from "../connection/scheduler_connection.ts";
 import type { TopicListener } from "../shared/requests.ts";
-import { sharesMemory } from "../submit/inproc_payload_copies.ts";
+import { sharesMemory } from "../connection/inproc_payload_copies.ts";
 import { SharedTasks } from "../submit/shared_tasks.ts";
 import { LargeArguments } from "../submit/large_arguments.ts";
 import { SubmitSpans } from "../submit/tracing.ts";
 import { ClientState, type ClientStateOptions } from "../state/client_state.ts";
 import { describeTasks, type KeyState, type Siblings } from "../state/key_state.ts";
 import type { Announce, FunctionBody, SendMessage } from "../state/stimulus.ts";
-import { RepeatedRequests } from "./repeated_requests.ts";
+import { RepeatedRequests } from "../connection/repeated_requests.ts";
 
 const logger = getLogger("distributed.client");
 

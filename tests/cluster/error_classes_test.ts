@@ -16,7 +16,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "bag/formats/common/compression.ts DecompressionError",
     "bag/formats/parquet/thrift.ts IncompleteError",
     "bag/formats/common/writer.ts BadRowError",
-    "client/session/reconnect.ts Unanswered",
+    "client/connection/reconnect.ts Unanswered",
     "comm/core/handshake.ts HandshakeError",
     "comm/core/handshake.ts SpeaksTlsError",
     "comm/core/handshake.ts ClosedBeforeHandshake",

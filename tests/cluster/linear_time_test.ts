@@ -2,9 +2,9 @@
 
 import { assertEquals, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
-import { MapStream } from "../../client/submit/map_stream.ts";
-import type { StreamHost } from "../../client/submit/iterable_reader.ts";
-import { UploadBackpressure } from "../../client/submit/upload_backpressure.ts";
+import { MapStream } from "../../client/streams/map_stream.ts";
+import type { StreamHost } from "../../client/streams/iterable_reader.ts";
+import { UploadBackpressure } from "../../client/streams/upload_backpressure.ts";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { delayed, type Future, MessageTooLarge } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";

@@ -9,7 +9,7 @@ import { CancelledError, SchedulerClosed, TaskError } from "../../../client/futu
 import { stateOf } from "../../../client/futures/future.ts";
 import { Session } from "../../../client/session/session.ts";
 import { ownStates } from "../../../client/submit/submit.ts";
-import { pythonTask } from "../../../client/submit/python_task.ts";
+import { pythonTask } from "../../../client/python/python_task.ts";
 import type { ClientState } from "../../../client/state/client_state.ts";
 import type { KeyState } from "../../../client/state/key_state.ts";
 import { CommClosed, isConnectionFailure } from "../../../comm/core/errors.ts";

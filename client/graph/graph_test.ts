@@ -6,9 +6,9 @@ import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts"
 import { KeyRecord, KeyRef, type KeyState } from "../state/key_state.ts";
 import { type Delayed, delayed } from "./delayed.ts";
 import { GraphSubmission } from "./graph.ts";
-import { SharedTasks } from "./shared_tasks.ts";
-import { LargeArguments } from "./large_arguments.ts";
-import type { SubmitHost } from "./submit.ts";
+import { SharedTasks } from "../submit/shared_tasks.ts";
+import { LargeArguments } from "../submit/large_arguments.ts";
+import type { SubmitHost } from "../submit/submit.ts";
 
 const ADDRESS = "tls://127.0.0.1:8786" as Address;
 

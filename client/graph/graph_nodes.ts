@@ -5,12 +5,12 @@ import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { toInline } from "../../protocol/values/payload_kinds.ts";
 import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import { isFuture } from "../futures/future.ts";
-import { referenceAt, referenceTo } from "./arguments.ts";
+import { referenceAt, referenceTo } from "../submit/arguments.ts";
 import { type Delayed, type DelayedCall, type Handle, heldState, isDelayed, planOf } from "./delayed.ts";
-import type { PathStep } from "./nested_futures.ts";
-import { refusalBy, type SubmitHost } from "./submit.ts";
-import type { TaskOptions } from "./task_options.ts";
-import { taskToken } from "./tokenize.ts";
+import type { PathStep } from "../submit/nested_futures.ts";
+import { refusalBy, type SubmitHost } from "../submit/submit.ts";
+import type { TaskOptions } from "../submit/task_options.ts";
+import { taskToken } from "../submit/tokenize.ts";
 
 /** Maximum total bytes of the arguments of a chain's steps, not counting the first step. */
 export const ARGUMENT_BYTES_MAX = 256 * 1024;

@@ -8,9 +8,9 @@ import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { type CachedGraph, cachedGraph } from "./cached_graph.ts";
-import { holdInputs } from "../cache/graph_inputs.ts";
+import { holdInputs } from "./graph_inputs.ts";
 import { absoluteFolder } from "../cache/location.ts";
-import { referenceAt, referenceTo } from "./arguments.ts";
+import { referenceAt, referenceTo } from "../submit/arguments.ts";
 import {
   type Delayed,
   type DelayedCall,
@@ -20,9 +20,9 @@ import {
   planOf,
 } from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
-import { replaceHandles, WITHOUT_PATHS } from "./nested_futures.ts";
-import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
-import { type TaskOptions, withSignal } from "./task_options.ts";
+import { replaceHandles, WITHOUT_PATHS } from "../submit/nested_futures.ts";
+import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "../submit/submit.ts";
+import { type TaskOptions, withSignal } from "../submit/task_options.ts";
 
 /** A task whose inputs are being submitted. */
 interface OpenTask extends LinkedArguments {

@@ -14,10 +14,10 @@ import type { NamedFunctionBody } from "../functions/function_source.ts";
 import { fusedPlaceholder } from "../functions/fused_function.ts";
 import type { Delayed, DelayedCall } from "./delayed.ts";
 import { ARGUMENT_BYTES_MAX, type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
-import type { TaskOptions } from "./task_options.ts";
-import { limitOf } from "./limit_options.ts";
-import { repack } from "./packed_arguments.ts";
-import { scopedToken } from "./tokenize.ts";
+import type { TaskOptions } from "../submit/task_options.ts";
+import { limitOf } from "../submit/limit_options.ts";
+import { repack } from "../submit/packed_arguments.ts";
+import { scopedToken } from "../submit/tokenize.ts";
 
 const logger = getLogger("distributed.client");
 

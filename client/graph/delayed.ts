@@ -14,12 +14,12 @@ import { argumentsFor, functionBody } from "../functions/function_source.ts";
 import { placeholderFor, refuseAsTask } from "../functions/known_bodies.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { handleNumbers, IN_ARGUMENTS, isFlat } from "./arguments.ts";
-import { currentClient } from "./current_client.ts";
-import { type PathStep, replaceHandles } from "./nested_futures.ts";
-import { pack, type PackedArguments, snapshot } from "./packed_arguments.ts";
-import { checkTaskOptions, mergeOptions, type TaskOptions } from "./task_options.ts";
-import type { IsTuple, WholeValue } from "./types.ts";
+import { handleNumbers, IN_ARGUMENTS, isFlat } from "../submit/arguments.ts";
+import { currentClient } from "../submit/current_client.ts";
+import { type PathStep, replaceHandles } from "../submit/nested_futures.ts";
+import { pack, type PackedArguments, snapshot } from "../submit/packed_arguments.ts";
+import { checkTaskOptions, mergeOptions, type TaskOptions } from "../submit/task_options.ts";
+import type { IsTuple, WholeValue } from "../submit/types.ts";
 
 const ALREADY_DELAYED = {
   why: "it was made by delayed(), so each call of it makes a task",

@@ -19,7 +19,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import { call } from "../../comm/rpc/send_recv.ts";
 import { Latency } from "../../comm/rpc/latency.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import { sharesMemory } from "../submit/inproc_payload_copies.ts";
+import { sharesMemory } from "./inproc_payload_copies.ts";
 
 const logger = getLogger("distributed.client");
 
