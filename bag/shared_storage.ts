@@ -77,15 +77,15 @@ export class SharedStorage {
 
   async #check(checked: Checked): Promise<Comparison> {
     const [, options] = withoutOptions(this.#submitter, ["workers", "allowOtherWorkers"]);
-    const session = sessionOf(this.#submitter);
+    const { scheduler } = sessionOf(this.#submitter);
     const workers = await workerNames(
-      session,
+      scheduler,
       options.allowOtherWorkers ? undefined : options.workers,
       this.#wait,
     );
     if (checked.workers.isSupersetOf(workers)) return {};
     checked.workers = new Set(workers.keys());
-    const comparison = await compareFiles(session, workers, checked.shared, this.#wait);
+    const comparison = await compareFiles(scheduler, workers, checked.shared, this.#wait);
     if (comparison.difference === undefined) return comparison;
     const relative = checked.shared.includesProgram
       ? ". A relative path must also mean the same for this program; an absolute one need not"

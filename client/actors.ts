@@ -89,8 +89,8 @@ export type Actor<T> =
 
 /** Returns a proxy for an actor that already exists on a worker; see {@linkcode Client.getActor}. */
 export async function existingActor<T>(session: Session, key: Key, wait: WaitOptions): Promise<Actor<T>> {
-  session.checkOpen();
-  const future = session.future(session.desire(key));
+  session.lifecycle.checkOpen();
+  const future = session.tasks.future(session.tasks.desire(key));
   try {
     const worker = await workerOf(session, future, wait);
     if (worker !== undefined) return handleOf(new RemoteActor(session, future, 0, {}, worker)) as Actor<T>;
@@ -107,14 +107,19 @@ async function workerOf(
   future: Future<unknown>,
   wait: WaitOptions,
 ): Promise<Address | undefined> {
-  if (session.isPython) { // Dask's scheduler does not reply to `client-desires-keys` for an unknown key
+  if (session.scheduler.isPython) { // Dask's scheduler does not reply to `client-desires-keys` for an unknown key
     const key = keyOfFuture(future);
-    const holders = await session.ask(SCHEDULER_OPERATIONS.who_has, { keys: [key] }, wait, `actor "${key}"`);
+    const holders = await session.scheduler.ask(
+      SCHEDULER_OPERATIONS.who_has,
+      { keys: [key] },
+      wait,
+      `actor "${key}"`,
+    );
     return Object.values(holders).flat()[0];
   }
   // Wait for the scheduler's report on the key. Asking with `who_has` would need another connection.
-  await session.caughtUp(wait);
-  session.checkOpen();
+  await session.scheduler.caughtUp(wait);
+  session.lifecycle.checkOpen();
   return future.status === "finished" ? stateOf(future).workers[0] : undefined;
 }
 
@@ -204,12 +209,12 @@ export class RemoteActor implements ActorCaller {
     this.#future.release();
     // Notify the watchers here, because the state machine does not notify them when this client releases a
     // key.
-    this.#session.changes.notify([stateOf(this.#future)]);
+    this.#session.tasks.changes.notify([stateOf(this.#future)]);
   }
 
   /** Calls a method after all earlier calls. The arguments are serialized immediately. */
   call(method: string, given: readonly unknown[]): Promise<unknown> {
-    this.#session.checkOpen();
+    this.#session.lifecycle.checkOpen();
     extractFutures(
       given,
       () => "actors take values, not Futures; pass the result of await future.result() instead",
@@ -222,7 +227,7 @@ export class RemoteActor implements ActorCaller {
 
   async #callWithinLimits(method: string, args: TaskArguments): Promise<unknown> {
     this.#limits.signal?.throwIfAborted();
-    using deadline = this.#session.deadline(this.#limits, `"${method}" of actor "${this.key}"`);
+    using deadline = this.#session.lifecycle.deadline(this.#limits, `"${method}" of actor "${this.key}"`);
     this.#dropAbandoned(); // abandoned calls would pile up behind a method that hangs
     return await orAborted(this.#enqueue(method, args, deadline.signal), deadline.signal);
   }
@@ -306,8 +311,8 @@ export class RemoteActor implements ActorCaller {
     graceMs: number,
     onPart?: (part: ActorReplies) => void,
   ): Promise<ActorReplies> {
-    const { use, platform: { clock } } = this.#session;
-    using _wait = use.wait();
+    const { lifecycle: { activity }, platform: { clock } } = this.#session;
+    using _wait = activity.wait();
     // Abort the request when the scheduler reports the actor as lost. A dead machine never replies, and the
     // report arrives before the request would time out.
     const gone = new AbortController();
@@ -319,7 +324,7 @@ export class RemoteActor implements ActorCaller {
     try {
       return await callActor(this.#session, { worker, actor: this.key, calls }, gone.signal, onPart);
     } catch (cause) {
-      this.#session.checkOpen();
+      this.#session.lifecycle.checkOpen();
       throw cause;
     } finally {
       unwatch();
@@ -329,7 +334,7 @@ export class RemoteActor implements ActorCaller {
 
   /** Calls `act` once when the actor is lost or released. The returned function unsubscribes. */
   #whenGone(act: () => void): () => void {
-    const { changes } = this.#session;
+    const { changes } = this.#session.tasks;
     const state = stateOf(this.#future);
     const check = () => this.#future.status === "finished" ? changes.add(state, check) : act();
     check();
@@ -361,7 +366,7 @@ export class RemoteActor implements ActorCaller {
     if (isReleased(this.#future)) return this.#disposed();
     // Closing the client releases the actor, which is a cancellation and not a loss.
     const isClosing = this.#session.status === "closed" && this.#future.status === "cancelled";
-    if (isClosing) return this.#session.errorOf(stateOf(this.#future));
+    if (isClosing) return this.#session.tasks.errorOf(stateOf(this.#future));
     this.#isLost = true;
     markAwaited([this.#future]); // the caller gets this error, so don't log it as unobserved
     return new ActorLostError(this.key, worker, method, cause && { cause });
@@ -382,7 +387,7 @@ export class RemoteActor implements ActorCaller {
     const { ends } = stateOf(this.#future);
     if (this.#asked?.ends === ends && !this.#isLost) return this.#asked.holders;
     const { who_has: operation } = SCHEDULER_OPERATIONS;
-    const found = await this.#session.ask(operation, { keys: [this.key] }, undefined, "who_has");
+    const found = await this.#session.scheduler.ask(operation, { keys: [this.key] }, undefined, "who_has");
     const holders = found[this.key] ?? [];
     this.#asked = holders.length > 0 ? { ends, holders } : undefined;
     return holders;
@@ -390,12 +395,12 @@ export class RemoteActor implements ActorCaller {
 
   /** Returns the worker that holds the actor. Recreates a lost actor if retries are left. */
   async place(): Promise<Address> {
-    using _wait = this.#session.use.wait();
+    using _wait = this.#session.lifecycle.activity.wait();
     const state = stateOf(this.#future);
     for (;;) {
       const error = await this.#future.exception();
       if (error === undefined) {
-        const [worker] = this.#session.isPython ? await this.#holders() : state.workers;
+        const [worker] = this.#session.scheduler.isPython ? await this.#holders() : state.workers;
         const isDoubtful = this.#isLost && worker !== undefined && worker === this.#worker;
         const found = isDoubtful ? await this.#probe(worker) : "there";
         if (worker !== undefined && found === "there") {
@@ -426,7 +431,7 @@ async function callActor(
   signal: AbortSignal,
   onPart: ((part: ActorReplies) => void) | undefined,
 ): Promise<ActorReplies> {
-  const { routes, pool, isPython, schedulerAddress } = session;
+  const { routes, pool, scheduler: { isPython, address: schedulerAddress } } = session;
   const mayRelay = !isPython && (routes.isCutOff || routes.isInDoubt);
   if (!mayRelay || routes.shouldDial(worker)) {
     try {
@@ -439,11 +444,11 @@ async function callActor(
   }
   const { actor_execute: operation } = SCHEDULER_OPERATIONS;
   for (;;) {
-    if (session.isJournaled) await session.whenReconnected(signal);
+    if (session.scheduler.isJournaled) await session.scheduler.whenReconnected(signal);
     try {
       return await pool.call(schedulerAddress, operation, { worker, ...request }, signal, undefined, onPart);
     } catch (cause) {
-      if (session.isJournaled && isFailedDial(cause)) continue; // no call has started
+      if (session.scheduler.isJournaled && isFailedDial(cause)) continue; // no call has started
       if (!(cause instanceof RpcError) || cause.remote.name !== WORKER_UNREACHABLE) throw cause;
       throw new CommClosed(worker, cause.remote.message, { cause });
     }

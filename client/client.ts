@@ -172,8 +172,8 @@ export class Client implements Submitter, AsyncDisposable {
       "a client can't be sent; in a task, get one with await workerClient()",
     );
     showAs(this.prototype, (client) => {
-      const { status, id, schedulerAddress } = client.#session;
-      return { status, id, scheduler: schedulerAddress };
+      const { status, scheduler } = client.#session;
+      return { status, id: scheduler.clientId, scheduler: scheduler.address };
     });
   }
 
@@ -183,7 +183,7 @@ export class Client implements Submitter, AsyncDisposable {
     this.#submitter = new SessionSubmitter(session, this.#scatterer, {});
     this.#queries = new ClusterQueries(session);
     this.#admin = new ClusterAdmin(session);
-    session.own({ [Symbol.dispose]: registerOpenClient(session.use) });
+    session.lifecycle.own({ [Symbol.dispose]: registerOpenClient(session.lifecycle.activity) });
     this.#noteClosed.defer(noteCurrent(this));
   }
 
@@ -235,8 +235,8 @@ export class Client implements Submitter, AsyncDisposable {
 
   async #serveDashboard(signal: AbortSignal | undefined): Promise<void> {
     const { DashboardProxy } = await import("../comm/http/dashboard_proxy.ts");
-    const { schedulerAddress, commOptions } = this.#session;
-    const { link } = this.#dashboard = await DashboardProxy.start(schedulerAddress, { commOptions, signal });
+    const { scheduler, commOptions } = this.#session;
+    const { link } = this.#dashboard = await DashboardProxy.start(scheduler.address, { commOptions, signal });
     this.#dashboardLink = link;
     // Not through the logger or the console, whose lines can be collected, because the link is a secret.
     process.stderr.write(`Dashboard: ${link}\n`);
@@ -285,12 +285,12 @@ export class Client implements Submitter, AsyncDisposable {
    * changes after a reconnect.
    */
   get id(): ClientId {
-    return this.#session.id;
+    return this.#session.scheduler.clientId;
   }
 
   /** The scheduler's address, as it was passed in. */
   get schedulerAddress(): Address {
-    return this.#session.schedulerAddress;
+    return this.#session.scheduler.address;
   }
 
   /**
@@ -637,13 +637,13 @@ export class Client implements Submitter, AsyncDisposable {
   cancel(futures: Iterable<Future<unknown>>, options?: CancelOptions): Promise<void> {
     checkOptions("Client.cancel", options, CANCEL_OPTIONS);
     const held = futuresOf("Client.cancel", futures).filter((future) => !isReleased(future));
-    return this.#session.cancel(this.#ownStates("Client.cancel", held), options);
+    return this.#session.tasks.cancel(this.#ownStates("Client.cancel", held), options);
   }
 
   /** Runs the failed tasks of `futures` again, with one request; see {@linkcode Future.retry}. */
   async retry(futures: Iterable<Future<unknown>>, options?: WaitOptions): Promise<void> {
     checkOptions("Client.retry", options, WAIT_OPTIONS);
-    await this.#session.retry(this.#ownStates("Client.retry", futures), options);
+    await this.#session.tasks.retry(this.#ownStates("Client.retry", futures), options);
   }
 
   /**
@@ -934,7 +934,12 @@ export class Client implements Submitter, AsyncDisposable {
   /** Returns the names of the published datasets. */
   async datasets(options?: WaitOptions): Promise<string[]> {
     checkOptions("Client.datasets", options, WAIT_OPTIONS);
-    const names = await this.#session.ask(SCHEDULER_OPERATIONS.publish_list, {}, options, "publish_list");
+    const names = await this.#session.scheduler.ask(
+      SCHEDULER_OPERATIONS.publish_list,
+      {},
+      options,
+      "publish_list",
+    );
     return names.map(keyText);
   }
 
@@ -953,7 +958,7 @@ export class Client implements Submitter, AsyncDisposable {
    */
   async consoleLines(options?: WaitOptions): Promise<Subscription<TaskLine>> {
     checkOptions("Client.consoleLines", options, WAIT_OPTIONS);
-    this.#session.refuseOnDask("does not forward the console output of tasks: use getWorkerLogs");
+    this.#session.scheduler.refuseOnDask("does not forward the console output of tasks: use getWorkerLogs");
     return await new Topic<TaskLine>(this.#session, CONSOLE_TOPIC).subscribe(options);
   }
 
@@ -978,7 +983,7 @@ export class Client implements Submitter, AsyncDisposable {
     checkArgument("Client.queue", "name", name, NAME);
     checkArgument("Client.queue", "maxSize", maxSize, WORKER_COUNT);
     const request = { name: name as Key, maxsize: maxSize };
-    await this.#session.ask(SCHEDULER_OPERATIONS.queue_create, request, options, "queue_create");
+    await this.#session.scheduler.ask(SCHEDULER_OPERATIONS.queue_create, request, options, "queue_create");
     return new Queue<T>(this.#session, name);
   }
 
@@ -1059,13 +1064,13 @@ export class Client implements Submitter, AsyncDisposable {
    */
   async shutdown(options?: WaitOptions): Promise<void> {
     checkOptions("Client.shutdown", options, WAIT_OPTIONS);
-    this.#session.checkOpen();
-    this.#session.unawaited.clear();
+    this.#session.lifecycle.checkOpen();
+    this.#session.tasks.unawaited.clear();
     try {
-      await this.#session.ask(SCHEDULER_OPERATIONS.terminate, {}, options, "terminate");
+      await this.#session.scheduler.ask(SCHEDULER_OPERATIONS.terminate, {}, options, "terminate");
     } catch (error) {
       // Dask's scheduler closes its connections before it can reply.
-      if (!(this.#session.isPython && error instanceof CommClosed)) throw error;
+      if (!(this.#session.scheduler.isPython && error instanceof CommClosed)) throw error;
     }
     await this.close({ cancel: true });
   }
@@ -1133,7 +1138,7 @@ export class Client implements Submitter, AsyncDisposable {
 
   #ownStates(what: string, futures: Iterable<Future<unknown>>): KeyState[] {
     const all = futuresOf(what, futures);
-    const foreign = all.find((future) => ownerOf(future) !== this.#session);
+    const foreign = all.find((future) => ownerOf(future) !== this.#session.tasks);
     if (foreign === undefined) return statesOf(all);
     throw wrongArgument(`${what} can't take "${foreign.key}": the Future belongs to another client`);
   }

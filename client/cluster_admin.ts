@@ -51,13 +51,13 @@ export class ClusterAdmin {
   async waitForWorkers(count: number, options?: WaitOptions): Promise<void> {
     checkArgument("Client.waitForWorkers", "count", count, WORKER_COUNT);
     checkOptions("Client.waitForWorkers", options, WAIT_OPTIONS);
-    await this.#session.runningWorkers(count, null, options);
+    await this.#session.scheduler.runningWorkers(count, null, options);
   }
 
   async retireWorkers(which: RetireWorkersOptions, options?: WaitOptions): Promise<Address[]> {
     checkWhich(which);
     checkOptions("Client.retireWorkers", options, WAIT_OPTIONS);
-    const retired = await this.#session.ask(
+    const retired = await this.#session.scheduler.ask(
       SCHEDULER_OPERATIONS.retire_workers,
       { ...which, close_workers: true },
       options,
@@ -89,7 +89,12 @@ export class ClusterAdmin {
    */
   async #addressesToRestart(workers: readonly string[], limits: WaitOptions): Promise<string[]> {
     const { identity } = SCHEDULER_OPERATIONS;
-    const info = await this.#session.ask(identity, { n_workers: -1 }, withGracePeriod(limits), "identity");
+    const info = await this.#session.scheduler.ask(
+      identity,
+      { n_workers: -1 },
+      withGracePeriod(limits),
+      "identity",
+    );
     const addresses = new Map<string, string>();
     for (const [address, { name }] of Object.entries(info.workers)) addresses.set(String(name), address);
     return workers.map((worker) => {
@@ -106,8 +111,11 @@ export class ClusterAdmin {
     checkArgument("Client.memoryManager", "order", order, ORDER);
     checkOptions("Client.memoryManager", options, WAIT_OPTIONS);
     const { amm_handler: operation } = SCHEDULER_OPERATIONS;
-    if (order !== "running") await this.#session.ask(operation, { method: order }, options, "amm_handler");
-    return await this.#session.ask(operation, { method: "running" }, options, "amm_handler") === true;
+    if (order !== "running") {
+      await this.#session.scheduler.ask(operation, { method: order }, options, "amm_handler");
+    }
+    return await this.#session.scheduler.ask(operation, { method: "running" }, options, "amm_handler") ===
+      true;
   }
 
   registerPlugin(plugin: ClusterPlugin, options?: RegisterPluginOptions): Promise<void> {
@@ -122,11 +130,11 @@ export class ClusterAdmin {
     checkOptions("Client.restart", options, WAIT_OPTIONS);
     const limits = { ...options, timeout: options?.timeout ?? RESTART_TIMEOUT };
     const request = { wait_for_workers: true, ...this.#cause("restart") };
-    this.#session.unawaited.clear();
+    this.#session.tasks.unawaited.clear();
     // The request uses a different connection than graphs do. Wait until earlier tasks have reached the
     // scheduler, so that the restart cancels them.
-    void this.#session.cancel([]);
-    await this.#session.waitFor([], limits);
+    void this.#session.tasks.cancel([]);
+    await this.#session.tasks.waitFor([], limits);
     try {
       await askWithTimeout(
         this.#session,
@@ -137,7 +145,7 @@ export class ClusterAdmin {
       );
       // Dask's scheduler also sends a restart report, which cancels all Futures. Wait for that report, so
       // that it can't cancel Futures that are created after this call.
-      if (this.#session.isPython) await this.#session.caughtUp(limits);
+      if (this.#session.scheduler.isPython) await this.#session.scheduler.caughtUp(limits);
     } catch (error) {
       const cause = error instanceof TimeoutError ? error.cause : undefined;
       if (!(cause instanceof RpcError)) throw error;
@@ -148,7 +156,7 @@ export class ClusterAdmin {
 
   /** Returns the `stimulus_id` field, which Dask's scheduler requires in restart requests. */
   #cause(what: string): { readonly stimulus_id: string } {
-    return { stimulus_id: `${what}-by-${this.#session.id}` };
+    return { stimulus_id: `${what}-by-${this.#session.scheduler.clientId}` };
   }
 }
 

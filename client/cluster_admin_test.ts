@@ -12,17 +12,21 @@ class TimingOutAdmin extends ClusterAdmin {
     const clock = new ManualClock();
     super({
       platform: { clock },
-      id: "Client-a",
-      unawaited: { clear: () => {} },
-      cancel: () => Promise.resolve(),
-      waitFor: () => Promise.resolve(),
-      ask: (row: { op: string }, request: { timeout: unknown }) => {
-        if (row.op === "identity") return Promise.resolve({ workers: { "tcp://w:1": { name: "w" } } });
-        clock.expire(); // one timer starts the next
-        asked.push([request.timeout, ...clock.timers.values()]);
-        clock.timers.clear();
-        const error = { name: "TimeoutError", message: "only 1 has returned" };
-        return Promise.reject(new RpcError("tcp://a:1" as Address, "ask", error));
+      tasks: {
+        unawaited: { clear: () => {} },
+        cancel: () => Promise.resolve(),
+        waitFor: () => Promise.resolve(),
+      },
+      scheduler: {
+        clientId: "Client-a",
+        ask: (row: { op: string }, request: { timeout: unknown }) => {
+          if (row.op === "identity") return Promise.resolve({ workers: { "tcp://w:1": { name: "w" } } });
+          clock.expire(); // one timer starts the next
+          asked.push([request.timeout, ...clock.timers.values()]);
+          clock.timers.clear();
+          const error = { name: "TimeoutError", message: "only 1 has returned" };
+          return Promise.reject(new RpcError("tcp://a:1" as Address, "ask", error));
+        },
       },
     } as unknown as Session);
   }

@@ -197,11 +197,11 @@ export class ClusterQueries {
     checkOptions("Client.links", options, WAIT_OPTIONS);
     if (address === undefined) return describeConnections([], this.#session.openComms);
     checkArgument("Client.links", "address", address, PLACE);
-    if (address === this.#session.schedulerAddress) {
-      this.#session.refuseOnDask("does not report its connections");
+    if (address === this.#session.scheduler.address) {
+      this.#session.scheduler.refuseOnDask("does not report its connections");
     }
-    this.#session.checkOpen();
-    using deadline = this.#session.deadline(options, `links of ${address}`);
+    this.#session.lifecycle.checkOpen();
+    using deadline = this.#session.lifecycle.deadline(options, `links of ${address}`);
     return await this.#session.pool.call(address, SCHEDULER_OPERATIONS.links, {}, deadline.signal);
   }
 
@@ -210,9 +210,9 @@ export class ClusterQueries {
     const all = futuresOf("Client.whoHas", futures).map(keyOfFuture);
     const { who_has } = SCHEDULER_OPERATIONS;
     const ask = (keys: readonly Key[], limits: DeadlineOptions | undefined) =>
-      this.#session.ask(who_has, { keys }, limits, who_has.op) as Promise<Record<Key, Address[]>>;
+      this.#session.scheduler.ask(who_has, { keys }, limits, who_has.op) as Promise<Record<Key, Address[]>>;
     if (all.length === 1) return byShownKey(await ask(all, options)); // one key never needs splitting
-    using deadline = this.#session.deadline(options, who_has.op);
+    using deadline = this.#session.lifecycle.deadline(options, who_has.op);
     const [holders = {}, ...others] = await inParts(all, (keys) => ask(keys, deadline));
     return byShownKey(Object.assign(holders, ...others));
   }
@@ -240,9 +240,9 @@ export class ClusterQueries {
     checkOptions("Client.callStack", options, WAIT_OPTIONS);
     const all = futures === null ? null : futuresOf("Client.callStack", futures).map(keyOfFuture);
     const { call_stack } = SCHEDULER_OPERATIONS;
-    using deadline = this.#session.deadline(options, call_stack.op);
+    using deadline = this.#session.lifecycle.deadline(options, call_stack.op);
     const ask = (keys: readonly Key[] | null) =>
-      this.#session.ask(call_stack, { keys }, deadline, call_stack.op);
+      this.#session.scheduler.ask(call_stack, { keys }, deadline, call_stack.op);
     const stacks: Record<string, Record<Key, string[]>> = {};
     for (const part of all === null ? [await ask(null)] : await inParts(all, ask)) {
       for (const [address, own] of Object.entries(part as Readonly<Record<Address, Record<Key, string[]>>>)) {
@@ -255,11 +255,16 @@ export class ClusterQueries {
   async getVersions(options: VersionsOptions): Promise<ClusterVersions> {
     checkOptions("Client.getVersions", options, VERSIONS_OPTIONS);
     const { check = false, ...wait } = options;
-    using deadline = this.#session.deadline(wait, "versions");
+    using deadline = this.#session.lifecycle.deadline(wait, "versions");
     const { versions, broadcast } = SCHEDULER_OPERATIONS;
-    const scheduler = await this.#session.ask(versions, { packages: [] }, deadline, "versions") as Versions;
+    const scheduler = await this.#session.scheduler.ask(
+      versions,
+      { packages: [] },
+      deadline,
+      "versions",
+    ) as Versions;
     const question = { msg: { op: "versions" }, workers: null, hosts: null, nanny: false } as const;
-    const workers = await this.#session.ask(
+    const workers = await this.#session.scheduler.ask(
       broadcast,
       { ...question, on_error: "ignore" },
       deadline,
@@ -274,7 +279,12 @@ export class ClusterQueries {
   async getSchedulerLogs(options: LogsOptions): Promise<readonly LogLine[]> {
     checkOptions("Client.getSchedulerLogs", options, LOGS_OPTIONS);
     const { n = null, ...wait } = options;
-    return await this.#session.ask(SCHEDULER_OPERATIONS.logs, { n }, wait, "logs") as readonly LogLine[];
+    return await this.#session.scheduler.ask(
+      SCHEDULER_OPERATIONS.logs,
+      { n },
+      wait,
+      "logs",
+    ) as readonly LogLine[];
   }
 
   async getWorkerLogs(
@@ -283,7 +293,12 @@ export class ClusterQueries {
     checkOptions("Client.getWorkerLogs", options, WORKER_LOGS_OPTIONS);
     const { n = null, workers = null, ...wait } = options;
     const request = { n, workers, nanny: false };
-    const logs = await this.#session.ask(SCHEDULER_OPERATIONS.worker_logs, request, wait, "worker_logs");
+    const logs = await this.#session.scheduler.ask(
+      SCHEDULER_OPERATIONS.worker_logs,
+      request,
+      wait,
+      "worker_logs",
+    );
     return logs as Readonly<Record<Address, readonly LogLine[]>>;
   }
 
@@ -297,7 +312,7 @@ export class ClusterQueries {
 
   async performanceMetrics(options?: WaitOptions): Promise<PerformanceMetrics> {
     checkOptions("Client.performanceMetrics", options, WAIT_OPTIONS);
-    this.#session.refuseOnDask("shows its metrics only on its dashboard");
+    this.#session.scheduler.refuseOnDask("shows its metrics only on its dashboard");
     return metricsFrom(await this.#ask("performanceMetrics", SCHEDULER_OPERATIONS.performance, {}, options));
   }
 
@@ -338,7 +353,7 @@ export class ClusterQueries {
 
   async explain(about: Future<unknown> | string, options?: WaitOptions): Promise<TaskExplanation> {
     const keys = keysOf("Client.explain", about);
-    this.#session.refuseOnDask("can't explain a task: use client.story for its history");
+    this.#session.scheduler.refuseOnDask("can't explain a task: use client.story for its history");
     const { explain: operation } = SCHEDULER_OPERATIONS;
     const found = await this.#askAfterSubmits("explain", operation, { keys }, options);
     const explanation = found.find(({ state }) => state !== null) ?? found[0];
@@ -358,7 +373,7 @@ export class ClusterQueries {
     kinds: Validators<WaitOptions> = WAIT_OPTIONS,
   ): Promise<Reply> {
     checkOptions(`Client.${method}`, options, kinds);
-    return await this.#session.ask(operation, request, options, operation.op);
+    return await this.#session.scheduler.ask(operation, request, options, operation.op);
   }
 
   /** Sends a query about tasks, after the scheduler has received all tasks that were submitted earlier. */
@@ -369,9 +384,9 @@ export class ClusterQueries {
     options: WaitOptions | undefined,
   ): Promise<Reply> {
     checkOptions(`Client.${method}`, options, WAIT_OPTIONS);
-    using deadline = this.#session.deadline(options, operation.op);
-    await this.#session.answered(deadline);
-    return await this.#session.ask(operation, request, deadline, operation.op);
+    using deadline = this.#session.lifecycle.deadline(options, operation.op);
+    await this.#session.scheduler.acknowledged(deadline);
+    return await this.#session.scheduler.ask(operation, request, deadline, operation.op);
   }
 
   #askOfWorkers<Reply>(
@@ -402,7 +417,7 @@ export async function taskRuns(
     TaskStreamRequest,
     readonly TaskRecord[]
   >;
-  return (await session.ask(operation, request, options, operation.op)).map(runOf);
+  return (await session.scheduler.ask(operation, request, options, operation.op)).map(runOf);
 }
 
 function runOf(record: TaskRecord): TaskRun {

@@ -201,12 +201,12 @@ export async function registerPlugin(
 ): Promise<void> {
   checkArgument("Client.registerPlugin", "plugin", plugin, PLUGIN);
   checkOptions("Client.registerPlugin", options, REGISTER_OPTIONS);
-  session.refuseOnDask(NO_PLUGINS);
+  session.scheduler.refuseOnDask(NO_PLUGINS);
   const { kind, name, content } = plugin;
   const { idempotent = false, ...wait } = options;
   const operation = untyped(`register_${kind}_plugin`);
   const request = { name, plugin: content, idempotent, runtime: "deno" };
-  check(name, "set up", await session.ask(operation, request, wait, operation.op));
+  check(name, "set up", await session.scheduler.ask(operation, request, wait, operation.op));
 }
 
 export async function unregisterPlugin(
@@ -216,10 +216,10 @@ export async function unregisterPlugin(
 ): Promise<void> {
   checkArgument("Client.unregisterPlugin", "plugin", plugin, PLUGIN);
   checkOptions("Client.unregisterPlugin", options, WAIT_OPTIONS);
-  session.refuseOnDask(NO_PLUGINS);
+  session.scheduler.refuseOnDask(NO_PLUGINS);
   const operation = untyped(`unregister_${plugin.kind}_plugin`);
   const request = { name: plugin.name, runtime: "deno" };
-  check(plugin.name, "tear down", await session.ask(operation, request, options, operation.op));
+  check(plugin.name, "tear down", await session.scheduler.ask(operation, request, options, operation.op));
 }
 
 /** Throws if any worker replied with an error. */

@@ -48,11 +48,16 @@ export async function replicate(
   options: ReplicateOptions = {},
 ): Promise<void> {
   checkOptions("Client.replicate", options, REPLICATE_OPTIONS);
-  using deadline = session.deadline(options, "replicate");
+  using deadline = session.lifecycle.deadline(options, "replicate");
   await finished(session, states, deadline);
   const { n = null, workers = null } = options;
   const ask = (keys: readonly Key[]) =>
-    session.ask(SCHEDULER_OPERATIONS.replicate, { keys, n, workers, delete: true }, deadline, "replicate");
+    session.scheduler.ask(
+      SCHEDULER_OPERATIONS.replicate,
+      { keys, n, workers, delete: true },
+      deadline,
+      "replicate",
+    );
   check(await inParts(states.map(({ key }) => key), ask), "copied");
 }
 
@@ -62,12 +67,12 @@ export async function rebalance(
   options: RebalanceOptions = {},
 ): Promise<void> {
   checkOptions("Client.rebalance", options, REBALANCE_OPTIONS);
-  using deadline = session.deadline(options, "rebalance");
+  using deadline = session.lifecycle.deadline(options, "rebalance");
   await finished(session, states ?? [], deadline);
   const named = options.workers ?? null;
-  const workers = session.isPython ? await withoutRetiring(session, named, deadline) : named;
+  const workers = session.scheduler.isPython ? await withoutRetiring(session, named, deadline) : named;
   const ask = (keys: readonly Key[] | null) =>
-    session.ask(SCHEDULER_OPERATIONS.rebalance, { keys, workers }, deadline, "rebalance");
+    session.scheduler.ask(SCHEDULER_OPERATIONS.rebalance, { keys, workers }, deadline, "rebalance");
   check(states === null ? [await ask(null)] : await inParts(states.map(({ key }) => key), ask), "moved");
 }
 
@@ -85,7 +90,7 @@ async function withoutRetiring(
   named: readonly string[] | null,
   deadline: Deadline,
 ): Promise<readonly string[] | null> {
-  const { workers } = await session.ask(
+  const { workers } = await session.scheduler.ask(
     SCHEDULER_OPERATIONS.identity,
     { n_workers: -1 },
     deadline,
@@ -97,8 +102,8 @@ async function withoutRetiring(
 }
 
 async function finished(session: Session, states: readonly KeyState[], deadline: Deadline): Promise<void> {
-  session.need(states);
-  const error = await firstError(session, states, deadline);
+  session.tasks.need(states);
+  const error = await firstError(session.tasks, states, deadline);
   if (error !== undefined) throw error;
 }
 

@@ -7,13 +7,14 @@ async function namedToDask(status: string, options: RebalanceOptions): Promise<u
   const workers = { a: { status: "running" }, b: { status }, c: { status: "paused" } };
   let named: unknown;
   const session = {
-    isPython: true,
-    deadline: () => ({ [Symbol.dispose]: () => {} }),
-    need: () => {},
-    waitFor: () => Promise.resolve(),
-    ask: ({ op }: { readonly op: string }, request: RebalanceOptions) => {
-      if (op === "rebalance") named = request.workers;
-      return Promise.resolve(op === "identity" ? { workers } : null);
+    lifecycle: { deadline: () => ({ [Symbol.dispose]: () => {} }) },
+    tasks: { need: () => {}, waitFor: () => Promise.resolve() },
+    scheduler: {
+      isPython: true,
+      ask: ({ op }: { readonly op: string }, request: RebalanceOptions) => {
+        if (op === "rebalance") named = request.workers;
+        return Promise.resolve(op === "identity" ? { workers } : null);
+      },
     },
   } as unknown as Session;
   await rebalance(session, null, options);

@@ -80,7 +80,7 @@ export async function runOnWorkers(
       `Client.run does not support the option "${option}", which applies only to tasks: use Client.submit`,
     );
   }
-  session.checkOpen();
+  session.lifecycle.checkOpen();
   const made = functionBody(fn);
   const { name, body } = made;
   const args = argumentsFor(made, given);
@@ -89,30 +89,30 @@ export async function runOnWorkers(
     () => "Client.run takes values, not Futures; pass the result of await future.result() instead",
   );
   const serialized = serializeArguments(args, sendActor);
-  const program = programOf(session.id);
+  const program = programOf(session.scheduler.clientId);
   const msg = { op: "run", body, args: argumentsToSend(serialized, session.sharesMemory), program };
   const what = `"${name}" on workers`;
-  using deadline = session.deadline(options, what);
+  using deadline = session.lifecycle.deadline(options, what);
   const { workers } = options;
   const refuse = (why: string) => new DistributedError("NO_WORKER", `Cannot run "${name}": ${why}`);
   let chosen = workers === undefined ? null : await workersNamed(session, workers, deadline);
-  if (session.isPython) {
+  if (session.scheduler.isPython) {
     // List the TypeScript workers explicitly, because Dask's scheduler would send the call to Python workers
     // too.
-    const able = await typescriptWorkers(session, deadline);
-    if (able.length === 0) throw refuse(noWorkersMessage(session.schedulerAddress));
+    const able = await typescriptWorkers(session.scheduler, deadline);
+    if (able.length === 0) throw refuse(noWorkersMessage(session.scheduler.address));
     chosen ??= able;
   }
   const request = { msg, workers: chosen, hosts: null, nanny: false, on_error: "return" } as const;
   const { broadcast, identity } = SCHEDULER_OPERATIONS;
-  const ask = () => session.ask(broadcast, request, deadline, what);
+  const ask = () => session.scheduler.ask(broadcast, request, deadline, what);
   let answers = await ask();
   if (chosen === null && isEmpty(answers)) {
-    const { workers: all } = await session.ask(identity, { n_workers: 1 }, deadline, "identity");
+    const { workers: all } = await session.scheduler.ask(identity, { n_workers: 1 }, deadline, "identity");
     // If the cluster has workers but none replied, they are probably all Python workers. A TypeScript worker
     // may just have joined, though, so ask once more before failing.
     if (!isEmpty(all) && isEmpty(answers = await ask())) {
-      throw refuse(noWorkersMessage(session.schedulerAddress));
+      throw refuse(noWorkersMessage(session.scheduler.address));
     }
   }
   const results: Record<Address, unknown> = Object.create(null);
@@ -140,7 +140,7 @@ async function workersNamed(
   deadline: Deadline,
 ): Promise<string[]> {
   const { identity } = SCHEDULER_OPERATIONS;
-  const { workers } = await session.ask(identity, { n_workers: -1 }, deadline, "identity");
+  const { workers } = await session.scheduler.ask(identity, { n_workers: -1 }, deadline, "identity");
   const found = places.map((place) => {
     const own = Object.entries(workers).filter(([address, { name, host }]) => {
       return [address, name, host].includes(place);

@@ -284,7 +284,7 @@ export class SessionSubmitter implements Submitter {
           `name them with client.graph({ name: task })`,
       );
     }
-    this.#session.checkOpen();
+    this.#session.lifecycle.checkOpen();
     const fuse = given.fuse ?? this.#session.config.boolean("optimization.fuse.delayed");
     return new GraphSubmission(this.#session, options, names).submit(tasks, fuse);
   }
@@ -338,7 +338,10 @@ export class SessionSubmitter implements Submitter {
     options?: O & GatherOptions,
   ): Promise<Gathered<T, O>> {
     checkOptions("Client.gather", options, GATHER_OPTIONS);
-    using deadline = this.#session.deadline(withSignal(options ?? {}, this.#options.signal), "gather");
+    using deadline = this.#session.lifecycle.deadline(
+      withSignal(options ?? {}, this.#options.signal),
+      "gather",
+    );
     return await gather(value, options ?? {}, deadline) as Gathered<T, O>;
   }
 

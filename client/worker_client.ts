@@ -112,9 +112,9 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   // ended. `spare` turns off the task's cancellation checks, so that it can clean up. It is called as soon as
   // the task receives an error: now if the task is waiting, and otherwise at its next call of the client.
   void stopped.then(() => {
-    if (session.use.isAwaited) spare();
+    if (session.lifecycle.activity.isAwaited) spare();
     session.halt(STOPPED);
-    session.use.onRefused = spare;
+    session.lifecycle.activity.onRefused = spare;
   });
   beforeEnd?.(() => finishUnawaited(session));
   void ended.then(() => closeAfterTask(client, session, beforeEnd === undefined));
@@ -135,9 +135,9 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
  */
 export function closeAfterTask(client: Client, session: Session, isActor: boolean): Promise<void> {
   if (session.status !== "closed") {
-    session.use.refusal = ENDED;
-    const pending = isActor ? session.unawaited.pending() : [];
-    if (pending.length > 0) session.runToEnd(pending);
+    session.lifecycle.activity.refusal = ENDED;
+    const pending = isActor ? session.tasks.unawaited.pending() : [];
+    if (pending.length > 0) session.tasks.runToEnd(pending);
   }
   return client.close({ cancel: true });
 }

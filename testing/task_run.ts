@@ -163,7 +163,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
   }
 
   readonly #waitsForClient = () =>
-    this.#connecting > 0 || this.#clients.some(({ session }) => session.use.isAwaited);
+    this.#connecting > 0 || this.#clients.some(({ session }) => session.lifecycle.activity.isAwaited);
 
   #closeClients(isActor: boolean): void {
     this.#place.waits.delete(this.#waitsForClient);

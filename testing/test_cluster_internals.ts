@@ -257,7 +257,7 @@ export class Engine {
     const { config } = this.#options;
     const given = { config, ...options, hasHeartbeatThread: false };
     const session = await this.timeDriver.during(Session.open(SCHEDULER_ADDRESS, given, role.platform));
-    session.use.onWait = () => this.timeDriver.wake();
+    session.lifecycle.activity.onWait = () => this.timeDriver.wake();
     const client = clientOf(session);
     this.#clients.set(client, { session, role });
     onceClosed(client, () => this.#clients.delete(client));
@@ -342,7 +342,7 @@ export class Engine {
   }
 
   #isWanted(): boolean {
-    for (const { session } of this.#clients.values()) if (session.use.isAwaited) return true;
+    for (const { session } of this.#clients.values()) if (session.lifecycle.activity.isAwaited) return true;
     for (const { timers } of this.#programs) if (timers.areRunning) return true;
     return false;
   }

@@ -1,7 +1,8 @@
 /** Warns if the workers don't share a local cache folder. Each then finds only its own results. */
 
 import { getLogger } from "../../runtime/config/logging.ts";
-import { type Asker, compareFiles, workerNames } from "../files/shared_files.ts";
+import { compareFiles, workerNames } from "../files/shared_files.ts";
+import type { SchedulerClient } from "../connection/scheduler_client.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -10,16 +11,21 @@ const CHECK_MS = 5000;
 
 /** Checks each folder at its first use, and again at the end, since workers may only then have made it. */
 export class UnsharedFolders {
-  readonly #session: Asker;
+  readonly #scheduler: SchedulerClient;
   /** For each folder: whether its first check has warned. */
   readonly #checks = new Map<string, Promise<boolean>>();
 
-  constructor(session: Asker) {
-    this.#session = session;
+  constructor(scheduler: SchedulerClient) {
+    this.#scheduler = scheduler;
   }
 
-  /** Starts to check a folder, unless it is known or in S3. */
+  /**
+   * Starts to check a folder, unless it is known or in S3.
+   *
+   * @throws {DistributedError} If the scheduler is Dask's, which supports no cache.
+   */
   add(folder: string): void {
+    this.#scheduler.refuseOnDask('does not support the option "cache": use this package\'s scheduler');
     if (!/^s3:/i.test(folder) && !this.#checks.has(folder)) this.#checks.set(folder, this.#check(folder));
   }
 
@@ -34,8 +40,8 @@ export class UnsharedFolders {
     try {
       const options = { timeout: CHECK_MS };
       const shared = { paths: [folder], directory: folder, includesProgram: false, areFolders: true };
-      const workers = await workerNames(this.#session, undefined, options);
-      const { difference } = await compareFiles(this.#session, workers, shared, options);
+      const workers = await workerNames(this.#scheduler, undefined, options);
+      const { difference } = await compareFiles(this.#scheduler, workers, shared, options);
       if (difference === undefined) return false;
       logger.warning(
         `The workers don't share the cache: ${difference}. Each finds only the results that it has stored, ` +

@@ -30,6 +30,8 @@ export interface DriverParts {
   readonly clock: Clock;
   /** The initial connection to the scheduler. */
   readonly connection: MessageSink;
+  /** Callbacks that wait for tasks to end. */
+  readonly watchers: Watchers;
   /** Whether to trigger garbage collection, which frees the results of dropped Futures. Default: true. */
   readonly collectsGarbage?: boolean;
   /** Called with the tasks that have ended, before their watchers. */
@@ -46,7 +48,7 @@ interface MessageSink {
 /** Runs the state machine of one session. */
 export class Driver {
   /** Callbacks that wait for tasks to end. */
-  readonly watchers: Watchers = new Watchers();
+  readonly watchers: Watchers;
   /** Callbacks that wait until a result is lost, or its holders change. */
   readonly changes: Watchers = new Watchers();
   /** Callbacks that are called with each task that fails or is cancelled. They must not throw. */
@@ -69,7 +71,8 @@ export class Driver {
   #deadline = Infinity;
   #cancelTimer: (() => void) | undefined;
 
-  constructor({ state, clock, connection, collectsGarbage = true, onEnded }: DriverParts) {
+  constructor({ state, clock, connection, watchers, collectsGarbage = true, onEnded }: DriverParts) {
+    this.watchers = watchers;
     this.#onEnded = onEnded;
     this.#forgotten = collectsGarbage
       ? new GcTrigger((key) => state.get(key)?.status === "finished")
@@ -169,17 +172,17 @@ export class Driver {
    * Resolves when the scheduler has acknowledged all messages up to the last one in the given effects, or
    * when the scheduler is gone.
    */
-  answered({ last, answered }: ClientEffects): Promise<void> {
+  acknowledged({ last, answered }: ClientEffects): Promise<void> {
     if (answered >= last) return Promise.resolve();
     const wait = { number: last, ...Promise.withResolvers<void>() };
     this.#awaitingAck.push(wait);
     return wait.promise;
   }
 
-  /** Like {@linkcode Driver.answered}, for a cancellation. The promise is kept as `confirmation`. */
+  /** Like {@linkcode Driver.acknowledged}, for a cancellation. The promise is kept as `confirmation`. */
   confirmed(effects: ClientEffects): Promise<void> {
     if (effects.answered >= effects.last) return Promise.resolve();
-    return this.#confirmation = this.answered(effects);
+    return this.#confirmation = this.acknowledged(effects);
   }
 
   /** The last promise of {@linkcode Driver.confirmed}, while it is pending. */

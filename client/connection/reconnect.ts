@@ -7,7 +7,7 @@ import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_d
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
-import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import { messageOf } from "../../internal/errors.ts";
 import type { Ids } from "../../internal/ids.ts";
 import { retry } from "../../internal/async/retry.ts";
 import type { Address, ClientId } from "../../protocol/messages/types/field_validators.ts";
@@ -15,12 +15,12 @@ import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { SendMessage } from "../state/stimulus.ts";
 import { DaskMessages } from "../python/dask_graph.ts";
-import type { SessionSettings } from "../session/connect.ts";
 import type { Driver } from "./driver.ts";
 import { SchedulerConnection } from "./scheduler_connection.ts";
 import { clientId, register, type RegisteredConnection, type Registration } from "./register.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -41,18 +41,23 @@ const ANSWER_MS = 2000;
  */
 const ANSWER_MS_PER_KEY = 0.02;
 
-/** What a {@linkcode Reconnector} needs from its session. */
-interface ReconnectHost {
-  /** Aborted when the client closes or is halted, which stops a reconnect. */
-  readonly signal: AbortSignal;
-  /** Whether the session is still open, so that a broken connection should be replaced. */
-  needsConnection(): boolean;
-  /** Whether the scheduler has not acknowledged the last fire-and-forget tasks. */
-  hasUnconfirmedFireAndForget(): boolean;
-  /** Sends a topic subscription again, unless the session has closed. */
-  resubscribe(message: SendMessage["message"]): void;
+/** The settings with which a session connects. */
+export interface ConnectionSettings {
+  /** How the client registered. */
+  readonly registration: Registration;
+  readonly commOptions: CommOptions;
+  /** Whether a background thread sends heartbeats while the event loop is blocked. */
+  readonly hasHeartbeatThread: boolean;
+  /** Clock, ids and network. */
+  readonly platform: Platform;
+}
+
+/** What a {@linkcode Reconnector} reports to its session. */
+interface ReconnectEvents {
   /** Called if a message can't be sent. */
   onUnsendable(message: ClientStreamMessage, error: Error): void;
+  /** Called if the connection to Dask's scheduler broke, which loses the unacknowledged messages. */
+  onMessagesLost(cause: unknown): void;
   /** Called when the connection has closed for good. `failure` is why reconnecting failed. */
   onLost(cause: unknown, failure?: unknown): void;
 }
@@ -69,22 +74,25 @@ export class Reconnector {
   pending: Promise<void> | undefined;
   /** Resolves when reading from the current connection has finished. */
   reading: Promise<void> | undefined;
-  readonly #settings: SessionSettings;
+  readonly #settings: ConnectionSettings;
   readonly #pool: ConnectionPool;
-  readonly #host: ReconnectHost;
+  readonly #lifecycle: Lifecycle;
+  readonly #events: ReconnectEvents;
   readonly #dask: DaskMessages;
   /** Set by `start`, because the driver is constructed with the first connection. */
   #driver!: Driver;
 
   constructor(
     first: RegisteredConnection,
-    settings: SessionSettings,
+    settings: ConnectionSettings,
     pool: ConnectionPool,
-    host: ReconnectHost,
+    lifecycle: Lifecycle,
+    events: ReconnectEvents,
   ) {
     this.#settings = settings;
     this.#pool = pool;
-    this.#host = host;
+    this.#lifecycle = lifecycle;
+    this.#events = events;
     this.#dask = new DaskMessages(settings.platform.ids, settings.registration.task);
     this.id = first.client;
     this.connection = this.#wrap(first);
@@ -99,7 +107,7 @@ export class Reconnector {
   #wrap({ client, comm, start: { pulse } }: RegisteredConnection): SchedulerConnection {
     const { platform: { clock }, commOptions, hasHeartbeatThread } = this.#settings;
     const connection = new SchedulerConnection(comm, this.#pool, clock, this.#dask, {
-      onUnsendable: (message, error) => this.#host.onUnsendable(message, error),
+      onUnsendable: (message, error) => this.#events.onUnsendable(message, error),
       onGone: (reason) => this.#onClosed(connection, reason),
     });
     if (pulse !== undefined && hasHeartbeatThread) {
@@ -119,9 +127,9 @@ export class Reconnector {
   #onClosed(connection: SchedulerConnection, cause: unknown): void {
     connection.abort();
     if (connection !== this.connection || this.pending !== undefined) return;
-    if (this.#host.needsConnection() && this.#canReconnect(connection, cause)) {
+    if (this.#lifecycle.needsConnection && this.#canReconnect(connection, cause)) {
       this.pending = this.#reconnect(connection, cause);
-    } else this.#host.onLost(cause);
+    } else this.#events.onLost(cause);
   }
 
   #canReconnect({ comm, isPython }: SchedulerConnection, cause: unknown): boolean {
@@ -145,11 +153,11 @@ export class Reconnector {
     const level = registration.task === undefined ? "warning" : "debug";
     const searchLog = level === "warning" ? logger : QUIET;
     logger[level](`${reason}. ${then}. Trying to reconnect for ${registration.reconnectMs / 1000} s`);
-    if (isPython && this.#host.hasUnconfirmedFireAndForget()) warnOfFireAndForget(cause);
+    if (isPython) this.#events.onMessagesLost(cause);
     driver.handle([{ op: "interrupt", keeps: !isPython, reason }]);
     this.#pool.dropIdle(address);
     try {
-      const { signal } = this.#host;
+      const { signal } = this.#lifecycle;
       const answerMs = ANSWER_MS + ANSWER_MS_PER_KEY * driver.keyCount;
       const search = { signal, commOptions, platform, logger: searchLog };
       const found = await reconnectWithRetries(address, registration, answerMs, search);
@@ -159,12 +167,13 @@ export class Reconnector {
       logger[level](`Reconnected to the scheduler at "${address}"`);
       driver.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
       for (const [topic, heard] of driver.listeners.heard) {
-        this.#host.resubscribe({ op: "subscribe-topic", topic, ...!isPython && { heard } });
+        const message = { op: "subscribe-topic", topic, ...!isPython && { heard } } as const;
+        if (!this.#lifecycle.hasEnded) driver.handleNow([{ op: "send", message }]);
       }
       this.reading = this.#read(this.connection, found);
     } catch (error) {
       this.pending = undefined;
-      this.#host.onLost(cause, error);
+      this.#events.onLost(cause, error);
     }
   }
 }
@@ -234,27 +243,4 @@ function mayPass(error: unknown): boolean {
   const { cause } = error;
   if (cause instanceof ClosedBeforeHandshake && cause.afterTls) return false;
   return !(error instanceof CommAuthError && cause instanceof TlsRefusedError && cause.final);
-}
-
-/**
- * Before a client closes, waits until the scheduler has acknowledged its fire-and-forget tasks. The
- * connection may have broken without either side knowing yet.
- *
- * @param whyLost Returns why the scheduler is lost, or could not commit the tasks; undefined if all is well.
- */
-export async function awaitFireAndForget(
-  session: { readonly platform: Platform; answered(deadline: Deadline): Promise<void> },
-  { reconnectMs: timeout }: Registration,
-  whyLost: () => Error | string | undefined,
-): Promise<void> {
-  if (timeout === 0) return;
-  const late = () => new TimeoutError(`the scheduler did not answer within ${timeout} ms`);
-  using deadline = new Deadline({ timeout }, late, session.platform.clock);
-  const failure: unknown = await session.answered(deadline).then(whyLost, (error) => error);
-  if (failure !== undefined) warnOfFireAndForget(failure);
-}
-
-/** Logs that the scheduler has not acknowledged the client's last fire-and-forget tasks. */
-export function warnOfFireAndForget(failure: unknown): void {
-  logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
 }

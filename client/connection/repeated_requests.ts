@@ -8,6 +8,7 @@ import { RpcError } from "../../comm/rpc/errors.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { type RequestId, SHARED_REQUESTS } from "../../protocol/messages/types/journal.ts";
+import type { Lifecycle } from "./lifecycle.ts";
 
 /** Milliseconds before a repetition, in which the client can notice that its stream has broken too. */
 const PAUSE_MS = 200;
@@ -15,26 +16,29 @@ const PAUSE_MS = 200;
 /** The requests that need no id, because handling them twice does no harm. */
 const IDEMPOTENT: ReadonlySet<string> = new Set(["identity", "who_has", "wait_for_workers", "retry"]);
 
-/** What {@linkcode RepeatedRequests} needs from its session. */
-interface Host {
-  readonly id: ClientId;
-  readonly platform: { readonly clock: Pick<Clock, "sleep"> };
-  checkOpen(): void;
+/** What {@linkcode RepeatedRequests} needs from the `SchedulerClient`. */
+interface Scheduler {
+  readonly clientId: ClientId;
   whenReconnected(signal: AbortSignal | undefined): Promise<void>;
 }
 
 /** The repeatable requests of one session. */
 export class RepeatedRequests {
-  readonly #host: Host;
-  readonly #closed: AbortSignal;
+  readonly #scheduler: Scheduler;
+  readonly #lifecycle: Pick<Lifecycle, "checkOpen" | "signal">;
+  readonly #clock: Pick<Clock, "sleep">;
   readonly #freeSlots: number[] = [];
   #slots = 0;
   #requests = 0;
 
-  /** @param closed Aborted when the client closes. */
-  constructor(host: Host, closed: AbortSignal) {
-    this.#host = host;
-    this.#closed = closed;
+  constructor(
+    scheduler: Scheduler,
+    lifecycle: Pick<Lifecycle, "checkOpen" | "signal">,
+    clock: Pick<Clock, "sleep">,
+  ) {
+    this.#scheduler = scheduler;
+    this.#lifecycle = lifecycle;
+    this.#clock = clock;
   }
 
   /**
@@ -49,7 +53,7 @@ export class RepeatedRequests {
     if (IDEMPOTENT.has(op)) return await this.repeat(() => send({}), signal);
     if (!SHARED_REQUESTS.has(op)) return await send({});
     const slot = this.#freeSlots.pop() ?? this.#slots++;
-    const request_id = [this.#host.id, slot, ++this.#requests] as const;
+    const request_id = [this.#scheduler.clientId, slot, ++this.#requests] as const;
     try {
       return await this.repeat(() => send({ request_id }), signal);
     } finally {
@@ -65,10 +69,11 @@ export class RepeatedRequests {
       } catch (error) {
         if (signal?.aborted === true || !isOutage(error)) throw error;
       }
-      this.#host.checkOpen();
-      const either = signal === undefined ? this.#closed : AbortSignal.any([signal, this.#closed]);
-      await this.#host.platform.clock.sleep(PAUSE_MS, either);
-      await this.#host.whenReconnected(signal);
+      this.#lifecycle.checkOpen();
+      const { signal: closed } = this.#lifecycle;
+      const either = signal === undefined ? closed : AbortSignal.any([signal, closed]);
+      await this.#clock.sleep(PAUSE_MS, either);
+      await this.#scheduler.whenReconnected(signal);
     }
   }
 }

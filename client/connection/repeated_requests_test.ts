@@ -7,9 +7,9 @@ import { RepeatedRequests } from "./repeated_requests.ts";
 const BROKEN = new CommClosed("tls://127.0.0.1:1" as Address, "was closed by the peer");
 
 function make(checkOpen = () => {}): RepeatedRequests {
-  const platform = { clock: { sleep: () => Promise.resolve() } };
-  const host = { id: "c" as ClientId, platform, checkOpen, whenReconnected: () => Promise.resolve() };
-  return new RepeatedRequests(host, new AbortController().signal);
+  const scheduler = { clientId: "c" as ClientId, whenReconnected: () => Promise.resolve() };
+  const lifecycle = { checkOpen, signal: new AbortController().signal };
+  return new RepeatedRequests(scheduler, lifecycle, { sleep: () => Promise.resolve() });
 }
 
 /** Makes a request whose first attempts fail with `errors`. Returns the id of each attempt. */

@@ -2,10 +2,16 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import { SUBSCRIPTIONS_MAX, type TopicReport } from "../../protocol/messages/requests/coordination.ts";
-import type { TopicListener } from "../shared/requests.ts";
+import {
+  SUBSCRIPTIONS_MAX,
+  type TopicEvent,
+  type TopicReport,
+} from "../../protocol/messages/requests/coordination.ts";
 
 const logger = getLogger("distributed.client");
+
+/** Receives the events of a topic, or one event with the reason why the subscription was refused. */
+export type TopicListener = (event: TopicEvent, isRefusal: boolean) => void;
 
 /** Listeners by topic. */
 export class TopicListeners {

@@ -7,6 +7,8 @@ import { messageOf } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -15,9 +17,10 @@ const PAUSE = 100;
 /** Milliseconds before the warning that tasks are waiting for a TypeScript worker. */
 const WARN_AFTER_MS = 3000;
 
-/** What the wait needs from its session. */
-interface Host {
-  readonly platform: Pick<Platform, "clock">;
+/** What this module needs from the `SchedulerClient`. */
+interface Scheduler {
+  readonly address: Address;
+  readonly isPython: boolean;
   ask<Request, Reply>(
     operation: Operation<Request, Reply>,
     request: FieldsOf<Request>,
@@ -36,33 +39,35 @@ interface Wanted {
   readonly deadline: Deadline;
 }
 
-/**
- * Waits until enough workers are running. Returns their addresses.
- *
- * @param isPython Whether the scheduler is Dask's, which has to be polled.
- */
+/** Waits until enough workers are running, and returns their addresses. Dask's scheduler has to be polled. */
 export async function runningWorkers(
-  host: Host,
-  isPython: boolean,
+  scheduler: Scheduler,
+  clock: Clock,
   { count, names, deadline }: Wanted,
 ): Promise<readonly Address[]> {
+  const { isPython } = scheduler;
   // Send no timeout. The client aborts the request at its deadline, and the scheduler then stops waiting.
   const request = { n: count, workers: names, timeout: null };
   for (;;) {
     const found = isPython
-      ? await runningNow(host, names, deadline)
-      : await host.ask(SCHEDULER_OPERATIONS.wait_for_workers, request, deadline, "workers");
+      ? await runningNow(scheduler, names, deadline)
+      : await scheduler.ask(SCHEDULER_OPERATIONS.wait_for_workers, request, deadline, "workers");
     if (found !== null && (!isPython || found.length >= count)) return found;
-    if (isPython) await host.platform.clock.sleep(PAUSE, deadline.signal);
+    if (isPython) await clock.sleep(PAUSE, deadline.signal);
   }
 }
 
 /** Returns the addresses of the TypeScript workers that Dask's scheduler knows. */
 export async function typescriptWorkers(
-  host: Pick<Host, "ask">,
+  scheduler: Scheduler,
   options: DeadlineOptions | undefined,
 ): Promise<Address[]> {
-  const { workers } = await host.ask(SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, options, "workers");
+  const { workers } = await scheduler.ask(
+    SCHEDULER_OPERATIONS.identity,
+    { n_workers: -1 },
+    options,
+    "workers",
+  );
   return Object.entries(workers)
     .filter(([, worker]) => (worker as { readonly runtime?: unknown }).runtime === "deno")
     .map(([address]) => address as Address);
@@ -78,10 +83,10 @@ export function noWorkersMessage(scheduler: Address): string {
 type Waiting = "Tasks" | "Actors";
 
 /** What a {@linkcode NoWorkerWarning} needs from its session. */
-interface NoWorkerWarningHost extends Host {
-  readonly schedulerAddress: Address;
-  readonly use: { readonly isAwaited: boolean };
-  own(resource: Disposable): () => void;
+interface NoWorkerWarningHost {
+  readonly platform: Pick<Platform, "clock">;
+  readonly lifecycle: Lifecycle;
+  readonly scheduler: Scheduler;
 }
 
 /** Warns if Dask's scheduler has no TypeScript workers, which that scheduler does not report itself. */
@@ -103,26 +108,31 @@ export class NoWorkerWarning {
     const cancel = this.#host.platform.clock.timer(WARN_AFTER_MS, () => {
       disown();
       // Warn only if user code is waiting. Otherwise the next submitted task schedules another check.
-      const { isAwaited } = this.#host.use;
+      const { isAwaited } = this.#host.lifecycle.activity;
       if (!isAwaited || waiting === "Actors") this.#scheduled.delete(waiting);
       if (!isAwaited) return;
       this.#warn(waiting).catch((error) => logger.debug(`Cannot list the workers: ${messageOf(error)}`));
     });
-    const disown = this.#host.own({ [Symbol.dispose]: cancel });
+    const disown = this.#host.lifecycle.own({ [Symbol.dispose]: cancel });
   }
 
   async #warn(waiting: Waiting): Promise<void> {
-    if ((await typescriptWorkers(this.#host, undefined)).length > 0) return;
-    logger.warning(`${waiting} are waiting: ${noWorkersMessage(this.#host.schedulerAddress)}`);
+    if ((await typescriptWorkers(this.#host.scheduler, undefined)).length > 0) return;
+    logger.warning(`${waiting} are waiting: ${noWorkersMessage(this.#host.scheduler.address)}`);
   }
 }
 
 async function runningNow(
-  host: Host,
+  scheduler: Scheduler,
   names: readonly string[] | null,
   deadline: Deadline,
 ): Promise<readonly Address[]> {
-  const { workers } = await host.ask(SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, deadline, "workers");
+  const { workers } = await scheduler.ask(
+    SCHEDULER_OPERATIONS.identity,
+    { n_workers: -1 },
+    deadline,
+    "workers",
+  );
   return Object.entries(workers)
     .filter(([address, { name, host, status }]) =>
       status === "running" &&

@@ -83,11 +83,11 @@ export class MemorySampler {
     const { client = Client.current, measure = "process", interval = "500ms", ...wait } = options;
     const session = sessionOf(client);
     const { memory_sampler_start: begin, memory_sampler_stop: end } = SCHEDULER_OPERATIONS;
-    const request = { client: session.id, measure, interval: timeoutMs(interval) / 1000 };
-    const key = await session.ask(begin, request, wait, begin.op);
+    const request = { client: session.scheduler.clientId, measure, interval: timeoutMs(interval) / 1000 };
+    const key = await session.scheduler.ask(begin, request, wait, begin.op);
     let ending: Promise<void> | undefined;
     const stop = async () => {
-      const samples = await session.ask(end, { key }, undefined, end.op);
+      const samples = await session.scheduler.ask(end, { key }, undefined, end.op);
       this.samples[label] = samples.map(([time, bytes]) => ({ time: new Date(time * 1000), bytes }));
     };
     return { [Symbol.asyncDispose]: () => ending ??= stop() };

@@ -51,7 +51,7 @@ export async function getTaskStream(options: WatchOptions = {}): Promise<TaskStr
   const { client = Client.current, ...wait } = options;
   const session = sessionOf(client);
   // Start from an index, not a time: the clocks of the client and the workers may differ.
-  const first = await session.ask(INDEX, {}, wait, INDEX.op);
+  const first = await session.scheduler.ask(INDEX, {}, wait, INDEX.op);
   let ended: Promise<readonly TaskRun[]> | undefined;
   return {
     runs(waiting) {
@@ -71,12 +71,12 @@ export async function getTaskStream(options: WatchOptions = {}): Promise<TaskStr
  */
 async function runsFrom(session: Session, first: number, options?: WaitOptions): Promise<readonly TaskRun[]> {
   const request = { start: null, stop: null, count: null, start_index: first };
-  if (session.isPython) return await taskRuns(session, request, options); // Dask's scheduler has no paging
-  using deadline = session.deadline(options, "get_task_stream");
+  if (session.scheduler.isPython) return await taskRuns(session, request, options); // Dask's scheduler has no paging
+  using deadline = session.lifecycle.deadline(options, "get_task_stream");
   const values = session.config.wholeNumber("distributed.comm.limits.message-values") ?? VALUES_MIN;
   const size = Math.floor(values / RUN_VALUES);
   const pages: (readonly TaskRun[])[] = [];
-  for (let end = await session.ask(INDEX, {}, deadline, INDEX.op); end > first; end -= size) {
+  for (let end = await session.scheduler.ask(INDEX, {}, deadline, INDEX.op); end > first; end -= size) {
     const range = { start_index: Math.max(end - size, first), stop_index: end };
     const page = await taskRuns(session, { ...request, ...range }, deadline);
     pages.push(page);

@@ -101,7 +101,7 @@ async function valuesOfSuccessful(
   markAwaited(futures);
   for (;;) {
     for (const future of futures.filter(hasFailed)) {
-      ownerOf(future).checkOpen(); // closing a client cancels its tasks; throw instead of skipping them
+      ownerOf(future).lifecycle.checkOpen(); // closing a client cancels its tasks; throw instead of skipping them
       skipped.add(future);
     }
     const fine = futures.filter((future) => !skipped.has(future));

@@ -4,8 +4,8 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
-import { type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
-import { type Address, isRecord, type Key } from "../../protocol/messages/types/field_validators.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { isRecord, type Key } from "../../protocol/messages/types/field_validators.ts";
 import { keyFromWire } from "../../protocol/messages/types/keys.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import type { Clock } from "../../internal/async/clock.ts";
@@ -14,6 +14,9 @@ import type { KeyState } from "../state/key_state.ts";
 import { FetchRetries } from "./fetch_retries.ts";
 import { taskName } from "../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import type { Lifecycle } from "../connection/lifecycle.ts";
+import type { SchedulerClient } from "../connection/scheduler_client.ts";
+import type { TaskRegistry } from "../futures/task_registry.ts";
 
 /** Maximum number of tasks in one feed. With more, progress is computed from the client's own state. */
 const FOLLOWED_MAX = 50_000;
@@ -26,21 +29,11 @@ const POLL_MS = 250;
 const feeds = new WeakMap<FollowHost, number>();
 
 /** The parts of a session that progress feeds use. */
-export interface FollowHost extends EndWatch {
-  /** Clock and network. */
+export interface FollowHost {
   readonly platform: Platform;
-  /** Address of the scheduler. */
-  readonly schedulerAddress: Address;
-  /** Whether the session survives a restart of the scheduler. */
-  readonly isJournaled: boolean;
-  /** Calls `attempt`, and again after each outage of a scheduler that has a journal. */
-  despiteRestarts<Reply>(attempt: () => Promise<Reply>, signal: AbortSignal | undefined): Promise<Reply>;
-  /** @throws {SchedulerClosed} If the scheduler is gone. */
-  checkOpen(): void;
-  /** Returns the state of a key that the client holds a Future of. */
-  get(key: Key): KeyState | undefined;
-  /** Resolves when the tasks have ended. */
-  waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
+  readonly lifecycle: Lifecycle;
+  readonly scheduler: SchedulerClient;
+  readonly tasks: TaskRegistry;
 }
 
 /** Options of a progress feed. */
@@ -77,7 +70,10 @@ export async function* follow(
         clock,
         random: () => ids.random(),
       } as const;
-      comm = await host.despiteRestarts(() => network.connect(host.schedulerAddress, options), signal);
+      comm = await host.scheduler.despiteRestarts(
+        () => network.connect(host.scheduler.address, options),
+        signal,
+      );
       const keys = states.map(({ key }) => key);
       const setup = { progress: keys, ...!failFast && { fail_fast: false } };
       await comm.write({ op: "feed", setup, interval: intervalMs / 1000, reply: false });
@@ -90,7 +86,7 @@ export async function* follow(
       let message = await orAborted(Promise.race([comm.read(), gone]), signal).finally(() => given.abort());
       for (; message !== undefined; message = await orAborted(comm.read(), signal)) {
         const report = checked(host, parseReport(message));
-        if (host.isJournaled) retries = new FetchRetries(); // a long job may see any number of restarts
+        if (host.scheduler.isJournaled) retries = new FetchRetries(); // a long job may see any number of restarts
         yield report;
         if (report.status !== "running") return undefined;
       }
@@ -99,7 +95,7 @@ export async function* follow(
       // If the message is too large, compute progress from the client's own state instead.
       if (error instanceof MessageTooLarge) break;
       if (!(error instanceof CommClosed) || signal?.aborted === true) throw error;
-      host.checkOpen();
+      host.lifecycle.checkOpen();
       await clock.sleep(retries.broke(error), signal);
     } finally {
       comm?.abort();
@@ -121,7 +117,7 @@ export async function* follow(
  * error instead.
  */
 function checked(host: FollowHost, report: ProgressReport): ProgressReport {
-  if (report.status === "error") host.checkOpen();
+  if (report.status === "error") host.lifecycle.checkOpen();
   return report;
 }
 
@@ -132,8 +128,8 @@ async function givenUp(
   intervalMs: number,
   signal: AbortSignal,
 ): Promise<void> {
-  await host.waitFor(states, { signal });
-  while (states.every(({ key }) => host.get(key) !== undefined)) {
+  await host.tasks.waitFor(states, { signal });
+  while (states.every(({ key }) => host.tasks.get(key) !== undefined)) {
     await host.platform.clock.sleep(Math.min(intervalMs, POLL_MS), signal);
   }
 }
@@ -178,21 +174,13 @@ function ownReport(named: ReadonlyMap<string, readonly KeyState[]>, failFast: bo
   return { ...report, failedTasks: failed.length };
 }
 
-/** Notifies watchers when tasks end. */
-interface EndWatch {
-  /** Calls `watcher` once, when the task ends. */
-  watch(state: KeyState, watcher: () => void): void;
-  /** Removes a watcher. */
-  unwatch(state: KeyState, watcher: () => void): void;
-}
-
 /** The sleep between two progress reports. It ends early when the last report is due. */
 class ProgressSleep implements Disposable {
-  readonly #host: EndWatch;
+  readonly #host: FollowHost;
   readonly #watchers = new Map<KeyState, () => void>();
   #due = new AbortController();
 
-  constructor(host: EndWatch, states: readonly KeyState[], failFast: boolean) {
+  constructor(host: FollowHost, states: readonly KeyState[], failFast: boolean) {
     this.#host = host;
     for (const state of states) {
       if (state.ended || this.#watchers.has(state)) continue;
@@ -201,7 +189,7 @@ class ProgressSleep implements Disposable {
         if (this.#watchers.size === 0 || (failFast && state.status !== "finished")) this.#due.abort();
       };
       this.#watchers.set(state, watcher);
-      host.watch(state, watcher);
+      host.tasks.watch(state, watcher);
     }
   }
 
@@ -219,6 +207,6 @@ class ProgressSleep implements Disposable {
 
   /** Stops watching. */
   [Symbol.dispose](): void {
-    for (const [state, watcher] of this.#watchers) this.#host.unwatch(state, watcher);
+    for (const [state, watcher] of this.#watchers) this.#host.tasks.unwatch(state, watcher);
   }
 }

@@ -15,7 +15,11 @@ Deno.test("follow computes task names once, however many local reports it yields
   }));
   const nothing = () => {};
   const platform = { ...systemPlatform, clock: { sleep: () => Promise.resolve() } };
-  const host = { platform, checkOpen: nothing, watch: nothing, unwatch: nothing } as unknown as FollowHost;
+  const host = {
+    platform,
+    lifecycle: { checkOpen: nothing },
+    tasks: { watch: nothing, unwatch: nothing },
+  } as unknown as FollowHost;
   const options = { commOptions: undefined, intervalMs: 100, failFast: true, signal: undefined };
   const done = [];
   for await (const { byName } of follow(host, states as unknown as KeyState[], options)) {

@@ -8,10 +8,10 @@ import { marked, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
-import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
+import { type Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { BOOLEAN, either, whole } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { PLACES } from "../../protocol/messages/types/name_validators.ts";
 import type {
   Scatter,
@@ -34,8 +34,6 @@ import {
 } from "../../comm/rpc/scatter_to_workers.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import type { KeyState } from "../state/key_state.ts";
-import type { Announce } from "../state/stimulus.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values/serialize.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
@@ -48,6 +46,9 @@ import { ScatteredKeys } from "./scattered_keys.ts";
 import { ReusableBuffer } from "./buffer_reuse.ts";
 import { Uploads } from "./upload_limit.ts";
 import type { WorkerRoutes } from "./worker_reachability.ts";
+import type { Lifecycle } from "../connection/lifecycle.ts";
+import type { SchedulerClient } from "../connection/scheduler_client.ts";
+import type { TaskRegistry } from "../futures/task_registry.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -108,52 +109,17 @@ export const SCATTER_OPTIONS: Validators<ScatterOptions> = {
 
 /** What a {@linkcode Scatterer} needs from its client. */
 export interface ScatterHost {
-  /** The id under which the client is registered with the scheduler. */
-  readonly id: ClientId;
-  /** Address of the scheduler, which is informed of the workers that received each value. */
-  readonly schedulerAddress: Address;
-  /**
-   * Whether the scheduler is Dask's Python scheduler. That scheduler forwards scattered values to workers
-   * itself, and does not reply when it is asked for an unknown key.
-   */
-  readonly isPython: boolean;
+  readonly platform: Omit<Platform, "network">;
+  readonly lifecycle: Lifecycle;
+  /** Dask's scheduler forwards scattered values itself, and does not reply when asked for an unknown key. */
+  readonly scheduler: SchedulerClient;
+  readonly tasks: TaskRegistry;
   /** Decides whether values go to workers directly or through the scheduler. */
   readonly routes: WorkerRoutes;
   /** Whether connections pass values by reference. */
   readonly sharesMemory: boolean;
-  /** Clock, and source of random keys. */
-  readonly platform: Omit<Platform, "network">;
   /** Connections to workers and the scheduler. */
   readonly pool: Pick<ConnectionPool, "call" | "openComms">;
-  /** @throws {SchedulerClosed} If the session has ended. */
-  checkOpen(): void;
-  /** Calls `attempt`, and again after each outage of a scheduler that has a journal. */
-  despiteRestarts<Reply>(attempt: () => Promise<Reply>, signal: AbortSignal | undefined): Promise<Reply>;
-  /** Creates the deadline of a wait; `what` names it in errors. */
-  deadline(options: DeadlineOptions | undefined, what: string): Deadline;
-  /** Returns a Future of `state`. */
-  future<T>(state: KeyState): Future<T>;
-  /** Returns the state of a key that this client holds a Future of. */
-  get(key: Key): KeyState | undefined;
-  /** Registers a Future of a value that is being uploaded to the scheduler. */
-  expect(key: Key): KeyState;
-  /** Registers a Future of a key that may already be on the cluster. */
-  desire(key: Key): KeyState;
-  /** Registers a Future of a value that was stored on workers, and informs the scheduler. */
-  announce(value: Omit<Announce, "op">): KeyState;
-  /**
-   * Waits until `count` workers are running, and returns their addresses. If `names` is given, only those
-   * workers count.
-   */
-  runningWorkers(
-    count: number,
-    names: readonly string[] | null,
-    options: DeadlineOptions | undefined,
-  ): Promise<readonly Address[]>;
-  /** Resolves when all tasks have ended. */
-  waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
-  /** The error of a task that failed or was cancelled. */
-  errorOf(state: KeyState): Error;
 }
 
 /** Whether one replica on any worker is enough. */
@@ -200,17 +166,17 @@ export class Scatterer {
     this.#turn = Math.floor(host.platform.ids.random() * 2 ** 30);
     this.#memory = new ReusableBuffer(host.sharesMemory);
     this.#onDask = new ScatteredKeys(host);
-    this.#sharedUploads = new SharedUploads(({ key }) => host.future(host.desire(key)));
+    this.#sharedUploads = new SharedUploads(({ key }) => host.tasks.future(host.tasks.desire(key)));
   }
 
   /**
    * Stores a value; see `Client.scatter`. `name` is the key's prefix; default: the name of the value's type.
    */
   async scatter(value: unknown, options: ScatterOptions, name = typenameOf(value)): Promise<Future<unknown>> {
-    this.#host.checkOpen();
+    this.#host.lifecycle.checkOpen();
     // Check the signal now: if the cluster already has the value, no later step checks it.
     options.signal?.throwIfAborted();
-    const { isPython, sharesMemory, platform } = this.#host;
+    const { scheduler: { isPython }, sharesMemory, platform } = this.#host;
     const { hash = true, copy = true } = options;
     const given = isPython ? serializeForBoth(value) : serializeValue(value);
     // Copy the value if the caller may modify it, or if workers in this process would keep the caller's
@@ -220,7 +186,7 @@ export class Scatterer {
     const isLarge = hash && sent.nbytes > HASHED_AT_ONCE_BYTES && platform.isSimulated !== true;
     // The key of a large value is only known after the chunked hashing below.
     let key = isLarge ? undefined : keyOf(name, hash ? valueToken(sent) : platform.ids.token());
-    using deadline = this.#host.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
+    using deadline = this.#host.lifecycle.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
     key ??= keyOf(name, await valueTokenYielding(sent, deadline.signal));
     const store = (under: Key) => this.#store(under, sent, options, deadline);
     const hashed = key;
@@ -239,12 +205,12 @@ export class Scatterer {
     options: ScatterOptions,
     deadline: Deadline,
   ): Promise<Future<unknown>> {
-    this.#host.checkOpen();
-    const { routes, isPython } = this.#host;
+    this.#host.lifecycle.checkOpen();
+    const { routes, scheduler: { isPython } } = this.#host;
     const isRelayed = (routes.isFar || routes.isCutOff) && !isPython && !this.#isForPython;
     // Send a small value without first asking whether the cluster has it: asking would take as long as
     // sending.
-    const isQuick = isRelayed && sent.nbytes <= SMALL_BYTES && this.#host.get(key) === undefined;
+    const isQuick = isRelayed && sent.nbytes <= SMALL_BYTES && this.#host.tasks.get(key) === undefined;
     if (isQuick) {
       const stored = await this.#tryThroughScheduler(key, sent, options, deadline.signal);
       if (stored !== undefined) return stored;
@@ -258,14 +224,14 @@ export class Scatterer {
         tries < TRIES
           ? this.#give(key, sent, options, deadline.signal)
           : this.#giveLast(key, sent, options, deadline.signal);
-      const future = await this.#host.despiteRestarts(give, deadline.signal);
+      const future = await this.#host.scheduler.despiteRestarts(give, deadline.signal);
       await this.#ended(future, deadline.signal);
       if (future.status !== "cancelled") return future;
       future.release();
       // If the Future was cancelled because the client closed, throw instead of retrying.
-      this.#host.checkOpen();
+      this.#host.lifecycle.checkOpen();
       const state = stateOf(future);
-      if (tries === TRIES || isSchedulerFull(state.reason)) throw this.#host.errorOf(state);
+      if (tries === TRIES || isSchedulerFull(state.reason)) throw this.#host.tasks.errorOf(state);
       logger.debug(
         `The workers that stored "${key}" left or freed it before the scheduler registered it; uploading it again`,
       );
@@ -275,7 +241,7 @@ export class Scatterer {
 
   /** Returns a Future of the value if it is already on the cluster. */
   async #find(key: Key, signal: AbortSignal | undefined): Promise<Future<unknown> | undefined> {
-    const future = this.#host.future(this.#host.desire(key));
+    const future = this.#host.tasks.future(this.#host.tasks.desire(key));
     await this.#ended(future, signal);
     if (future.status === "finished") return future;
     future.release();
@@ -293,7 +259,7 @@ export class Scatterer {
     signal: AbortSignal | undefined,
   ): Promise<Future<unknown> | undefined> {
     const host = this.#host;
-    const expected = host.future(host.expect(key));
+    const expected = host.tasks.future(host.tasks.expect(key));
     try {
       const keys = signal === undefined && options.workers === undefined
         ? await this.#toRelay.store(options.broadcast ?? false, key, payload)
@@ -306,7 +272,7 @@ export class Scatterer {
       this.#disown(key);
       const isRouteFailure = isConnectionFailure(error) || error instanceof RpcError;
       if (!isRouteFailure || signal?.aborted === true) throw error;
-      host.checkOpen();
+      host.lifecycle.checkOpen();
       return undefined; // The caller then tries other workers, and waits for a reconnect if necessary.
     } finally {
       expected.release();
@@ -326,7 +292,7 @@ export class Scatterer {
 
   /** Asks the scheduler to store values. Returns their keys. */
   #request(fields: Pick<Scatter, "data"> & Partial<Scatter>, signal?: AbortSignal): Promise<readonly Key[]> {
-    const { id: client, schedulerAddress, pool } = this.#host;
+    const { scheduler: { clientId: client, address: schedulerAddress }, pool } = this.#host;
     const request = { workers: null, client, broadcast: false, timeout: WORKER_WAIT_SECONDS, ...fields };
     return pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, request, signal);
   }
@@ -340,15 +306,17 @@ export class Scatterer {
     signal?: AbortSignal,
   ): Promise<Future<unknown> | undefined> {
     signal?.throwIfAborted();
-    const storing = this.#toDask.store(this.#host.schedulerAddress, key, payload);
+    const storing = this.#toDask.store(this.#host.scheduler.address, key, payload);
     try {
-      return await orAborted(storing, signal) ? this.#host.future(this.#host.desire(key)) : undefined;
+      return await orAborted(storing, signal)
+        ? this.#host.tasks.future(this.#host.tasks.desire(key))
+        : undefined;
     } catch (error) {
       // The request continues for the rest of the batch, so release this value when it finishes. If the
       // client has closed by then, nothing is left to release.
       storing.then((isStored) => isStored && this.#onDask.release(key), () => this.#disown(key))
         .catch(() => {});
-      if (error instanceof CommClosed) this.#host.checkOpen();
+      if (error instanceof CommClosed) this.#host.lifecycle.checkOpen();
       throw error;
     }
   }
@@ -374,24 +342,24 @@ export class Scatterer {
   #disown(key: Key): void {
     const host = this.#host;
     // With Dask's scheduler, no later call reuses the key, so the release need not wait for a round trip.
-    if (host.isPython) return this.#onDask.disown(key);
-    const asked = host.future(host.desire(key));
+    if (host.scheduler.isPython) return this.#onDask.disown(key);
+    const asked = host.tasks.future(host.tasks.desire(key));
     const release = () => {
-      host.future(host.desire(key)).release();
+      host.tasks.future(host.tasks.desire(key)).release();
       asked.release();
     };
     // Release the key whether the wait succeeds or fails. The wait can't hang, because closing the session
     // ends it.
-    host.waitFor([stateOf(asked)], undefined).then(release, release);
+    host.tasks.waitFor([stateOf(asked)], undefined).then(release, release);
   }
 
   /** Waits until the scheduler reports on the key of `future`. Releases the Future if the wait fails. */
   async #ended(future: Future<unknown>, signal: AbortSignal | undefined): Promise<void> {
     try {
-      await this.#host.waitFor([stateOf(future)], { signal });
+      await this.#host.tasks.waitFor([stateOf(future)], { signal });
     } catch (error) {
       // With Dask's scheduler, keep the key until concurrent calls that store the same value have finished.
-      if (this.#host.isPython) this.#onDask.release(stateOf(future).key);
+      if (this.#host.scheduler.isPython) this.#onDask.release(stateOf(future).key);
       future.release();
       throw error;
     }
@@ -409,10 +377,12 @@ export class Scatterer {
     signal: AbortSignal | undefined,
   ): Promise<readonly [workers: readonly Address[], payload: Serialized, isDirect: boolean]> {
     const host = this.#host;
-    if (host.isPython) return [await host.runningWorkers(1, names, { signal }), payload, false];
+    if (host.scheduler.isPython) {
+      return [await host.scheduler.runningWorkers(1, names, { signal }), payload, false];
+    }
     const now = await this.#ofTypescript(names, signal);
     if (now !== null) return [now, payload, true];
-    const all = await host.runningWorkers(1, names, { signal });
+    const all = await host.scheduler.runningWorkers(1, names, { signal });
     const later = await this.#ofTypescript(names, signal);
     // Values for Python workers go through the scheduler. Such a worker may be about to free the same key,
     // and only the scheduler knows this and can wait for it.
@@ -424,7 +394,7 @@ export class Scatterer {
     names: readonly string[] | null,
     signal: AbortSignal | undefined,
   ): Promise<readonly Address[] | null> {
-    const { pool, schedulerAddress } = this.#host;
+    const { pool, scheduler: { address: schedulerAddress } } = this.#host;
     const request = { n: 1, workers: names, timeout: 0, typescript: true } as const;
     const ask = () => pool.call(schedulerAddress, SCHEDULER_OPERATIONS.wait_for_workers, request, signal);
     if (names !== null || signal !== undefined) return ask();
@@ -450,7 +420,7 @@ export class Scatterer {
     const { broadcast = false, workers: names = null, copy = true } = options;
     // Batch only if `copy` is true. Otherwise the caller could reuse its buffer after an abort, while the
     // batch is still reading it.
-    if (this.#host.isPython && isAnywhere(options) && copy && value.nbytes <= SMALL_BYTES) {
+    if (this.#host.scheduler.isPython && isAnywhere(options) && copy && value.nbytes <= SMALL_BYTES) {
       const stored = await this.#tryJointly(key, value, signal);
       if (stored !== undefined) return stored;
     }
@@ -521,8 +491,8 @@ export class Scatterer {
     const whoHas = await scatterToWorkers({ [key]: payload }, candidates, copies, this.#turn++, give);
     const holders = whoHas.get(key) ?? [];
     if (holders.length > 0) {
-      const announced = this.#host.announce({ key, workers: holders, nbytes: payload.nbytes, frees });
-      const future = this.#host.future(announced);
+      const announced = this.#host.tasks.announce({ key, workers: holders, nbytes: payload.nbytes, frees });
+      const future = this.#host.tasks.future(announced);
       if (failure === undefined) return future;
       future.release(); // otherwise the workers that accepted the value would keep it forever
     }
@@ -541,7 +511,7 @@ export class Scatterer {
     signal: AbortSignal | undefined,
   ): Promise<boolean> {
     await this.#ended(future, signal); // the scheduler must know the key before it is asked to replicate
-    const { pool, schedulerAddress } = this.#host;
+    const { pool, scheduler: { address: schedulerAddress } } = this.#host;
     const { replicate, who_has } = SCHEDULER_OPERATIONS;
     const { key } = stateOf(future);
     try {
@@ -610,10 +580,10 @@ export class Scatterer {
   ): Promise<Future<unknown>> {
     // Dask's scheduler fails a scatter if a listed worker has left. So send it no list, unless the user named
     // workers.
-    const workers = this.#host.isPython && names === undefined ? null : candidates;
+    const workers = this.#host.scheduler.isPython && names === undefined ? null : candidates;
     try {
       await this.#request({ data: { [key]: payload }, workers, broadcast }, signal);
-      return this.#host.future(this.#host.desire(key));
+      return this.#host.tasks.future(this.#host.tasks.desire(key));
     } catch (error) {
       this.#disown(key);
       throw error;

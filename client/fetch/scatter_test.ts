@@ -10,6 +10,11 @@ import type { KeyState } from "../state/key_state.ts";
 import { Scatterer, type ScatterHost, type ScatterOptions } from "./scatter.ts";
 
 const WORKER = "tcp://127.0.0.1:1";
+const DASK = {
+  isPython: true,
+  despiteRestarts: (attempt: () => Promise<unknown>) => attempt(),
+  runningWorkers: () => Promise.resolve([WORKER]),
+};
 
 /**
  * Returns the workers that Dask's scheduler may choose from in each attempt. That scheduler loses every
@@ -21,17 +26,19 @@ async function namedToDask(options: ScatterOptions): Promise<unknown[]> {
   const unawaited = new UnawaitedTasks({ states: () => [], release: () => {} });
   const owner = { platform, unawaited, drop: () => {} } as unknown as FutureOwner;
   const host = {
-    isPython: true,
     platform,
     routes: {},
-    despiteRestarts: (attempt: () => Promise<unknown>) => attempt(),
-    checkOpen: () => {},
-    deadline: () => ({ [Symbol.dispose]: () => {} }),
-    runningWorkers: () => Promise.resolve([WORKER]),
-    desire: () => ({ status: "cancelled", ended: true }),
-    future: (state: KeyState) => makeFuture(owner, state),
-    waitFor: () => Promise.resolve(),
-    errorOf: () => new Error("lost"),
+    scheduler: DASK,
+    lifecycle: {
+      checkOpen: () => {},
+      deadline: () => ({ [Symbol.dispose]: () => {} }),
+    },
+    tasks: {
+      desire: () => ({ status: "cancelled", ended: true }),
+      future: (state: KeyState) => makeFuture(owner, state),
+      waitFor: () => Promise.resolve(),
+      errorOf: () => new Error("lost"),
+    },
     pool: {
       call: (_address: string, _operation: unknown, { workers }: { readonly workers: unknown }) =>
         Promise.resolve(named.push(workers)),
@@ -53,27 +60,32 @@ interface Request extends PromiseWithResolvers<void> {
 }
 
 /** A client of Dask's scheduler. */
-function onDask(parts: Partial<ScatterHost> = {}) {
+function onDask(waitFor = () => Promise.resolve()) {
   const requests: Request[] = [];
   const session = { futures: 0, releases: 0, isClosed: false };
   const platform = { ...systemPlatform, isSimulated: true };
   const host = {
-    isPython: true,
     platform,
     routes: {},
-    despiteRestarts: (attempt: () => Promise<unknown>) => attempt(),
-    checkOpen() {
-      if (session.isClosed) throw new Error("This client is closed");
+    scheduler: DASK,
+    lifecycle: {
+      checkOpen() {
+        if (session.isClosed) throw new Error("This client is closed");
+      },
+      deadline: ({ signal }: ScatterOptions) => ({ signal, [Symbol.dispose]: () => {} }),
     },
-    deadline: ({ signal }: ScatterOptions) => ({ signal, [Symbol.dispose]: () => {} }),
-    runningWorkers: () => Promise.resolve([WORKER]),
-    desire: (key: string) => ({ key, status: "finished", ended: true }),
-    future(state: KeyState) {
-      session.futures++;
-      const drop = () => --session.futures === 0 && session.releases++;
-      return makeFuture({ platform, drop, unawaited: { onCollected() {} } } as unknown as FutureOwner, state);
+    tasks: {
+      desire: (key: string) => ({ key, status: "finished", ended: true }),
+      future(state: KeyState) {
+        session.futures++;
+        const drop = () => --session.futures === 0 && session.releases++;
+        return makeFuture(
+          { platform, drop, unawaited: { onCollected() {} } } as unknown as FutureOwner,
+          state,
+        );
+      },
+      waitFor,
     },
-    waitFor: () => Promise.resolve(),
     pool: {
       call(_address: string, _operation: unknown, { data }: { readonly data: object }) {
         const request = { ...Promise.withResolvers<void>(), count: Object.keys(data).length };
@@ -81,7 +93,6 @@ function onDask(parts: Partial<ScatterHost> = {}) {
         return request.promise;
       },
     },
-    ...parts,
   } as unknown as ScatterHost;
   const news = async () => {
     await nextTurn(); // requests begin in microtasks, which have all run by then
@@ -143,7 +154,7 @@ Deno.test("Scatterer keeps a value for another call when an unbatched call abort
 
 Deno.test("Scatterer keeps a value for another call when one aborts while waiting for the report", async () => {
   const reports = [() => Promise.reject(new Error("no need"))];
-  const { scatterer, session, news } = onDask({ waitFor: () => reports.pop()?.() ?? Promise.resolve() });
+  const { scatterer, session, news } = onDask(() => reports.pop()?.() ?? Promise.resolve());
   const givenUp = scatterer.scatter(1, { broadcast: true });
   const kept = scatterer.scatter(1, { workers: [WORKER] });
   const [first, second] = await news();

@@ -8,8 +8,8 @@ import type { Ids } from "../../internal/ids.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Future } from "../futures/future.ts";
-import type { KeyState } from "../state/key_state.ts";
 import { keyOf } from "../submit/tokenize.ts";
+import type { TaskRegistry } from "../futures/task_registry.ts";
 
 /**
  * Maximum number of values whose last key is remembered. Once an entry has been evicted, every value that is
@@ -20,9 +20,7 @@ const REMEMBERED = 10_000;
 /** The parts of a session that this module uses. */
 interface Host {
   readonly platform: { readonly ids: Ids };
-  get(key: Key): KeyState | undefined;
-  desire(key: Key): KeyState;
-  future(state: KeyState): Future<unknown>;
+  readonly tasks: Pick<TaskRegistry, "get" | "desire" | "future">;
 }
 
 /** A value that is being uploaded. */
@@ -103,7 +101,7 @@ export class ScatteredKeys {
   /** Chooses the key for concurrent calls that store the same value. */
   #begin(hashed: Key, name: string): Storing {
     const last = this.#last.get(hashed) ?? (this.#hasForgotten ? hashed : undefined);
-    const held = last !== undefined && this.#host.get(last)?.status === "finished" ? last : undefined;
+    const held = last !== undefined && this.#host.tasks.get(last)?.status === "finished" ? last : undefined;
     const key = last === undefined ? hashed : held ?? keyOf(name, this.#host.platform.ids.token());
     const storing = this.#underWay.get(key) ?? { key, calls: 0, hold: undefined, isDisowned: false };
     if (held !== undefined) storing.hold ??= this.#hold(held);
@@ -119,6 +117,6 @@ export class ScatteredKeys {
   }
 
   #hold(key: Key): Future<unknown> {
-    return this.#host.future(this.#host.desire(key));
+    return this.#host.tasks.future(this.#host.tasks.desire(key));
   }
 }

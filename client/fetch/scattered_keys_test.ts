@@ -10,9 +10,11 @@ Deno.test("ScatteredKeys gives a released value a new key, however many others c
   const finished = { status: "finished" } as KeyState;
   const keys = new ScatteredKeys({
     platform: { ids: systemIds },
-    get: (key) => key === "held" ? finished : undefined,
-    desire: () => finished,
-    future: () => future,
+    tasks: {
+      get: (key) => key === "held" ? finished : undefined,
+      desire: () => finished,
+      future: <T>() => future as Future<T>,
+    },
   });
   const keyFor = async (hashed: string) => {
     let chosen = "";

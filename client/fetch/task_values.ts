@@ -5,7 +5,7 @@
 
 import { CommClosed } from "../../comm/core/errors.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
-import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
+import type { DeadlineOptions } from "../../internal/async/deadline.ts";
 import type { FetchWindow } from "../futures/prefetch_window.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";
 import type { ClientStimulus } from "../state/stimulus.ts";
@@ -13,16 +13,16 @@ import type { Fetched } from "./fetch_batching.ts";
 import { areFetched, type ResultFetcher, valuesOf } from "./result_fetcher.ts";
 import { isFailedDial } from "./worker_reachability.ts";
 import { FetchRetries } from "./fetch_retries.ts";
+import type { Lifecycle } from "../connection/lifecycle.ts";
+import type { SchedulerClient } from "../connection/scheduler_client.ts";
+import type { FutureOwner } from "../futures/future.ts";
 
 /** What {@linkcode TaskValues} needs from its session. */
 interface Host {
   readonly platform: Pick<Platform, "clock">;
-  readonly isJournaled: boolean;
-  checkOpen(): void;
-  deadline(options: DeadlineOptions | undefined, what: string): Deadline;
-  waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
-  whenReconnected(signal: AbortSignal | undefined): Promise<void>;
-  errorOf(state: KeyState): Error;
+  readonly lifecycle: Lifecycle;
+  readonly scheduler: SchedulerClient;
+  readonly tasks: Pick<FutureOwner, "waitFor" | "errorOf">;
 }
 
 /** What {@linkcode TaskValues} needs from the driver of the client's state machine. */
@@ -45,7 +45,7 @@ export class TaskValues {
   }
 
   async fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
-    using deadline = this.#host.deadline(wait, describeTasks(states));
+    using deadline = this.#host.lifecycle.deadline(wait, describeTasks(states));
     const fetched: Fetched = new Map();
     const retries = new FetchRetries();
     let { discards } = this.#machine;
@@ -59,8 +59,10 @@ export class TaskValues {
     this.#machine.handle([{ op: "begin-read", keyRefs: states }]);
     try {
       for (;;) {
-        await this.#host.waitFor(states, deadline);
-        for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.#host.errorOf(state);
+        await this.#host.tasks.waitFor(states, deadline);
+        for (const state of states) {
+          if (!this.#isAvailable(state, fetched)) throw this.#host.tasks.errorOf(state);
+        }
         // Skip the fetch if all results are here already: small ones arrive inside the scheduler's reports.
         if (hasAll()) break;
         const missing = await this.#fetchOnce(states, fetched, retries, deadline.signal, ahead);
@@ -98,14 +100,16 @@ export class TaskValues {
       return await this.#fetcher.fetch(states, fetched, signal, ahead);
     } catch (error) {
       // A scheduler with a journal may be away for longer than a dial lasts.
-      if (!(error instanceof CommClosed || (this.#host.isJournaled && isFailedDial(error)))) throw error;
+      if (!(error instanceof CommClosed || (this.#host.scheduler.isJournaled && isFailedDial(error)))) {
+        throw error;
+      }
       // If the connection closed because the client did, throw the tasks' cancellation error instead.
-      for (const state of states) if (state.status === "cancelled") throw this.#host.errorOf(state);
-      this.#host.checkOpen();
+      for (const state of states) if (state.status === "cancelled") throw this.#host.tasks.errorOf(state);
+      this.#host.lifecycle.checkOpen();
       // Pause, then wait for any reconnect: the scheduler connection may have broken too, without being
       // noticed yet.
       await this.#host.platform.clock.sleep(retries.broke(error), signal);
-      await this.#host.whenReconnected(signal);
+      await this.#host.scheduler.whenReconnected(signal);
       return [];
     }
   }

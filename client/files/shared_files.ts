@@ -6,25 +6,8 @@
 import type { DeadlineOptions } from "../../internal/async/deadline.ts";
 import type { ListedFile, Listing, ListingDetail } from "../../protocol/messages/requests/list_files.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { type Address, isRecord } from "../../protocol/messages/types/field_validators.ts";
-import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
-
-/** What this module needs from a session. */
-export interface Asker {
-  readonly isPython: boolean;
-  ask<Request, Reply>(
-    operation: Operation<Request, Reply>,
-    request: FieldsOf<Request>,
-    options: DeadlineOptions,
-    what: string,
-  ): Promise<Reply>;
-  runningWorkers(
-    count: number,
-    names: readonly string[] | null,
-    options: DeadlineOptions,
-  ): Promise<readonly Address[]>;
-  despiteRestarts<Reply>(attempt: () => Promise<Reply>, signal: AbortSignal | undefined): Promise<Reply>;
-}
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
+import type { SchedulerClient } from "../connection/scheduler_client.ts";
 
 /** The names of workers, by address. */
 export type WorkerNames = ReadonlyMap<string, string>;
@@ -60,18 +43,18 @@ const NAMES_MAX = 3;
  * @param places Addresses, names or hosts of those that count. Default: all count.
  */
 export async function workerNames(
-  session: Asker,
+  scheduler: SchedulerClient,
   places: readonly string[] | undefined,
   options: DeadlineOptions,
 ): Promise<WorkerNames> {
   const ask = () =>
     Promise.all([
-      session.runningWorkers(0, places ?? null, options),
-      session.ask(SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, options, "workers"),
+      scheduler.runningWorkers(0, places ?? null, options),
+      scheduler.ask(SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, options, "workers"),
     ]);
-  const [running, { workers }] = await session.despiteRestarts(ask, options.signal);
+  const [running, { workers }] = await scheduler.despiteRestarts(ask, options.signal);
   const own = running.filter((address) =>
-    !session.isPython || Reflect.get(workers[address] ?? {}, "runtime") === "deno"
+    !scheduler.isPython || Reflect.get(workers[address] ?? {}, "runtime") === "deno"
   );
   return new Map(own.map((address) => [address, String(workers[address]?.name ?? address)]));
 }
@@ -81,7 +64,7 @@ export async function workerNames(
  * it look at different moments. Nor does a worker that can't answer.
  */
 export async function compareFiles(
-  session: Asker,
+  scheduler: SchedulerClient,
   workers: WorkerNames,
   shared: SharedPaths,
   options: DeadlineOptions,
@@ -89,7 +72,7 @@ export async function compareFiles(
   const parties = [...workers.keys(), ...shared.includesProgram ? [PROGRAM] : []];
   if (parties.length < 2) return {};
   const list = (asked: readonly string[], detail: ListingDetail, paths = shared.paths) =>
-    listingsOf(session, asked, { paths, directory: shared.directory, detail }, options);
+    listingsOf(scheduler, asked, { paths, directory: shared.directory, detail }, options);
   const detail = shared.areFolders ? "folders" : "files";
   const digests = await list(parties, shared.areFolders ? detail : "digest");
   const groups = [...Map.groupBy(digests.keys(), (party) => digests.get(party)?.digest).values()];
@@ -149,7 +132,7 @@ export async function compareFiles(
 
 /** Returns the listings of those who have answered. It is empty if they all are in this process. */
 async function listingsOf(
-  session: Asker,
+  scheduler: SchedulerClient,
   parties: readonly string[],
   fields: { readonly paths: readonly string[]; readonly directory: string; readonly detail: ListingDetail },
   options: DeadlineOptions,
@@ -168,10 +151,10 @@ async function listingsOf(
     on_error: "ignore",
   } as const;
   const ask = () =>
-    session.isPython
-      ? session.ask(broadcast, forDask, options, "the workers' files")
-      : session.ask(list_files, { ...request, workers }, options, "the workers' files");
-  const replies = workers.length === 0 ? {} : await session.despiteRestarts(ask, options.signal);
+    scheduler.isPython
+      ? scheduler.ask(broadcast, forDask, options, "the workers' files")
+      : scheduler.ask(list_files, { ...request, workers }, options, "the workers' files");
+  const replies = workers.length === 0 ? {} : await scheduler.despiteRestarts(ask, options.signal);
   const listings = parties.map((party): [string, Listing] => {
     const reply: unknown = Reflect.get(replies, party);
     return [party, party === PROGRAM ? { isInClientProcess: true } : isRecord(reply) ? reply : {}];

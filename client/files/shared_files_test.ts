@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { ListedFile } from "../../protocol/messages/requests/list_files.ts";
-import { type Asker, compareFiles } from "./shared_files.ts";
+import { compareFiles } from "./shared_files.ts";
+import type { SchedulerClient } from "../connection/scheduler_client.ts";
 
 /** Compares the workers "a" and "b". `look` gets the number of the look, counted over both. */
 function compare(look: (time: number, worker: string) => ListedFile[]) {
@@ -10,13 +11,13 @@ function compare(look: (time: number, worker: string) => ListedFile[]) {
       const files = look(time++, worker);
       return [worker, { files, digest: JSON.stringify(files) }];
     })));
-  const session = {
+  const scheduler = {
     isPython: false,
     ask,
     despiteRestarts: (attempt: () => unknown) => attempt(),
-  } as unknown as Asker;
+  } as unknown as SchedulerClient;
   const shared = { paths: ["/d"], directory: "/", includesProgram: false };
-  return compareFiles(session, new Map([["a", "a"], ["b", "b"]]), shared, {});
+  return compareFiles(scheduler, new Map([["a", "a"], ["b", "b"]]), shared, {});
 }
 
 Deno.test("compareFiles accepts a shared folder that keeps growing, and still finds a lasting difference", async () => {

@@ -42,17 +42,19 @@ export const CANCEL_OPTIONS: Validators<CancelOptions> = { force: BOOLEAN, reaso
 export interface FutureOwner {
   /** Clock for waits, and whether it is simulated. */
   readonly platform: Pick<Platform, "clock" | "isSimulated">;
-  /** Address of the scheduler that has the tasks. */
-  readonly schedulerAddress: Address;
-  /** `"closed"` once the session has ended. */
-  readonly status: string;
+  /** The session's `Lifecycle`, which can't be imported here. */
+  readonly lifecycle: {
+    readonly hasEnded: boolean;
+    checkOpen(): void;
+    deadline(options: DeadlineOptions | undefined, what: string): Deadline;
+  };
+  /** The session's `SchedulerClient`, likewise. */
+  readonly scheduler: {
+    readonly address: Address;
+    acknowledged(options: DeadlineOptions | undefined): Promise<void>;
+  };
   /** The tasks that the program has not waited for. */
   readonly unawaited: UnawaitedTasks;
-  /**
-   * Returns the deadline of a wait, which the caller must dispose of. `what` names the awaited thing in the
-   * timeout error.
-   */
-  deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   /** Resolves when the tasks have ended; rejects if the wait is cancelled or times out. */
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
   /**
@@ -68,14 +70,10 @@ export interface FutureOwner {
   retry(states: readonly KeyState[], options: WaitOptions | undefined): Promise<void>;
   /** The error of a task that failed or was cancelled. */
   errorOf(state: KeyState): Error;
-  /** @throws {SchedulerClosed} If the session has ended. */
-  checkOpen(): void;
   /** Releases one Future's reference to its key. */
   drop(state: KeyState): void;
   /** Has the scheduler run tasks to completion, even if no client wants their results. */
   runToEnd(states: readonly KeyState[]): void;
-  /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
-  answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
   watch(state: KeyState, watcher: () => void): void;
   /** Removes a watcher. */
@@ -125,9 +123,9 @@ export function whyUnusable(future: Future<unknown>, address: Address): string |
   if (isReleased(future)) {
     return "it was released; release a Future only after submitting all tasks that use it";
   }
-  const { schedulerAddress } = ownerOf(future);
-  if (schedulerAddress === address) return undefined;
-  return `it belongs to the scheduler at "${schedulerAddress}", and this client is connected to "${address}"; ` +
+  const { address: own } = ownerOf(future).scheduler;
+  if (own === address) return undefined;
+  return `it belongs to the scheduler at "${own}", and this client is connected to "${address}"; ` +
     "gather it there and send the value";
 }
 
@@ -213,7 +211,7 @@ export function markAwaited(futures: readonly Future<unknown>[]): void {
  */
 export function markWaitFailed(futures: readonly Future<unknown>[]): void {
   for (const [owner, own] of Map.groupBy(futures, ownerOf)) {
-    if (owner.status === "closed") owner.unawaited.clear();
+    if (owner.lifecycle.hasEnded) owner.unawaited.clear();
     else owner.unawaited.markWaitFailed(own.map(stateOf));
   }
 }
@@ -355,7 +353,7 @@ export class Future<out T> implements Disposable {
     checkOptions("Future.exception", options, WAIT_OPTIONS);
     this.#checkHeld();
     const states = [this.#state];
-    using deadline = this.#owner.deadline(options, describeTasks(states));
+    using deadline = this.#owner.lifecycle.deadline(options, describeTasks(states));
     try {
       return await firstError(this.#owner, states, deadline);
     } catch (error) {

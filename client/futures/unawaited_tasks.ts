@@ -37,7 +37,7 @@ export class UnawaitedTasks {
   }
 
   /** Records the inputs of a task, as far as waiting for the task will matter to them. */
-  link(state: KeyState, inputs: readonly KeyState[]): void { // hot: per task
+  addInputs(state: KeyState, inputs: readonly KeyState[]): void { // hot: per task
     if (inputs.some(needsMark)) state.inputs = inputs.filter(needsMark);
   }
 

@@ -20,6 +20,7 @@ import { type PathStep, replaceHandles } from "../submit/nested_futures.ts";
 import { pack, type PackedArguments, snapshot } from "../submit/packed_arguments.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions } from "../submit/task_options.ts";
 import type { IsTuple, WholeValue } from "../submit/types.ts";
+import type { TaskRegistry } from "../futures/task_registry.ts";
 
 const ALREADY_DELAYED = {
   why: "it was made by delayed(), so each call of it makes a task",
@@ -263,9 +264,9 @@ function isHandle(value: unknown): value is Handle {
  * as it is, because submitting its inputs again would rerun those that were freed.
  */
 export function heldState(
-  host: { get(key: Key): KeyState | undefined },
+  host: { readonly tasks: Pick<TaskRegistry, "get"> },
   { key, definition }: DelayedCall,
 ): KeyState | undefined { // hot: per task
-  const state = key === undefined ? undefined : host.get(key);
+  const state = key === undefined ? undefined : host.tasks.get(key);
   return state?.definition === definition ? state : undefined;
 }

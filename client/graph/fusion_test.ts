@@ -14,9 +14,9 @@ import type { TaskOptions } from "../submit/task_options.ts";
 
 const HOST = {
   platform: systemPlatform,
-  schedulerAddress: "tcp://127.0.0.1:8786" as Address,
-  later: (act: () => void) => act(),
-  get: () => undefined,
+  scheduler: { address: "tcp://127.0.0.1:8786" as Address },
+  lifecycle: { defer: (act: () => void) => act() },
+  tasks: { get: () => undefined },
 };
 
 const pass = (...args: unknown[]): unknown => args;

@@ -8,7 +8,6 @@ import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { type CachedGraph, cachedGraph } from "./cached_graph.ts";
-import { holdInputs } from "./graph_inputs.ts";
 import { absoluteFolder } from "../cache/location.ts";
 import { referenceAt, referenceTo } from "../submit/arguments.ts";
 import {
@@ -21,8 +20,15 @@ import {
 } from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
 import { replaceHandles, WITHOUT_PATHS } from "../submit/nested_futures.ts";
-import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "../submit/submit.ts";
+import {
+  type LinkedArguments,
+  ownStates,
+  refusalBy,
+  type SubmitHost,
+  TaskSubmitter,
+} from "../submit/submit.ts";
 import { type TaskOptions, withSignal } from "../submit/task_options.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 
 /** A task whose inputs are being submitted. */
 interface OpenTask extends LinkedArguments {
@@ -100,7 +106,7 @@ export class GraphSubmission {
     try {
       for (const task of tasks) this.#submitWithInputs(task);
       const siblings = { isLeft: false };
-      for (const task of tasks) found.set(task, this.#host.future(this.#stateOf(task), siblings));
+      for (const task of tasks) found.set(task, this.#host.tasks.future(this.#stateOf(task), siblings));
       if (this.#cached !== undefined) {
         holdInputs(this.#host, this.#cached.inputs, found.values().map(stateOf));
       }
@@ -119,7 +125,7 @@ export class GraphSubmission {
    */
   #release(inner: KeyState[], results: ReadonlyMap<unknown, Future<unknown>>): void {
     const host = this.#host;
-    if (this.#signalled.size === 0) return host.release(inner);
+    if (this.#signalled.size === 0) return host.tasks.release(inner);
     const open = [...new Set(results.values().map(stateOf))].filter(({ ended }) => !ended);
     const waits = (state: KeyState) => open.length > 0 && this.#signalled.has(state) && !state.ended;
     const kept = new Set<KeyState>();
@@ -128,16 +134,18 @@ export class GraphSubmission {
       if (waits(state) && !kept.has(state)) kept.add(state);
       else others.push(state);
     }
-    host.release(others);
-    for (const state of kept) host.watch(state, () => kept.delete(state) && host.release([state]));
+    host.tasks.release(others);
+    for (const state of kept) {
+      host.tasks.watch(state, () => kept.delete(state) && host.tasks.release([state]));
+    }
     let left = open.length;
     const onResult = () => {
       if (--left > 0) return;
       const rest = [...kept];
       kept.clear();
-      host.release(rest);
+      host.tasks.release(rest);
     };
-    for (const state of open) host.watch(state, onResult);
+    for (const state of open) host.tasks.watch(state, onResult);
   }
 
   /**
@@ -247,4 +255,21 @@ export class GraphSubmission {
 function mayRerun({ handle }: PlacedHandle): boolean {
   const plan = isDelayed(handle) ? planOf(handle) : handle;
   return !isFuture(plan) && plan.key !== undefined;
+}
+
+/**
+ * Holds the keys `inputs` of a cached graph until all `results` have ended. A skipped task may have to run
+ * after all, but the scheduler forgets a released scattered value as soon as the tasks that take it have
+ * finished.
+ */
+function holdInputs(host: SubmitHost, inputs: Iterable<Key>, results: Iterable<KeyState>): void {
+  const open = new Set(Iterator.from(results).filter(({ ended }) => !ended));
+  const held = open.size === 0 ? [] : Array.from(inputs, (key) => host.tasks.desire(key));
+  if (held.length === 0) return;
+  for (const state of open) {
+    host.tasks.watch(state, () => {
+      open.delete(state);
+      if (open.size === 0) host.tasks.release(held);
+    });
+  }
 }

@@ -16,7 +16,12 @@ import { taskToken } from "../submit/tokenize.ts";
 export const ARGUMENT_BYTES_MAX = 256 * 1024;
 
 /** What {@linkcode graphNodes} needs from a client. */
-export type NodeHost = Pick<SubmitHost, "platform" | "later" | "schedulerAddress" | "get">;
+export interface NodeHost {
+  readonly platform: SubmitHost["platform"];
+  readonly lifecycle: Pick<SubmitHost["lifecycle"], "defer">;
+  readonly scheduler: Pick<SubmitHost["scheduler"], "address">;
+  readonly tasks: Pick<SubmitHost["tasks"], "get">;
+}
 
 /** A task that is not submitted yet. */
 export interface GraphNode {
@@ -104,7 +109,7 @@ class Graph {
 
   #add({ task, call }: OpenTask): void { // hot: per task
     const { args: { payload, hasActor }, handles } = call;
-    const body = functionBody(call.fn, this.#host.later);
+    const body = functionBody(call.fn, this.#host.lifecycle.defer);
     const options = this.#optionsOf(call.options);
     const inline = payload instanceof Uint8Array ? payload : toInline(payload, ARGUMENT_BYTES_MAX);
     const isPure = options.pure === true;

@@ -14,13 +14,13 @@ const ADDRESS = "tls://127.0.0.1:8786" as Address;
 
 /** A host that records the submitted and released tasks. */
 class Host implements SubmitHost {
-  readonly isPython = false;
-  readonly answered = () => Promise.resolve();
+  readonly lifecycle = { checkOpen() {}, own: () => () => {}, defer: (act: () => void) => act() };
+  readonly scheduler = { address: ADDRESS, limits: UNLIMITED, isPython: false, acknowledged: async () => {} };
+  readonly tasks = this;
+  readonly cacheFolders = { add() {} };
   readonly largeArguments = new LargeArguments(Infinity);
   readonly platform = systemPlatform;
-  readonly schedulerAddress = ADDRESS;
   readonly sharesMemory = false;
-  readonly limits = UNLIMITED;
   readonly sharedTasks = new SharedTasks();
   readonly submitted: string[] = [];
   readonly released: string[] = [];
@@ -28,10 +28,6 @@ class Host implements SubmitHost {
   submit(_fn: unknown, [key]: readonly [Key, ...unknown[]]): KeyState {
     this.submitted.push(key.split("-")[0] ?? "");
     return new KeyRef(new KeyRecord(key, 0), 0, 0, undefined);
-  }
-
-  own(): () => void {
-    return () => {};
   }
 
   desire(key: Key): KeyState {
@@ -46,7 +42,7 @@ class Host implements SubmitHost {
     const drop = (dropped: KeyState) => this.release([dropped]);
     return makeFuture<T>(
       {
-        schedulerAddress: ADDRESS,
+        scheduler: this.scheduler,
         platform: this.platform,
         drop,
         unawaited: { onCollected() {} },
@@ -56,11 +52,6 @@ class Host implements SubmitHost {
   }
 
   get(): undefined {}
-  later(act: () => void): void {
-    act();
-  }
-  checkOpen(): void {}
-  useCache(): void {}
   watch(): void {}
   abort(): void {}
 }
@@ -103,7 +94,7 @@ Deno.test("A graph task can have more inputs than a function call can take as ar
 Deno.test("GraphSubmission keeps no task of a graph that has a task that can't be sent", () => {
   const host = new Host();
   const owner = {
-    schedulerAddress: "tls://127.0.0.1:8787",
+    scheduler: { address: "tls://127.0.0.1:8787" },
     platform: systemPlatform,
     unawaited: { onCollected() {} },
   };

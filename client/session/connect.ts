@@ -3,7 +3,6 @@
  */
 
 import { CONNECT_TIMEOUT } from "../../comm/core/connect.ts";
-import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { defaultScheme } from "../../comm/core/plaintext_policy.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
@@ -21,8 +20,9 @@ import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
 import { hasAuthority, seedTls } from "../../security/live/tls_warm_up.ts";
 import type { ClientOptions } from "./client_options.ts";
-import { firstAttempt, type FirstConnection, type Registration, type Ticket } from "../connection/register.ts";
+import { firstAttempt, type FirstConnection, type Ticket } from "../connection/register.ts";
 import { JOURNAL_WAIT_MS } from "../../protocol/messages/types/journal.ts";
+import type { ConnectionSettings } from "../connection/reconnect.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -43,13 +43,7 @@ export interface SessionOptions extends ClientOptions {
 }
 
 /** The settings of a session, which stay the same across reconnects. */
-export interface SessionSettings {
-  /** How the client registered. */
-  readonly registration: Registration;
-  /** Connection options. */
-  readonly commOptions: CommOptions;
-  /** Whether a background thread sends heartbeats while the event loop is blocked. */
-  readonly hasHeartbeatThread: boolean;
+export interface SessionSettings extends ConnectionSettings {
   /** Milliseconds between heartbeats. */
   readonly heartbeatMs: number;
   /** Size in bytes above which the arguments of a task cause a warning. */
@@ -60,8 +54,6 @@ export interface SessionSettings {
   readonly collectsGarbage: boolean;
   /** Configuration. */
   readonly config: Config;
-  /** Clock, ids and network. */
-  readonly platform: Platform;
 }
 
 /**

@@ -28,25 +28,25 @@ export async function finishUnawaited(
   session: Session,
   cancel: AbortSignal = new AbortController().signal,
 ): Promise<void> {
-  const { unawaited } = session;
+  const { unawaited } = session.tasks;
   try {
     if (!cancel.aborted) await waitForPending(session, cancel);
     const failures = cancel.aborted ? [] : unawaited.failures();
-    if (failures[0] !== undefined) throw failureError(session.errorOf(failures[0]), failures.length);
+    if (failures[0] !== undefined) throw failureError(session.tasks.errorOf(failures[0]), failures.length);
   } finally {
     unawaited.clear();
   }
 }
 
 async function waitForPending(session: Session, cancel: AbortSignal): Promise<void> {
-  let states = session.unawaited.pending();
+  let states = session.tasks.unawaited.pending();
   if (states.length === 0) return;
   const pending = () => states.filter(({ ended }) => !ended);
   const ended = async (signal: AbortSignal) => {
     await leaveShared(session, signal);
-    while ((states = session.unawaited.pending()).length > 0) {
+    while ((states = session.tasks.unawaited.pending()).length > 0) {
       findTaskServices()?.secede(); // the tasks may need the calling task's slot
-      await session.untilEnded(states, { signal });
+      await session.tasks.untilEnded(states, { signal });
     }
   };
   await waitWhileClosing({
@@ -64,17 +64,22 @@ async function waitForPending(session: Session, cancel: AbortSignal): Promise<vo
 
 /** Stops tracking the tasks that a dataset, queue or variable, or a client that read one, keeps alive. */
 async function leaveShared(session: Session, signal: AbortSignal): Promise<void> {
-  let kept = session.unawaited.shared();
-  if (kept.length > 0 && !session.isPython) { // Dask's scheduler can't tell: assume that all are kept
+  let kept = session.tasks.unawaited.shared();
+  if (kept.length > 0 && !session.scheduler.isPython) { // Dask's scheduler can't tell: assume that all are kept
     const ask = (keys: readonly Key[]) =>
-      session.ask(SCHEDULER_OPERATIONS.wanted_by_others, { keys, client: session.id }, { signal }, "close");
+      session.scheduler.ask(
+        SCHEDULER_OPERATIONS.wanted_by_others,
+        { keys, client: session.scheduler.clientId },
+        { signal },
+        "close",
+      );
     // Without an answer, wait for all of them, which loses nothing.
     const replies = await inParts(kept.map(({ key }) => key), ask).catch(() => []);
     signal.throwIfAborted();
     const keys = new StringSet<Key>(replies.flat());
     kept = kept.filter(({ key }) => keys.has(key));
   }
-  session.unawaited.markAwaited(kept);
+  session.tasks.unawaited.markAwaited(kept);
 }
 
 /** Asks about the tasks in batches, until one batch has a task that can run. */
@@ -83,11 +88,11 @@ async function survey(
   states: readonly KeyState[],
   signal: AbortSignal,
 ): Promise<UnfinishedTasks | null> {
-  if (session.isPython) return null;
+  if (session.scheduler.isPython) return null;
   let found: UnfinishedTasks | null = null;
   for (let from = 0; from < states.length; from += SURVEYED_MAX) {
     const keys = states.slice(from, from + SURVEYED_MAX).map(({ key }) => key);
-    found = await session.ask(SCHEDULER_OPERATIONS.unfinished_tasks, { keys }, { signal }, "close");
+    found = await session.scheduler.ask(SCHEDULER_OPERATIONS.unfinished_tasks, { keys }, { signal }, "close");
     if (found?.unrunnable !== keys.length) return found && { ...found, unrunnable: 0 };
   }
   return found && { ...found, count: states.length, unrunnable: states.length };

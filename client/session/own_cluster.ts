@@ -53,7 +53,7 @@ export class OwnCluster {
   add(session: Session): void {
     this.#sessions.add(session);
     session.canGrow = (workers) => this.#roles.canGrow(workers);
-    session.own({ [Symbol.dispose]: () => void this.#sessions.delete(session) });
+    session.lifecycle.own({ [Symbol.dispose]: () => void this.#sessions.delete(session) });
   }
 
   /**
@@ -64,7 +64,7 @@ export class OwnCluster {
    */
   async close(cancel: AbortSignal, closeClients: () => Promise<unknown>): Promise<void> {
     const finish = (session: Session) =>
-      finishUnawaited(session, cancel).finally(() => cancel.aborted || session.confirmFireAndForget());
+      finishUnawaited(session, cancel).finally(() => cancel.aborted || session.fireAndForget.confirm());
     const ends = [
       ...await Promise.allSettled(Array.from(this.#sessions, finish)),
       // Close the clients now, because the tasks that they have left may occupy all threads.

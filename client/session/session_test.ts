@@ -39,14 +39,14 @@ Deno.test("Session waits again for an inlined result that is lost while another 
   const session = await opening;
   const body = { hash: "f" as FunctionHash, body: new Uint8Array() };
   const [first, second] = ["first", "second"].map((key) =>
-    session.submit(body, [key as Key, new Uint8Array(), []], {})
+    session.tasks.submit(body, [key as Key, new Uint8Array(), []], {})
   );
   if (first === undefined || second === undefined) throw new Error("Two tasks were submitted");
   await stream.read(); // the graph
   const inMemory = { op: "key-in-memory", key: "first", workers: [worker.address] };
   const [result] = serializeValue(1).frames;
   await stream.write([{ ...inMemory, result }, { ...inMemory, key: "second" }]);
-  const fetching = session.fetch([first, second], undefined);
+  const fetching = session.tasks.fetch([first, second], undefined);
   const asked = await worker.comms[0];
   await stream.write([{ op: "lost-data", key: "first" }]);
   while (first.status !== "lost") await Promise.resolve();
@@ -90,10 +90,10 @@ Deno.test("Session immediately disposes of resources that are added after the sc
   const session = await opening;
   let disposed = 0;
   const resource = { [Symbol.dispose]: () => void disposed++ };
-  session.own(resource);
+  session.lifecycle.own(resource);
   registered?.comm.abort();
   while (disposed === 0) await new Promise((resolve) => setImmediate(resolve));
-  session.own(resource)(); // such as renewals of a lease that was granted on another connection
+  session.lifecycle.own(resource)(); // such as renewals of a lease that was granted on another connection
   assertEquals(disposed, 2);
   await session.close();
   await scheduler.close();
@@ -148,7 +148,7 @@ Deno.test("Session retries registration under a new id, as the scheduler may not
     last.resolve(comm);
   });
   const session = await Session.open(scheduler.listenAddress, { config: new Config() });
-  assertEquals(session.id, [...names][1]);
+  assertEquals(session.scheduler.clientId, [...names][1]);
   const closing = session.close();
   (await last.promise).abort();
   await closing;

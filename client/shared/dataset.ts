@@ -80,7 +80,7 @@ export class Dataset<T> {
     // The scheduler must know the tasks before they are published. The request below waits only for this
     // client's earlier messages, so first wait for those of the other clients that own some of the Futures.
     for (const owner of new Set(futures.values().map(ownerOf))) {
-      if (owner !== this.#host as object) await owner.answered(options);
+      if (owner !== this.#host.tasks) await owner.scheduler.acknowledged(options);
     }
     // Use one request, so that publishing is atomic.
     const request = {
@@ -92,7 +92,7 @@ export class Dataset<T> {
     };
     const what = `dataset "${this.name}"`;
     try {
-      await this.#host.ask(SCHEDULER_OPERATIONS.publish_put, request, options, what);
+      await this.#host.scheduler.ask(SCHEDULER_OPERATIONS.publish_put, request, options, what);
     } catch (error) {
       if (!(error instanceof MessageTooLarge)) throw error;
       throw new MessageTooLarge(
@@ -125,7 +125,7 @@ export class Dataset<T> {
         if (future !== undefined) futures.push(future);
         return future;
       });
-      if (futures.length > 0) await this.#host.answered(deadline);
+      if (futures.length > 0) await this.#host.scheduler.acknowledged(deadline);
       const before = lost;
       lost = futures.find(({ status }) => status === "cancelled")?.key;
       // Read again, unless the same key was also cancelled in the previous read: then it really is cancelled.
@@ -137,7 +137,7 @@ export class Dataset<T> {
 
   async #read(deadline: Deadline, what: string): Promise<Serialized> {
     const { publish_get: operation } = SCHEDULER_OPERATIONS;
-    const [found] = await this.#host.ask(operation, { names: [this.name as Key] }, deadline, what);
+    const [found] = await this.#host.scheduler.ask(operation, { names: [this.name as Key] }, deadline, what);
     if (found?.data instanceof Serialized) return found.data;
     throw new DistributedError("NO_DATASET", `No dataset "${this.name}" is published`);
   }
@@ -146,13 +146,13 @@ export class Dataset<T> {
   async unpublish(options?: WaitOptions): Promise<void> {
     checkOptions("Dataset.unpublish", options, WAIT_OPTIONS);
     const request = { names: [this.name as Key], ...afterEarlierMessages(this.#host) };
-    await this.#host.ask(SCHEDULER_OPERATIONS.publish_delete, request, options, "publish_delete");
+    await this.#host.scheduler.ask(SCHEDULER_OPERATIONS.publish_delete, request, options, "publish_delete");
   }
 
   /** Returns a Future in place of a pickled Python Future. */
   #futureOf(name: string, described: unknown): Future<unknown> | undefined {
     const key = keyOf(name, described);
-    return key === undefined ? undefined : this.#host.future(this.#host.desire(key));
+    return key === undefined ? undefined : this.#host.tasks.future(this.#host.tasks.desire(key));
   }
 }
 

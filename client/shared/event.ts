@@ -50,13 +50,18 @@ export class SharedEvent {
   /** Sets the event, and wakes all waiters. */
   async set(options?: WaitOptions): Promise<void> {
     checkOptions("SharedEvent.set", options, WAIT_OPTIONS);
-    await this.#host.ask(SCHEDULER_OPERATIONS.event_set, { name: this.name as Key }, options, "event_set");
+    await this.#host.scheduler.ask(
+      SCHEDULER_OPERATIONS.event_set,
+      { name: this.name as Key },
+      options,
+      "event_set",
+    );
   }
 
   /** Clears the event, so that `wait` blocks again. */
   async clear(options?: WaitOptions): Promise<void> {
     checkOptions("SharedEvent.clear", options, WAIT_OPTIONS);
-    await this.#host.ask(
+    await this.#host.scheduler.ask(
       SCHEDULER_OPERATIONS.event_clear,
       { name: this.name as Key },
       options,
@@ -67,7 +72,7 @@ export class SharedEvent {
   /** Returns whether the event is set. */
   async isSet(options?: WaitOptions): Promise<boolean> {
     checkOptions("SharedEvent.isSet", options, WAIT_OPTIONS);
-    return await this.#host.ask(
+    return await this.#host.scheduler.ask(
       SCHEDULER_OPERATIONS.event_is_set,
       { name: this.name as Key },
       options,

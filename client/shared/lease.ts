@@ -68,7 +68,7 @@ export function holdLease(host: SharedHost, terms: LeaseOptions): Lease {
     end.abort(new DistributedError("LEASE_LOST", `Another client may hold ${terms.what} now: ${why}`));
   };
   const stop = terms.renewal === undefined ? () => {} : renewPeriodically(host, terms.renewal, lose);
-  const disown = host.own({
+  const disown = host.lifecycle.own({
     [Symbol.dispose]: () => {
       stop();
       lose("this client is closed, or has lost its scheduler");
@@ -108,7 +108,7 @@ function renewPeriodically(
     // this package's scheduler keeps the lease of a client that is only busy. Dask's scheduler expires it, so
     // with Dask elapsed time counts too.
     const isLate = asked - confirmed.number >= RENEWALS - 1 ||
-      (host.isPython && renewal.at - confirmed.at >= termMs);
+      (host.scheduler.isPython && renewal.at - confirmed.at >= termMs);
     if (isLate) {
       lose(`the scheduler has confirmed no renewal for ${Math.round(renewal.at - confirmed.at)} ms`);
     }

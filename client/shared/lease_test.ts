@@ -20,7 +20,11 @@ function held(isPython = false) {
     owned = resource;
     return () => owned = undefined;
   };
-  const host = { isPython, platform: { clock: { now: () => now, every } }, own } as unknown as SharedHost;
+  const host = {
+    scheduler: { isPython },
+    platform: { clock: { now: () => now, every } },
+    lifecycle: { own },
+  } as unknown as SharedHost;
   const ask = () =>
     (answers[answers.push(Promise.withResolvers()) - 1] as PromiseWithResolvers<boolean>).promise;
   const lease = holdLease(host, {
@@ -81,9 +85,8 @@ Deno.test("Lease renewals follow the scheduler's timeout, if that is shorter", a
     const host = {
       config: new Config().with({ "distributed.scheduler.locks.lease-timeout": own }),
       platform: { ids: systemPlatform.ids, clock: { ...systemPlatform.clock, every } },
-      ask: () => Promise.resolve(told ?? true),
-      checkOpen: () => {},
-      own: () => () => {},
+      scheduler: { ask: () => Promise.resolve(told ?? true) },
+      lifecycle: { checkOpen: () => {}, own: () => () => {} },
     } as unknown as SharedHost;
     await using _lease = await new Semaphore(host, "s", 1).acquire();
   }

@@ -42,7 +42,7 @@ export class Metadata<T extends PlainValue> {
   async set(value: T, options?: WaitOptions): Promise<void> {
     checkOptions("Metadata.set", options, WAIT_OPTIONS);
     const request = { keys: this.path as readonly Key[], value: takePlain(value, "value") };
-    await this.#host.ask(SCHEDULER_OPERATIONS.set_metadata, request, options, "set_metadata");
+    await this.#host.scheduler.ask(SCHEDULER_OPERATIONS.set_metadata, request, options, "set_metadata");
   }
 
   /** Returns the value; undefined if there is none. */
@@ -50,10 +50,15 @@ export class Metadata<T extends PlainValue> {
     checkOptions("Metadata.get", options, WAIT_OPTIONS);
     // Ask for the value wrapped in an array, because a bare value could be mistaken for an error or a
     // heartbeat.
-    const boxed = !this.#host.isPython;
+    const boxed = !this.#host.scheduler.isPython;
     const request = { keys: this.path as readonly Key[], ...boxed && { boxed } };
     try {
-      const reply = await this.#host.ask(SCHEDULER_OPERATIONS.get_metadata, request, options, "get_metadata");
+      const reply = await this.#host.scheduler.ask(
+        SCHEDULER_OPERATIONS.get_metadata,
+        request,
+        options,
+        "get_metadata",
+      );
       return boxed ? (reply as [T])[0] : reply as T;
     } catch (error) {
       if (error instanceof RpcError && error.remote.name === "KeyError") return undefined;

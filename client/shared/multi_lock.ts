@@ -65,14 +65,14 @@ export class MultiLock {
     }
     const { multi_lock_acquire: acquire, multi_lock_release: free } = SCHEDULER_OPERATIONS;
     // Prefix the id with the client's id, so that the scheduler can free the locks if this client dies.
-    const id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`;
+    const id = `${this.#host.scheduler.clientId}/${this.#host.platform.ids.uuid()}`;
     const request = { locks: this.names as readonly Key[], id, num_locks: count };
     const what = `${count} of ${this.names.length} locks`;
-    const release = () => this.#host.ask(free, { id }, undefined, "multi_lock_release");
+    const release = () => this.#host.scheduler.ask(free, { id }, undefined, "multi_lock_release");
     const hasLocks = await orRelease(
       askWithTimeout(this.#host, acquire, request, options, what, SHORT_REPLY_GRACE_MS),
       release,
-    ).finally(() => this.#host.checkOpen()); // Throw if the client is closing: it can't keep the locks.
+    ).finally(() => this.#host.lifecycle.checkOpen()); // Throw if the client is closing: it can't keep the locks.
     if (!hasLocks) throw gaveUp(what, options);
     return holdLease(this.#host, { what: "the locks of a multi-lock", release });
   }

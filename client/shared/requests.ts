@@ -5,66 +5,22 @@ import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/async/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { CoordinationMessage, TopicEvent } from "../../protocol/messages/requests/coordination.ts";
+import type { ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { SchedulerClosed } from "../futures/errors.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
-import type { KeyState } from "../state/key_state.ts";
-
-/** Receives the events of a topic, or one event with the reason why the subscription was refused. */
-export type TopicListener = (event: TopicEvent, isRefusal: boolean) => void;
+import type { Lifecycle } from "../connection/lifecycle.ts";
+import type { SchedulerClient } from "../connection/scheduler_client.ts";
+import type { TaskRegistry } from "../futures/task_registry.ts";
 
 /** The parts of a session that this folder uses. */
 export interface SharedHost {
-  /** The client's id. */
-  readonly id: ClientId;
-  /** Whether the scheduler is Dask's Python scheduler. */
-  readonly isPython: boolean;
-  /** Whether the session survives a restart of the scheduler. */
-  readonly isJournaled: boolean;
-  /** The scheduler's address. */
-  readonly schedulerAddress: Address;
-  /** Configuration. */
   readonly config: Config;
-  /** Clock and id generator. */
   readonly platform: Pick<Platform, "clock" | "ids">;
-  /** Records when user code is waiting. */
-  readonly use: { wait(): Disposable };
-  /** Sends a request to the scheduler. */
-  ask<Request, Reply>(
-    operation: Operation<Request, Reply>,
-    request: FieldsOf<Request>,
-    options: DeadlineOptions | undefined,
-    what: string,
-  ): Promise<Reply>;
-  /** Sends a message on the client's stream, after all earlier messages. */
-  say(message: CoordinationMessage): void;
-  /**
-   * Sends a message, and holds back later requests until it is acknowledged. Requests use other connections,
-   * and would overtake a message that is queued behind a large graph.
-   */
-  sayAhead(message: CoordinationMessage): void;
-  /**
-   * Sends a message. If the scheduler has a journal, resolves only when the message is committed, which
-   * takes as long as its disk is full.
-   *
-   * @throws {SchedulerClosed} If the session has ended, or the scheduler is lost first.
-   */
-  sayDurably(message: CoordinationMessage): Promise<void>;
-  /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
-  answered(options: DeadlineOptions | undefined): Promise<void>;
-  /** Registers a Future of a key that is on the cluster. */
-  desire(key: Key): KeyState;
-  /** Returns a Future of `state`. */
-  future<T>(state: KeyState): Future<T>;
-  /** Calls `listener` with each event of a topic, until the returned function is called. */
-  listen(topic: string, listener: TopicListener): () => void;
-  /** @throws {SchedulerClosed} If the session has ended. */
-  checkOpen(): void;
-  /** Disposes of `resource` when the session ends. The returned function unregisters the resource. */
-  own(resource: Disposable): () => void;
+  readonly lifecycle: Lifecycle;
+  readonly scheduler: SchedulerClient;
+  readonly tasks: TaskRegistry;
 }
 
 /**
@@ -108,7 +64,12 @@ export async function askWithTimeout<Request extends { readonly timeout: number 
   const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
   using limits = fallbackDeadline(host, options, what, graceMs);
   try {
-    return await host.ask(operation, { ...request, timeout } as unknown as FieldsOf<Request>, limits, what);
+    return await host.scheduler.ask(
+      operation,
+      { ...request, timeout } as unknown as FieldsOf<Request>,
+      limits,
+      what,
+    );
   } catch (cause) {
     if (!isSchedulerTimeout(cause)) throw cause;
     const why = timeout === null ? `: ${cause.remote.message}` : ` after ${milliseconds} ms`;
@@ -185,8 +146,8 @@ export function unlessClosed(error: unknown): void {
  *
  * @throws {TypeError} If the Future was released, or belongs to another cluster.
  */
-export function sharedKey({ schedulerAddress }: SharedHost, future: Future<unknown>): Key {
-  const reason = whyUnusable(future, schedulerAddress);
+export function sharedKey({ scheduler }: SharedHost, future: Future<unknown>): Key {
+  const reason = whyUnusable(future, scheduler.address);
   if (reason !== undefined) throw wrongArgument(`Cannot share the Future "${future.key}": ${reason}`);
   ownerOf(future).unawaited.markShared(stateOf(future));
   return keyOfFuture(future);
@@ -199,6 +160,9 @@ export function sharedKey({ schedulerAddress }: SharedHost, future: Future<unkno
 export function afterEarlierMessages(host: SharedHost): { readonly client: ClientId; readonly uid: string } {
   const uid = host.platform.ids.uuid();
   // A restarted scheduler no longer knows the id, so with a journal the client itself waits for its arrival.
-  host[host.isJournaled ? "sayAhead" : "say"]({ op: "publish_flush_batched_send", uid });
-  return { client: host.id, uid };
+  host.scheduler[host.scheduler.isJournaled ? "sendAhead" : "send"]({
+    op: "publish_flush_batched_send",
+    uid,
+  });
+  return { client: host.scheduler.clientId, uid };
 }

@@ -93,10 +93,12 @@ export class Semaphore {
     // With Dask's scheduler, which can't cancel a request, the request keeps running after an abort and keeps
     // its slot in `gate`. Polling with short requests is no alternative: each would go to the back of the
     // scheduler's queue, and might never get a contended lock.
-    const asking = this.#ask(this.#host.isPython ? undefined : options?.signal, until).finally(() => {
-      gate.leave();
-      if (gate.inside === 0) gates.delete(id);
-    });
+    const asking = this.#ask(this.#host.scheduler.isPython ? undefined : options?.signal, until).finally(
+      () => {
+        gate.leave();
+        if (gate.inside === 0) gates.delete(id);
+      },
+    );
     const lease = await orRelease(orAborted(asking, options?.signal), async () => (await asking)?.release());
     if (lease === undefined) throw tooLate();
     return lease;
@@ -112,17 +114,19 @@ export class Semaphore {
       SCHEDULER_OPERATIONS;
     const name = this.name as Key;
     // Prefix the lease id with the client's id, so that the scheduler can free the lease if this client dies.
-    const lease_id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`;
+    const lease_id = `${this.#host.scheduler.clientId}/${this.#host.platform.ids.uuid()}`;
     const limits = { max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
     // The scheduler enforces the timeout, so that a free lease is granted even with a timeout of 0.
     const left = () => ({ signal, timeout: Math.max(until - this.#host.platform.clock.now(), 0) });
     // This package's scheduler does both in one step, so that no restart or other size can come between them.
-    const { isPython } = this.#host;
-    if (isPython) await this.#host.ask(register, { name, ...limits }, withGracePeriod(left()), this.#what);
+    const { isPython } = this.#host.scheduler;
+    if (isPython) {
+      await this.#host.scheduler.ask(register, { name, ...limits }, withGracePeriod(left()), this.#what);
+    }
     const grant = await orRelease(
       askWithTimeout(this.#host, acquire, { name, lease_id, ...!isPython && limits }, left(), this.#what),
-      () => this.#host.ask(release, { name, lease_id }, undefined, "release"),
-    ).finally(() => this.#host.checkOpen()); // Throw if the client is closing: it can't keep the lease.
+      () => this.#host.scheduler.ask(release, { name, lease_id }, undefined, "release"),
+    ).finally(() => this.#host.lifecycle.checkOpen()); // Throw if the client is closing: it can't keep the lease.
     return grant === false
       ? undefined
       : this.#leaseOf(lease_id, grant === true ? limits.lease_timeout : grant);
@@ -131,7 +135,7 @@ export class Semaphore {
   /** Returns the number of leases that are currently held. */
   async count(options?: WaitOptions): Promise<number> {
     checkOptions(`${this.#kind}.count`, options, WAIT_OPTIONS);
-    return await this.#host.ask(
+    return await this.#host.scheduler.ask(
       SCHEDULER_OPERATIONS.semaphore_value,
       { name: this.name as Key },
       options,
@@ -143,10 +147,10 @@ export class Semaphore {
     const { semaphore_refresh_leases: refresh, semaphore_release: release } = SCHEDULER_OPERATIONS;
     const host = this.#host;
     const name = this.name as Key;
-    const ask = () => host.ask(refresh, { name, lease_ids: [id] }, undefined, "renewal");
+    const ask = () => host.scheduler.ask(refresh, { name, lease_ids: [id] }, undefined, "renewal");
     return holdLease(host, {
       what: this.#what,
-      release: () => host.ask(release, { name, lease_id: id }, undefined, "release"),
+      release: () => host.scheduler.ask(release, { name, lease_id: id }, undefined, "release"),
       renewal: seconds === null ? undefined : { seconds, ask },
     });
   }

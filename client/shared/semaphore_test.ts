@@ -14,12 +14,13 @@ async function leaseOf(settings: Readonly<Record<string, unknown>>): Promise<unk
   const host = {
     config: new Config().with(settings),
     platform: { ids: systemPlatform.ids, clock: { ...systemPlatform.clock, every } },
-    ask: (_operation: unknown, request: object) => {
-      if ("lease_timeout" in request) seen.push(request.lease_timeout);
-      return Promise.resolve(true);
+    scheduler: {
+      ask: (_operation: unknown, request: object) => {
+        if ("lease_timeout" in request) seen.push(request.lease_timeout);
+        return Promise.resolve(true);
+      },
     },
-    own: () => () => {},
-    checkOpen: () => {},
+    lifecycle: { own: () => () => {}, checkOpen: () => {} },
   } as unknown as SharedHost;
   await using _lease = await new Semaphore(host, "s", 1).acquire();
   return seen;
@@ -43,7 +44,12 @@ Deno.test("Semaphore releases a lease that may have been granted after the calle
     return Promise.reject(end.signal.reason);
   };
   const checkOpen = () => {};
-  const host = { config: new Config(), platform: systemPlatform, ask, checkOpen } as unknown as SharedHost;
+  const host = {
+    config: new Config(),
+    platform: systemPlatform,
+    scheduler: { ask },
+    lifecycle: { checkOpen },
+  } as unknown as SharedHost;
   await assertRejects(() => new Semaphore(host, "s", 1).acquire({ signal: end.signal }), DOMException);
   const [asked, id] = released;
   assertEquals(asked, `not ${id}`);

@@ -12,6 +12,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { SharedHost } from "./requests.ts";
 import { type PlainValue, takePlain } from "./plain_data.ts";
+import type { ClientActivity } from "../connection/client_activity.ts";
 
 /** Maximum number of unread events. A subscriber that falls further behind gets an error. */
 const WAITING_MAX = 100_000;
@@ -97,13 +98,18 @@ export class Topic<T extends PlainValue> {
   async log(message: T, options?: WaitOptions): Promise<void> {
     checkOptions("Topic.log", options, WAIT_OPTIONS);
     const request = { topic: [this.name], msg: takePlain(message, "message") };
-    await this.#host.ask(SCHEDULER_OPERATIONS.log_event, request, options, "log_event");
+    await this.#host.scheduler.ask(SCHEDULER_OPERATIONS.log_event, request, options, "log_event");
   }
 
   /** Returns the events that the scheduler keeps, the oldest first. */
   async events(options?: WaitOptions): Promise<TopicEntry<T>[]> {
     checkOptions("Topic.events", options, WAIT_OPTIONS);
-    const events = await this.#host.ask(SCHEDULER_OPERATIONS.events, { topic: this.name }, options, "events");
+    const events = await this.#host.scheduler.ask(
+      SCHEDULER_OPERATIONS.events,
+      { topic: this.name },
+      options,
+      "events",
+    );
     return (events as readonly TopicEvent[]).map((event) => entryOf<T>(event));
   }
 
@@ -120,8 +126,8 @@ export class Topic<T extends PlainValue> {
     checkOptions("Topic.subscribe", options, WAIT_OPTIONS);
     const subscription = new TopicSubscription<T>(this.#host, this.name);
     try {
-      await this.#host.answered(options);
-      this.#host.checkOpen();
+      await this.#host.scheduler.acknowledged(options);
+      this.#host.lifecycle.checkOpen();
       if (subscription.refusal !== undefined) throw subscription.refusal;
       return subscription;
     } catch (error) {
@@ -141,21 +147,21 @@ class TopicSubscription<T> implements Subscription<T> {
   refusal: RpcError | undefined;
   readonly #entries = new Fifo<TopicEntry<T>>();
   readonly #reads = new Fifo<PromiseWithResolvers<IteratorResult<TopicEntry<T>>>>();
-  readonly #use: SharedHost["use"];
+  readonly #activity: ClientActivity;
   readonly #stop: () => void;
   readonly #disown: () => void;
   /** Why the subscription ended; null if user code unsubscribed. */
   #end: Error | null | undefined;
 
   constructor(host: SharedHost, topic: string) {
-    this.#use = host.use;
-    this.#stop = host.listen(topic, (event, isRefusal) => {
+    this.#activity = host.lifecycle.activity;
+    this.#stop = host.scheduler.listen(topic, (event, isRefusal) => {
       if (!isRefusal) return this.#add(topic, entryOf<T>(event));
       const remote = { name: "PermissionError", message: `${event[1]} (topic "${topic}")` };
-      this.refusal = new RpcError(host.schedulerAddress, "subscribe-topic", remote);
+      this.refusal = new RpcError(host.scheduler.address, "subscribe-topic", remote);
       this.#finish(this.refusal);
     });
-    this.#disown = host.own({ [Symbol.dispose]: () => this.#finish(reasonOfEnd(host)) });
+    this.#disown = host.lifecycle.own({ [Symbol.dispose]: () => this.#finish(reasonOfEnd(host)) });
   }
 
   next(): Promise<IteratorResult<TopicEntry<T>>> {
@@ -165,7 +171,7 @@ class TopicSubscription<T> implements Subscription<T> {
     if (this.#end !== undefined) return Promise.reject(this.#end);
     const read = Promise.withResolvers<IteratorResult<TopicEntry<T>>>();
     this.#reads.push(read);
-    const wait = this.#use.wait();
+    const wait = this.#activity.wait();
     return read.promise.finally(() => wait[Symbol.dispose]());
   }
 
@@ -210,7 +216,7 @@ class TopicSubscription<T> implements Subscription<T> {
 
 function reasonOfEnd(host: SharedHost): Error | null {
   try {
-    host.checkOpen();
+    host.lifecycle.checkOpen();
     return null;
   } catch (error) {
     return error as Error;

@@ -52,7 +52,7 @@ function fieldsOf(host: SharedHost, value: unknown): { key: Key | null; data: un
  * Returns a unique token for a `get` request. The client later quotes the token to tell the scheduler how the
  * request ended. Undefined for Dask's scheduler, which accepts no tokens.
  */
-function newToken({ id, isPython, platform }: SharedHost): string | undefined {
+function newToken({ scheduler: { clientId: id, isPython }, platform }: SharedHost): string | undefined {
   return isPython ? undefined : `${id}/${platform.ids.uuid()}`;
 }
 
@@ -133,9 +133,9 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     const name = this.name as Key;
     const record = await this.#read(name, options);
     if (record.type === "msgpack") return record.value as T;
-    const future = this.#host.future(this.#host.desire(record.value)) as T;
+    const future = this.#host.tasks.future(this.#host.tasks.desire(record.value)) as T;
     const { value: key, token = "" } = record;
-    this.#host.say({ op: "variable-future-received-confirm", name, key, token });
+    this.#host.scheduler.send({ op: "variable-future-received-confirm", name, key, token });
     return future;
   }
 
@@ -146,7 +146,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
   async #read(name: Key, options: WaitOptions | undefined): Promise<SharedRecord> {
     const { variable_get: operation } = SCHEDULER_OPERATIONS;
     const token = newToken(this.#host);
-    const request = { name, client: this.#host.id, ...token !== undefined && { token } };
+    const request = { name, client: this.#host.scheduler.clientId, ...token !== undefined && { token } };
     try {
       return await askWithTimeout(this.#host, operation, request, options, `variable "${name}"`);
     } catch (error) {
@@ -159,7 +159,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
 
   #giveUp(name: Key, token: string): void {
     try {
-      this.#host.say({ op: "variable-get-ended", name, token });
+      this.#host.scheduler.send({ op: "variable-get-ended", name, token });
     } catch (error) {
       unlessClosed(error);
     }
@@ -169,7 +169,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
    * Deletes the variable. Later calls of this client see the deletion. A Future that was read stays valid.
    */
   delete(): void {
-    this.#host.sayAhead({ op: "variable_delete", name: this.name as Key });
+    this.#host.scheduler.sendAhead({ op: "variable_delete", name: this.name as Key });
   }
 }
 
@@ -221,7 +221,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     this.#closed.signal.throwIfAborted();
     // Without a timeout, limit the wait for the task of a Future to reach the scheduler. Dask's scheduler
     // gets no such limit, because it would also apply the limit to the wait for room in the queue.
-    const needsLimit = isFuture(item) && timeoutMs(options?.timeout) === Infinity && !this.#host.isPython;
+    const needsLimit = isFuture(item) && timeoutMs(options?.timeout) === Infinity &&
+      !this.#host.scheduler.isPython;
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
     const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
     const { queue_put: operation } = SCHEDULER_OPERATIONS;
@@ -250,7 +251,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const limits = this.#whileOpen(options);
     const take = async () => this.#itemOf(await this.#take(this.name as Key, limits));
     if (limits?.signal === undefined) return await take();
-    const getting = this.#host.isPython
+    const getting = this.#host.scheduler.isPython
       ? this.#getFromDask(timeoutMs(limits.timeout), AbortSignal.any([limits.signal, this.#closed.signal]))
       : take();
     this.#gets.add(getting);
@@ -293,10 +294,10 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       signal.throwIfAborted();
       const left = Math.max(until - clock.now(), 0);
       try {
-        if (await this.#host.ask(size, { name }, { signal }, what) > 0) {
+        if (await this.#host.scheduler.ask(size, { name }, { signal }, what) > 0) {
           const request = { name, batch: false, timeout: ROUND_MS / 1000 };
           // Never abort this request: its reply has the only copy of the item.
-          return await this.#host.ask(get, request, undefined, what) as SharedRecord;
+          return await this.#host.scheduler.ask(get, request, undefined, what) as SharedRecord;
         }
       } catch (error) {
         if (!isSchedulerTimeout(error)) throw error;
@@ -328,8 +329,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   #itemOf({ type, value }: SharedRecord): T {
     const name = this.name as Key;
     if (type === "msgpack") return value as T;
-    const future = this.#host.future(this.#host.desire(value as Key)) as T;
-    this.#host.say({ op: "queue-future-release", name, key: value as Key });
+    const future = this.#host.tasks.future(this.#host.tasks.desire(value as Key)) as T;
+    this.#host.scheduler.send({ op: "queue-future-release", name, key: value as Key });
     return future;
   }
 
@@ -350,20 +351,24 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     } catch (error) {
       // After an abort, `sayAhead` holds back the next `get` until the scheduler has ended the aborted one,
       // which would otherwise take the next item.
-      const method = options?.signal?.aborted === true ? "sayAhead" : "say";
-      if (token !== undefined) this.#host[method]({ op: "queue-get-ended", name, token, got: false });
+      const method = options?.signal?.aborted === true ? "sendAhead" : "send";
+      if (token !== undefined) {
+        this.#host.scheduler[method]({ op: "queue-get-ended", name, token, got: false });
+      }
       throw error;
     }
     // If the client is closing, this throws on purpose: the scheduler will put the item back, so the caller
     // must not receive it too. For the same reason, a restart must not lose the acknowledgement.
-    if (token !== undefined) await this.#host.sayDurably({ op: "queue-get-ended", name, token, got: true });
+    if (token !== undefined) {
+      await this.#host.scheduler.sendDurably({ op: "queue-get-ended", name, token, got: true });
+    }
     return record;
   }
 
   /** Returns the number of items. */
   async size(options?: WaitOptions): Promise<number> {
     checkOptions("Queue.size", options, WAIT_OPTIONS);
-    return await this.#host.ask(
+    return await this.#host.scheduler.ask(
       SCHEDULER_OPERATIONS.queue_qsize,
       { name: this.name as Key },
       this.#whileOpen(options),
@@ -377,7 +382,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     closed.throwIfAborted();
     // Add no signal for Dask's scheduler. It can't cancel a `get`, so an aborted one would still take an
     // item.
-    if (this.#host.isPython) return options;
+    if (this.#host.scheduler.isPython) return options;
     const signal = options?.signal === undefined ? closed : AbortSignal.any([options.signal, closed]);
     return { ...options, signal };
   }
@@ -400,9 +405,9 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     // Let pending `get` calls finish, because the queue may be deleted, or the client closed, next.
     if (this.#gets.size > 0) await Promise.allSettled(this.#gets);
     // Dask's scheduler deletes the items with the last handle, so there an unreleased handle keeps them.
-    if (this.#host.isPython && await this.#mayHaveItems()) return;
+    if (this.#host.scheduler.isPython && await this.#mayHaveItems()) return;
     try {
-      this.#host.sayAhead({ op: "queue_release", name: this.name as Key });
+      this.#host.scheduler.sendAhead({ op: "queue_release", name: this.name as Key });
     } catch (error) {
       unlessClosed(error);
     }
@@ -413,7 +418,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const { queue_qsize: operation } = SCHEDULER_OPERATIONS;
     const limit = { timeout: LAST_ROUND_MS };
     try {
-      return await this.#host.ask(operation, { name: this.name as Key }, limit, "queue_qsize") > 0;
+      return await this.#host.scheduler.ask(operation, { name: this.name as Key }, limit, "queue_qsize") > 0;
     } catch {
       return true; // the client is closed, or the scheduler does not answer
     }

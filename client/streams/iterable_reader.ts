@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
+import type { Lifecycle } from "../connection/lifecycle.ts";
 
 /**
  * Maximum milliseconds to wait for a source to close while a read from it is pending. The wait is limited
@@ -93,10 +94,7 @@ function iteratorReader<E>(iterable: Iterable<E> | AsyncIterable<E>): Reader<E> 
 export interface StreamHost {
   /** The clock for grace periods. */
   readonly platform: { readonly clock: Clock };
-  /** @throws {SchedulerClosed} If the session has ended. */
-  checkOpen(): void;
-  /** Disposes of `resource` when the session ends. The returned function unregisters the resource. */
-  own(resource: Disposable): () => void;
+  readonly lifecycle: Pick<Lifecycle, "checkOpen" | "own">;
 }
 
 /** A condition variable: lets a loop wait until something has changed. */
@@ -121,9 +119,9 @@ export class Change {
    * @throws {SchedulerClosed} If the session has already ended.
    */
   async orEndOf(host: StreamHost): Promise<void> {
-    host.checkOpen();
+    host.lifecycle.checkOpen();
     const { next } = this;
-    const disown = host.own({ [Symbol.dispose]: () => this.notify() });
+    const disown = host.lifecycle.own({ [Symbol.dispose]: () => this.notify() });
     await next;
     disown();
   }

@@ -4,27 +4,21 @@
  * once 1 GiB is queued for it.
  */
 
+import type { SchedulerClient } from "../connection/scheduler_client.ts";
+
 /**
  * Number of unacknowledged argument bytes at which a stream pauses. Sending this much takes far longer than a
  * round trip, so the pause costs little throughput.
  */
 const UNACKED_BYTES = 64 * 2 ** 20;
 
-/** What an {@linkcode UploadBackpressure} needs from its client. */
-export interface UploadHost {
-  /** Whether the scheduler is Dask's Python scheduler. */
-  readonly isPython: boolean;
-  /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
-  answered(options: undefined): Promise<void>;
-}
-
 /** Counts the unacknowledged argument bytes of one stream. */
 export class UploadBackpressure {
-  readonly #host: UploadHost;
+  readonly #scheduler: Pick<SchedulerClient, "isPython" | "acknowledged">;
   #unacked = 0;
 
-  constructor(host: UploadHost) {
-    this.#host = host;
+  constructor(scheduler: Pick<SchedulerClient, "isPython" | "acknowledged">) {
+    this.#scheduler = scheduler;
   }
 
   /**
@@ -32,7 +26,7 @@ export class UploadBackpressure {
    * scheduler, because some of its versions would never send the acknowledgement.
    */
   get isAhead(): boolean { // hot: per task
-    return this.#unacked >= UNACKED_BYTES && !this.#host.isPython;
+    return this.#unacked >= UNACKED_BYTES && !this.#scheduler.isPython;
   }
 
   /** Records the size of a task's arguments. */
@@ -46,6 +40,6 @@ export class UploadBackpressure {
    */
   async wait(): Promise<void> {
     this.#unacked = 0;
-    await this.#host.answered(undefined).catch(() => {});
+    await this.#scheduler.acknowledged(undefined).catch(() => {});
   }
 }

@@ -1,34 +1,18 @@
 import { assertEquals, assertNotStrictEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
-import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { extractFutures } from "./arguments.ts";
 import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts";
 import { UnawaitedTasks } from "../futures/unawaited_tasks.ts";
 import { KeyRecord, KeyRef } from "../state/key_state.ts";
 import { replaceFutures } from "./nested_futures.ts";
 
-const OWNER: FutureOwner = {
+const OWNER = {
   platform: systemPlatform,
-  schedulerAddress: "tls://127.0.0.1:8786" as Address,
-  status: "running",
+  scheduler: { address: "tls://127.0.0.1:8786" },
   unawaited: new UnawaitedTasks({ states: () => [], release: () => {} }),
-  waitFor: () => Promise.resolve(),
-  fetch: () => Promise.resolve([]),
-  cancel: () => Promise.resolve(),
-  retry: () => Promise.resolve(),
-  errorOf: () => new Error("unused"),
-  checkOpen: () => {},
   drop: () => {},
-  deadline: () => {
-    throw new Error("Nothing is waited for");
-  },
-  runToEnd: () => {},
-  answered: () => Promise.resolve(),
-  onFailure: () => new DisposableStack(),
-  watch: () => {},
-  unwatch: () => {},
-  follow: () => ReadableStream.from<never>([]),
-};
+} as unknown as FutureOwner;
 
 function future(key: string): Future<unknown> {
   return makeFuture<unknown>(OWNER, new KeyRef(new KeyRecord(key as Key, 0), 0, 0, undefined));

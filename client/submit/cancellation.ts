@@ -8,17 +8,10 @@ import { onAbort } from "../../internal/async/abort.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { reasonByInput } from "../state/cancellations.ts";
 import type { KeyState } from "../state/key_state.ts";
+import type { TaskRegistry } from "../futures/task_registry.ts";
 
 /** Maximum length of an abort reason; longer ones are truncated. */
 const REASON_MAX = 1000;
-
-/** What a {@linkcode Cancellation} needs from its client. */
-export interface CancellationHost {
-  /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
-  watch(state: KeyState, watcher: () => void): void;
-  /** Cancels the given Futures, each with its own reason, but not other Futures of the same keys. */
-  abort(keyRefs: ReadonlyMap<KeyState, string>): void;
-}
 
 /** A task that a signal may cancel. */
 interface Exposed {
@@ -56,12 +49,12 @@ function expose(state: KeyState, signal: AbortSignal): void {
 export class Cancellation {
   /** The signal that cancels the tasks. */
   readonly signal: AbortSignal;
-  readonly #host: CancellationHost;
+  readonly #tasks: Pick<TaskRegistry, "watch" | "abort">;
   readonly #pending = new Set<KeyState>();
   #stopListening: (() => void) | undefined;
 
-  constructor(host: CancellationHost, signal: AbortSignal) {
-    this.#host = host;
+  constructor(tasks: Pick<TaskRegistry, "watch" | "abort">, signal: AbortSignal) {
+    this.#tasks = tasks;
     this.signal = signal;
   }
 
@@ -71,7 +64,7 @@ export class Cancellation {
     if (this.#pending.size === 0) this.#stopListening = onAbort(this.signal, this.#onAbort);
     this.#pending.add(state);
     expose(state, this.signal);
-    this.#host.watch(state, () => {
+    this.#tasks.watch(state, () => {
       this.#pending.delete(state);
       // Keep a cancelled task in `exposed`: it may only have been released, and may still run for other
       // callers.
@@ -90,6 +83,6 @@ export class Cancellation {
       }
       exposed.delete(state); // so that other signals upstream don't visit this task again
     }
-    this.#host.abort(reasons);
+    this.#tasks.abort(reasons);
   };
 }

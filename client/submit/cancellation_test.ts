@@ -1,11 +1,12 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { KeyRecord, KeyRef, type KeyState } from "../state/key_state.ts";
-import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
+import { Cancellation, inheritedSignal, noteInputs } from "./cancellation.ts";
+import type { TaskRegistry } from "../futures/task_registry.ts";
 
 Deno.test("Tasks downstream of many signals are cancelled by the first, and not visited again", () => {
   const aborted: string[][] = [];
-  const host: CancellationHost = {
+  const host: Pick<TaskRegistry, "watch" | "abort"> = {
     watch: () => {},
     abort(keyRefs): void {
       aborted.push(Array.from(keyRefs.keys(), ({ key }) => key));

@@ -14,29 +14,35 @@ import { type CachedTask, cachedTask } from "../cache/cached_tasks.ts";
 import { contentKeyOf, pureNotStated, warnNotCached } from "./content_keys.ts";
 import { absoluteFolder } from "../cache/location.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
-import type { Later } from "../functions/program/call_sites.ts";
 import { argumentsFor, functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
 import { ALONE } from "../futures/unawaited_tasks.ts";
-import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
+import { Cancellation, inheritedSignal, noteInputs } from "./cancellation.ts";
 import { argumentsToSend } from "../connection/inproc_payload_copies.ts";
-import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import type { SharedTasks } from "./shared_tasks.ts";
 import type { LargeArguments } from "./large_arguments.ts";
 import { MapStream } from "../streams/map_stream.ts";
 import { pack, type PackedArguments, repack, sizeOf } from "./packed_arguments.ts";
 import { pickleCall, pickleOf, pythonTask, resultAt } from "../python/python_task.ts";
-import { MAP_STREAM_OPTIONS, type MapStreamOptions, Results, type ResultStream } from "../streams/result_stream.ts";
+import {
+  MAP_STREAM_OPTIONS,
+  type MapStreamOptions,
+  Results,
+  type ResultStream,
+} from "../streams/result_stream.ts";
 import { checkTaskSize } from "./task_size.ts";
-import type { StreamHost } from "../streams/iterable_reader.ts";
 import type { SubmitSpans } from "./tracing.ts";
 import type { KeyState, Siblings } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
 import { KEY_PREFIX, keyOf, scopedToken, taskToken } from "./tokenize.ts";
-import { UploadBackpressure, type UploadHost } from "../streams/upload_backpressure.ts";
+import { UploadBackpressure } from "../streams/upload_backpressure.ts";
 import { checkIterables, zip } from "../streams/zip.ts";
+import type { Lifecycle } from "../connection/lifecycle.ts";
+import type { SchedulerClient } from "../connection/scheduler_client.ts";
+import type { TaskRegistry } from "../futures/task_registry.ts";
+import type { UnsharedFolders } from "../cache/unshared_folders.ts";
 
 const NO_ARGUMENTS = new Uint8Array(0);
 /** Shared by all tasks without options, so that the outbox can compare annotations by identity. */
@@ -69,47 +75,19 @@ export interface LinkedArguments {
 }
 
 /** What a submitter needs from its client. */
-export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
+export interface SubmitHost {
   /** Clock, and the source of random keys. */
   readonly platform: Pick<Platform, "clock" | "ids">;
-  /** Address of the scheduler that receives the tasks. */
-  readonly schedulerAddress: Address;
+  readonly lifecycle: Pick<Lifecycle, "checkOpen" | "own" | "defer">;
+  readonly scheduler: Pick<SchedulerClient, "address" | "limits" | "isPython" | "acknowledged">;
+  readonly tasks: Pick<TaskRegistry, "get" | "submit" | "desire" | "future" | "release" | "watch" | "abort">;
   /** Whether payloads must be copied, because the cluster runs in this process. */
   readonly sharesMemory: boolean;
-  /** Size limits for messages to the scheduler. */
-  readonly limits: MessageLimits;
-  /** Warns about arguments that should be scattered instead. */
   readonly largeArguments: LargeArguments;
-  /** Checks calls that may share a task with an earlier one. */
   readonly sharedTasks: SharedTasks;
-  /** Creates tracing spans for submitted tasks, if tracing is on. */
+  /** Undefined if tracing is off. */
   readonly spans?: Pick<SubmitSpans, "mark"> | undefined;
-  /** Returns the state of a key that the client holds a Future of. */
-  get(key: Key): KeyState | undefined;
-  /** Defers a function until the tasks that were just submitted have been sent, or the session ends. */
-  readonly later: Later;
-  /** Registers a Future of a task that takes the results of `inputs`, and that `signal` may cancel. */
-  submit(
-    fn: FunctionBody,
-    row: TaskRow,
-    annotations: GraphAnnotations,
-    inputs: readonly KeyState[],
-    signal?: AbortSignal,
-  ): KeyState;
-  /**
-   * Checks that the scheduler supports tasks that use a cache.
-   *
-   * @throws {DistributedError} If the scheduler is Dask's.
-   */
-  useCache(folder: string): void;
-  /** Releases key references for which no Future was created. */
-  release(states: readonly KeyState[]): void;
-  /** Registers a Future of a key that is on the cluster. */
-  desire(key: Key, signal?: AbortSignal): KeyState;
-  /**
-   * Returns a Future of `state`. With `siblings`, the task runs to its end unless the program waits for it.
-   */
-  future<T>(state: KeyState, siblings?: Siblings): Future<T>;
+  readonly cacheFolders: Pick<UnsharedFolders, "add">;
 }
 
 /** Submits tasks with one set of options. */
@@ -141,13 +119,13 @@ export class TaskSubmitter {
     this.#key = options.key;
     this.pure = options.pure;
     this.#cache = options.cache ? absoluteFolder(options.cache) : undefined;
-    if (this.#cache !== undefined) host.useCache(this.#cache);
+    if (this.#cache !== undefined) host.cacheFolders.add(this.#cache);
     const annotations: GraphAnnotations = { ...annotationsOf(options), ...isActor && { actor: true } };
     const names = Object.keys(annotations);
     this.#options = names.some((name) => name !== "pure") ? annotations : undefined;
     this.#annotations = names.length > 0 ? annotations : NO_ANNOTATIONS;
     this.#permissionsText = JSON.stringify(this.#annotations.permissions) ?? "";
-    this.#cancellation = options.signal && new Cancellation(host, options.signal);
+    this.#cancellation = options.signal && new Cancellation(host.tasks, options.signal);
   }
 
   /** Submits `fn(...args)`; see `Client.submit`. */
@@ -187,7 +165,7 @@ export class TaskSubmitter {
    */
   desireAgain(state: KeyState, inputs: readonly KeyState[] = NO_STATES): KeyState {
     const inherited = inheritedSignal(inputs);
-    const again = this.#host.desire(state.key, this.#cancellation?.signal ?? inherited);
+    const again = this.#host.tasks.desire(state.key, this.#cancellation?.signal ?? inherited);
     again.contentKey = state.contentKey;
     again.isPureUnstated = state.isPureUnstated;
     this.#obeySignals(again, inputs, inherited);
@@ -224,7 +202,7 @@ export class TaskSubmitter {
       : this.#host.platform.ids.token();
     const key = named ?? keyOf(fn.name, token);
     const spec = pythonTask(key, call, futures.map(keyOfFuture));
-    checkTaskSize(key, pickleOf(spec).byteLength, NO_ARGUMENTS, references, this.#host.limits);
+    checkTaskSize(key, pickleOf(spec).byteLength, NO_ARGUMENTS, references, this.#host.scheduler.limits);
     const inputs = ownStates(this.#host, futures);
     const row: TaskRow = [key, spec, references];
     const definition = named === undefined ? undefined : token;
@@ -239,7 +217,7 @@ export class TaskSubmitter {
     const siblings: Siblings = { isLeft: false };
     if (checkIterables("Client.map", iterables)) {
       const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
-      const pace = new UploadBackpressure(this.#host);
+      const pace = new UploadBackpressure(this.#host.scheduler);
       const prepare = this.#elementsOf(body, pace);
       const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), siblings);
       return new MapStream(this.#host, sources, submit, pace, this.#cancellation?.signal);
@@ -256,7 +234,7 @@ export class TaskSubmitter {
     checkOptions("Client.mapStream", options, MAP_STREAM_OPTIONS);
     checkIterables("Client.mapStream", [source]);
     const body = this.#bodyOf(fn);
-    const pace = new UploadBackpressure(this.#host);
+    const pace = new UploadBackpressure(this.#host.scheduler);
     const prepare = this.#elementsOf(body, pace);
     // The stream owns its tasks, and cancels them when the loop is left.
     const submit = (element: unknown) => this.#send(body, prepare([element]), undefined);
@@ -265,13 +243,13 @@ export class TaskSubmitter {
   }
 
   #checkOpen(): void { // hot: per task
-    this.#host.checkOpen();
+    this.#host.lifecycle.checkOpen();
     this.#cancellation?.signal.throwIfAborted();
   }
 
   /** Serializes the function of tasks, and refuses it if their options have `cache` without `pure`. */
   #bodyOf(fn: TaskFunction): NamedFunctionBody { // hot: per task
-    const body = functionBody(fn, this.#host.later);
+    const body = functionBody(fn, this.#host.lifecycle.defer);
     if (this.#cache !== undefined && this.pure === undefined) throw pureNotStated(`"${body.name}"`);
     return body;
   }
@@ -339,7 +317,7 @@ export class TaskSubmitter {
       if (contentKey === undefined) warnNotCached(fn);
       else return this.#prepareCached(fn, linked, isMapped, cachedTask(this.#cache, fn, contentKey));
     }
-    checkTaskSize(key, fn.body.byteLength, payload, references, this.#host.limits);
+    checkTaskSize(key, fn.body.byteLength, payload, references, this.#host.scheduler.limits);
     const row: TaskRow = [key, argumentsToSend(payload, this.#host.sharesMemory, args.mayAlias), references];
     const definition = named === undefined ? undefined : taskToken(fn.hash, payload, references);
     return { row, nbytes, inputs, contentKey, definition };
@@ -365,7 +343,7 @@ export class TaskSubmitter {
     // only calls that agree in both share a task; the others still share the entry.
     const identity = JSON.stringify([scope, this.#annotations, references.map(([key]) => key)]);
     const key = named ?? keyOf(this.#key ?? fn.name, scopedToken(contentKey, identity));
-    checkTaskSize(key, wrapper.body.byteLength, packed.payload, references, this.#host.limits);
+    checkTaskSize(key, wrapper.body.byteLength, packed.payload, references, this.#host.scheduler.limits);
     return {
       row: [key, argumentsToSend(packed.payload, this.#host.sharesMemory, packed.mayAlias), references],
       nbytes: sizeOf(packed),
@@ -379,22 +357,22 @@ export class TaskSubmitter {
 
   // hot: per task
   #send(fn: NamedFunctionBody, task: PreparedTask, siblings: Siblings | undefined): Future<unknown> {
-    return this.#host.future(this.#register(fn, task), siblings);
+    return this.#host.tasks.future(this.#register(fn, task), siblings);
   }
 
   #register(fn: NamedFunctionBody, task: PreparedTask): KeyState { // hot: per task
     const { row, inputs, definition, wrapper = fn } = task;
     const { sharedTasks } = this.#host;
     const mayShare = this.pure || definition !== undefined;
-    const before = mayShare ? this.#host.get(row[0]) : undefined;
+    const before = mayShare ? this.#host.tasks.get(row[0]) : undefined;
     let own = this.#annotations;
     if (definition !== undefined) {
-      sharedTasks.claimKey(row[0], definition, before, this.#host.isPython);
+      sharedTasks.claimKey(row[0], definition, before, this.#host.scheduler.isPython);
       own = this.#namedAnnotations ??= { ...own, named: true };
     }
     const annotations = this.#host.spans?.mark(fn.name, own) ?? own;
     const inherited = inheritedSignal(inputs);
-    const state = this.#host.submit(
+    const state = this.#host.tasks.submit(
       wrapper,
       row,
       annotations,
@@ -422,14 +400,14 @@ function isPureUnstated(state: KeyState): boolean {
 }
 
 /** Returns the states of the Futures that belong to `host`. */
-export function ownStates(host: object, futures: readonly Future<unknown>[]): readonly KeyState[] {
+export function ownStates(host: SubmitHost, futures: readonly Future<unknown>[]): readonly KeyState[] {
   if (futures.length === 0) return NO_STATES; // hot: per task
-  return futures.filter((future) => ownerOf(future) === host).map(stateOf);
+  return futures.filter((future) => ownerOf(future) === host.tasks as object).map(stateOf);
 }
 
 /**
  * Returns a function that says why a Future can't be an argument of a task of `host`, or undefined if it can.
  */
-export function refusalBy(host: Pick<SubmitHost, "schedulerAddress">): Refusal {
-  return (future) => whyUnusable(future, host.schedulerAddress);
+export function refusalBy(host: { readonly scheduler: { readonly address: Address } }): Refusal {
+  return (future) => whyUnusable(future, host.scheduler.address);
 }

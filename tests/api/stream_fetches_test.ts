@@ -1,10 +1,9 @@
 /** How `mapStream` fetches results that are too large to come with their reports. */
 
 import { assert, assertEquals } from "@std/assert";
-import { ownerOf } from "../../client/futures/future.ts";
-import type { Session } from "../../client/session/session.ts";
 import { wait } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sessionOf } from "../../client/client.ts";
 
 /** Streams results that are ready. Counts the requests, and the most results that were fetched and unread. */
 async function stream(count: number, nbytes: number, ordered: boolean) {
@@ -14,7 +13,7 @@ async function stream(count: number, nbytes: number, ordered: boolean) {
   const elements = Array.from({ length: count }, (_, i) => ({ i, length: nbytes / 4 }));
   const ready = client.map(make, elements);
   await wait(ready);
-  const { pool } = ownerOf(client.submit(() => 0)) as Session;
+  const { pool } = sessionOf(client);
   const call = pool.call.bind(pool);
   let [requests, asked, read, ahead] = [0, 0, 0, 0];
   pool.call = (address, operation, request, ...rest) => {

@@ -67,10 +67,8 @@ Deno.test("Queue.put of a Future has no default timeout while it waits for space
   for (const isPython of [false, true]) {
     const ask = (_: unknown, { timeout, arrival }: RawMessage) => void asked.push([timeout, arrival]);
     const host = {
-      ask,
-      isPython,
+      scheduler: { ask, isPython, address: cluster.client.schedulerAddress },
       platform: systemPlatform,
-      schedulerAddress: cluster.client.schedulerAddress,
     };
     await new Queue(host as unknown as SharedHost, "q").put(future);
   }
@@ -102,7 +100,11 @@ Deno.test("SharedEvent.wait and MultiLock.acquire time out if the scheduler does
     assert(deadline.signal !== undefined, "nothing ends the wait");
     return await orAborted(new Promise(() => {}), deadline.signal);
   };
-  const host = { id: "c", ask, platform: systemPlatform, checkOpen: () => {} } as unknown as SharedHost;
+  const host = {
+    scheduler: { clientId: "c", ask },
+    platform: systemPlatform,
+    lifecycle: { checkOpen: () => {} },
+  } as unknown as SharedHost;
   await Promise.all([
     assertRejects(() => new SharedEvent(host, "e").wait({ timeout: 5 }), TimeoutError, '"e" after 5 ms'),
     assertRejects(() => new MultiLock(host, ["a"]).acquire({ timeout: 5 }), TimeoutError, "locks after 5 ms"),

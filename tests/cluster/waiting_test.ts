@@ -32,7 +32,7 @@ Deno.test("Client.waitForWorkers rejects with its signal's reason, or on timeout
   await assertRejects(() => cluster.client.waitForWorkers(1, { timeout: 1 }), TimeoutError, "1 workers");
 });
 
-Deno.test("Session.runningWorkers waits for the named workers, and asks again when the scheduler's wait times out", async () => {
+Deno.test("SchedulerClient.runningWorkers waits for the named workers, and asks again when the scheduler's wait times out", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { scheduler } = cluster;
   const session = await Session.open(scheduler.address, {});
@@ -46,9 +46,9 @@ Deno.test("Session.runningWorkers waits for the named workers, and asks again wh
       const impatient = asked <= 2 ? { ...request, timeout: 0 } : request;
       return call(address, operation, impatient, signal);
     }) as typeof call;
-    const [w0] = await session.runningWorkers(1, ["w0"], undefined);
+    const [w0] = await session.scheduler.runningWorkers(1, ["w0"], undefined);
     assertEquals([asked, w0], [1, cluster.workers[0]?.address]);
-    const waiting = session.runningWorkers(1, ["w1"], undefined);
+    const waiting = session.scheduler.runningWorkers(1, ["w1"], undefined);
     const worker = await cluster.addWorker();
     assertEquals([await waiting, asked >= 2], [[worker.address], true]);
   } finally {
@@ -62,7 +62,7 @@ Deno.test("A scheduler sends an empty reply when a wait for workers times out", 
   try {
     const request = { n: 2, workers: null, timeout: 0.001 };
     assertEquals(
-      await session.ask(SCHEDULER_OPERATIONS.wait_for_workers, request, undefined, "workers"),
+      await session.scheduler.ask(SCHEDULER_OPERATIONS.wait_for_workers, request, undefined, "workers"),
       null,
     );
   } finally {

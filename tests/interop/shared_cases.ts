@@ -36,12 +36,12 @@ export async function keepsItems(client: Client, address: string): Promise<void>
   await using queue = await client.queue<number | Future<number>>("kept");
   await using stack = new AsyncDisposableStack();
   const session = stack.adopt(await Session.open(address, {}), (opened) => opened.close());
-  const ask = session.ask.bind(session);
+  const ask = session.scheduler.ask.bind(session);
   /** Aborts a `get` during its second request. Returns the operations of all. */
   const abortGet = async () => {
     const controller = new AbortController();
     const asked: string[] = [];
-    session.ask = (...args) => {
+    session.scheduler.ask = (...args) => {
       const reply = ask(...args);
       if (asked.push(args[0].op) === 2) controller.abort(new Error("enough"));
       return reply;
@@ -107,9 +107,9 @@ export async function readsReplacedDataset(client: Client, address: string): Pro
   await publish(-1);
   await using stack = new AsyncDisposableStack();
   const session = stack.adopt(await Session.open(address, {}), (opened) => opened.close());
-  const ask = session.ask.bind(session);
-  session.ask = async (...args) => {
-    session.ask = ask;
+  const ask = session.scheduler.ask.bind(session);
+  session.scheduler.ask = async (...args) => {
+    session.scheduler.ask = ask;
     const reply = await ask(...args);
     await publish(-2);
     return reply;

@@ -14,7 +14,7 @@ import { REJOIN_SECONDS } from "../../scheduler/state/journal/absent_workers.ts"
 const NAME = "shared" as Key;
 
 async function openQueue(session: Session): Promise<Queue<number>> {
-  await session.ask(SCHEDULER_OPERATIONS.queue_create, { name: NAME, maxsize: 0 }, undefined, NAME);
+  await session.scheduler.ask(SCHEDULER_OPERATIONS.queue_create, { name: NAME, maxsize: 0 }, undefined, NAME);
   return new Queue(session, NAME);
 }
 
@@ -57,11 +57,19 @@ Deno.test("Variable releases the task that a read returned, if the read is repea
   const { scheduler, waits } = cluster;
   const session = await waits.during(cluster.open());
   const variable = new Variable(session, NAME);
-  const future = session.future(session.submit(PYTHON_FUNCTION, [NAME, versionArguments(0), []], {}));
+  const future = session.tasks.future(
+    session.tasks.submit(PYTHON_FUNCTION, [NAME, versionArguments(0), []], {}),
+  );
   await waits.during(variable.set(future));
   future.release();
-  const request = { name: NAME, client: session.id, token: `${session.id}/read`, timeout: null };
-  const read = () => waits.during(session.ask(SCHEDULER_OPERATIONS.variable_get, request, undefined, NAME));
+  const request = {
+    name: NAME,
+    client: session.scheduler.clientId,
+    token: `${session.scheduler.clientId}/read`,
+    timeout: null,
+  };
+  const read = () =>
+    waits.during(session.scheduler.ask(SCHEDULER_OPERATIONS.variable_get, request, undefined, NAME));
   await read();
   await waits.during(variable.set(1));
   assertEquals(scheduler.machine.tasks.size, 1);
@@ -95,8 +103,8 @@ Deno.test("Client submits a task during an outage, although it has just asked fo
   scheduler.crash(false);
   await waits.pass(0.1);
   const { key } = cluster.catalogue.makePrivate("task");
-  session.desire(key);
-  const state = session.submit(PYTHON_FUNCTION, [key, versionArguments(0), []], {});
+  session.tasks.desire(key);
+  const state = session.tasks.submit(PYTHON_FUNCTION, [key, versionArguments(0), []], {});
   await waits.during(scheduler.restart());
   await waits.until(() => state.ended);
   assertEquals(state.status, "finished");
@@ -108,7 +116,9 @@ async function loseHolder(cluster: ScriptedRestarts): Promise<{ session: Session
   const holder = await cluster.addWorker("10.0.0.1");
   const session = await waits.during(cluster.open());
   const { key } = cluster.catalogue.makePrivate("input", 2000); // too large to come with its report
-  const result = session.submit(PYTHON_FUNCTION, [key, versionArguments(0), []], { workers: ["10.0.0.1"] });
+  const result = session.tasks.submit(PYTHON_FUNCTION, [key, versionArguments(0), []], {
+    workers: ["10.0.0.1"],
+  });
   await waits.until(() => result.ended);
   await waits.pass(2);
   scheduler.crash(false);
@@ -123,7 +133,7 @@ Deno.test("Scheduler lets a task wait for an input whose worker has died with th
   const { session, result } = await loseHolder(cluster);
   await cluster.addWorker("10.0.0.2");
   const row = [catalogue.makePrivate("task").key, versionArguments(0), [[result.key, 0]]] as const;
-  const state = session.submit(PYTHON_FUNCTION, row, { workers: ["10.0.0.2"] });
+  const state = session.tasks.submit(PYTHON_FUNCTION, row, { workers: ["10.0.0.2"] });
   // The failed fetch must be reported so soon after a restart that no heartbeat is overdue.
   for (let i = 0; i < 20; i++) {
     await waits.pass(0.7);
@@ -138,7 +148,7 @@ Deno.test("Scheduler lets a task wait for an input whose worker has died with th
 Deno.test("Client waits for a result whose worker has died with the last scheduler", async () => {
   using cluster = await ScriptedRestarts.start();
   const { session, result } = await loseHolder(cluster);
-  const fetched = session.fetch([result], undefined);
+  const fetched = session.tasks.fetch([result], undefined);
   await cluster.waits.pass(0);
   await cluster.waits.pass(REJOIN_SECONDS - 3);
   await cluster.addWorker("10.0.0.1");

@@ -72,7 +72,7 @@ export class ImpureTasks {
       throw error;
     } finally {
       this.#calls.clear();
-      this.#session.release(calls.flatMap(([, state]) => state ?? []));
+      this.#session.tasks.release(calls.flatMap(([, state]) => state ?? []));
     }
     for (const [definition] of calls) {
       const { length } = catalogue.runsOf(definition);
@@ -90,8 +90,8 @@ export class ImpureTasks {
     const definition = catalogue.makeImpure("effect", []);
     const state = this.#submit(definition);
     const isKept = world.random.chance(0.5);
-    this.#session.unawaited.add(state, ALONE);
-    if (!isKept) this.#session.unawaited.onCollected(state);
+    this.#session.tasks.unawaited.add(state, ALONE);
+    if (!isKept) this.#session.tasks.unawaited.onCollected(state);
     this.#calls.set(definition, isKept ? state : undefined);
   }
 
@@ -111,18 +111,26 @@ export class ImpureTasks {
     const references = dependencies.map((one, i) => [one.key, i] as const);
     this.#setting.world.note(`${this.#name} submits ${key}(${references.map(([name]) => name)})`);
     const inputs = dependencies.flatMap((one) => this.#held.get(one) ?? []);
-    return this.#session.submit({ hash, body: bodyOf(hash) }, [key, NO_ARGUMENTS, references], {}, inputs);
+    return this.#session.tasks.submit(
+      { hash, body: bodyOf(hash) },
+      [key, NO_ARGUMENTS, references],
+      {},
+      inputs,
+    );
   }
 
   #release(definitions: readonly Definition[]): void {
-    this.#session.release(definitions.flatMap((one) => this.#held.get(one) ?? []));
+    this.#session.tasks.release(definitions.flatMap((one) => this.#held.get(one) ?? []));
     for (const one of definitions) this.#held.delete(one);
   }
 
   async #read(definitions: readonly Definition[]): Promise<void> {
     let values: readonly unknown[];
     try {
-      values = await this.#session.fetch(definitions.flatMap((one) => this.#held.get(one) ?? []), undefined);
+      values = await this.#session.tasks.fetch(
+        definitions.flatMap((one) => this.#held.get(one) ?? []),
+        undefined,
+      );
     } catch (error) {
       if (definitions.some((one) => !this.#held.has(one)) || this.#isExplained(error)) return;
       throw error;

@@ -49,8 +49,8 @@ export async function runLimitedTasks(
   const submit = (definition: Definition, annotations: GraphAnnotations): Future<unknown> => {
     const { key, hash } = definition;
     journal.watched.set(key, runs);
-    const state = session.submit({ hash, body: bodyOf(hash) }, [key, NO_ARGUMENTS, []], annotations);
-    return session.future(state);
+    const state = session.tasks.submit({ hash, body: bodyOf(hash) }, [key, NO_ARGUMENTS, []], annotations);
+    return session.tasks.future(state);
   };
   const endless = Array.from(
     { length: kind === "rate beside endless tasks" ? count : 0 },

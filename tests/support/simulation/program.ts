@@ -119,7 +119,7 @@ export class Program {
 
   /** Name that the scheduler knows it by; empty until it is connected. */
   get id(): ClientId {
-    return this.#session?.id ?? "" as ClientId;
+    return this.#session?.scheduler.clientId ?? "" as ClientId;
   }
 
   /** Whether it is a client of Python's. */
@@ -186,7 +186,7 @@ export class Program {
 
   /** Checks that it still has its scheduler: nothing was done to its links. */
   checkConnected(): void {
-    if (!this.#isClosed) this.#session?.checkOpen();
+    if (!this.#isClosed) this.#session?.lifecycle.checkOpen();
   }
 
   /** Whether it knows that its scheduler is gone. */
@@ -239,7 +239,9 @@ export class Program {
   /** Wants what somebody else made. */
   desire(definition: Definition): void {
     this.#hasDoubts = true;
-    this.handles.push(this.#hold(definition, this.#given.desire(definition.key), { isUncertain: true }));
+    this.handles.push(
+      this.#hold(definition, this.#given.tasks.desire(definition.key), { isUncertain: true }),
+    );
   }
 
   /** Puts a value on workers. `then` gets its handle. */
@@ -339,7 +341,7 @@ export class Program {
       world.note(`${this.role.name} gives up ${definition.key}`);
       if (world.random.chance(0.5)) {
         this.#hasDoubts = true;
-        void this.#given.cancel([state], { reason: "it does not end" });
+        void this.#given.tasks.cancel([state], { reason: "it does not end" });
       }
       future.release();
     };
@@ -367,7 +369,7 @@ export class Program {
       if (!handle.definition.closure.isDisjointFrom(keys)) handle.isCancelled = true;
     }
     const states = handles.map((handle) => handle.state);
-    this.#run("cancel", () => this.#given.cancel(states, { force, reason: "by the program" }));
+    this.#run("cancel", () => this.#given.tasks.cancel(states, { force, reason: "by the program" }));
   }
 
   /** Uses something that programs share. */
@@ -412,7 +414,7 @@ export class Program {
     for (const { definition } of failed) {
       for (const key of definition.closure) this.#setting.journal?.retried.add(key);
     }
-    this.#run("retry", () => this.#given.retry(failed.map(({ state }) => state), undefined));
+    this.#run("retry", () => this.#given.tasks.retry(failed.map(({ state }) => state), undefined));
   }
 
   /** Has a worker emptied and sent away. */
@@ -421,7 +423,12 @@ export class Program {
     this.#setting.journal?.retired.add(address);
     const request = { workers: [address], close_workers: closeWorkers };
     this.#run("retire", () => {
-      return this.#given.ask(SCHEDULER_OPERATIONS.retire_workers, request, undefined, "retire_workers");
+      return this.#given.scheduler.ask(
+        SCHEDULER_OPERATIONS.retire_workers,
+        request,
+        undefined,
+        "retire_workers",
+      );
     });
   }
 
@@ -433,7 +440,7 @@ export class Program {
     const { definition, state } = handle;
     this.#run("fetch", async () => {
       try {
-        const [value] = await session.fetch([state], undefined);
+        const [value] = await session.tasks.fetch([state], undefined);
         this.#checkValue(definition, value);
       } catch (error) {
         // How the task ended is checked where it is reported.
@@ -663,7 +670,7 @@ export class Program {
     const body = isPickled ? PYTHON_FUNCTION.body : bodyOf(hash);
     const inputs = dependencies.flatMap((one) => this.#inputOf(one, given));
     const futures = inputs.map(({ future }) => future);
-    const state = this.#given.submit({ hash, body }, row, annotations, ownStates(this.#given, futures));
+    const state = this.#given.tasks.submit({ hash, body }, row, annotations, ownStates(this.#given, futures));
     return this.#hold(definition, state, {
       isCancelled: inputs.some((input) => !isAlive(input)),
       isUncertain: inputs.some((input) => input.isUncertain && input.state.status === "pending"),
@@ -674,7 +681,7 @@ export class Program {
     definition: Definition,
     state: KeyState,
     { isCancelled = false, isUncertain = false }: Partial<Handle>,
-    future: Future<unknown> = this.#given.future(state),
+    future: Future<unknown> = this.#given.tasks.future(state),
   ): Handle {
     this.#name([definition.key]); // what is still to be sent counts as well
     return { definition, state, future, since: this.#setting.world.now, isUncertain, isCancelled };

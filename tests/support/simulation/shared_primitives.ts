@@ -219,7 +219,7 @@ export class Member {
     const open = async (): Promise<Queue<Shared>> => {
       const { host } = this.#parts;
       this.#commons.openings++;
-      await host.ask(
+      await host.scheduler.ask(
         SCHEDULER_OPERATIONS.queue_create,
         { name: QUEUE, maxsize: QUEUE_SIZE },
         undefined,
@@ -253,7 +253,8 @@ export class Member {
       const last = this.#last.get(program) ?? -1;
       // Concurrent requests that are repeated can overtake each other.
       const isInOrder = count > last ||
-        (this.#parts.host.isJournaled && !this.#commons.mustPrecede(textOf(item), `${program}-${last}`));
+        (this.#parts.host.scheduler.isJournaled &&
+          !this.#commons.mustPrecede(textOf(item), `${program}-${last}`));
       check(isInOrder, () => `${this} got item ${program}-${count} of the queue after ${program}-${last}`);
       this.#last.set(program, count);
     } finally {
@@ -265,7 +266,7 @@ export class Member {
     this.#commons.getting++;
     try {
       const item = await queue.get({ timeout: "2s" });
-      if (this.#parts.host.isJournaled) this.#world.note(`${this} takes ${textOf(item)}`);
+      if (this.#parts.host.scheduler.isJournaled) this.#world.note(`${this} takes ${textOf(item)}`);
       return item;
     } catch (error) {
       if (!isSchedulerTimeout(error)) this.#commons.hasAbandonedGet = true;
@@ -334,7 +335,9 @@ export class Member {
       const item = await queue.get();
       if (!isMark(item)) item.release();
     }
-    for (let i = 0; i < this.#commons.openings; i++) host.say({ op: "queue_release", name: QUEUE });
+    for (let i = 0; i < this.#commons.openings; i++) {
+      host.scheduler.send({ op: "queue_release", name: QUEUE });
+    }
   }
 }
 

@@ -52,7 +52,7 @@ export class SideTasks {
     if (future === undefined) return;
     const { profile } = this.#setting;
     try {
-      const [value] = await this.#session.fetch([stateOf(future)], undefined);
+      const [value] = await this.#session.tasks.fetch([stateOf(future)], undefined);
       if (future === this.#future) this.#checkValue(value);
     } catch (error) {
       const isExplained = future !== this.#future || error instanceof CommClosed ||
@@ -80,7 +80,7 @@ export class SideTasks {
     const definition = catalogue.makePrivate("fired");
     world.note(`${this.#name} fires ${definition.key}`);
     const future = this.#submit(definition, NO_ARGUMENTS);
-    this.#session.runToEnd([stateOf(future)]);
+    this.#session.tasks.runToEnd([stateOf(future)]);
     future.release();
     this.#fired.push({ key: definition.key, at: world.now });
   }
@@ -104,6 +104,6 @@ export class SideTasks {
 
   #submit({ key, hash }: Definition, args: Uint8Array): Future<unknown> {
     const fn = { hash, body: bodyOf(hash) };
-    return this.#session.future(this.#session.submit(fn, [key, args, []], {}));
+    return this.#session.tasks.future(this.#session.tasks.submit(fn, [key, args, []], {}));
   }
 }
