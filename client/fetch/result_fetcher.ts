@@ -11,7 +11,7 @@ import { isolated } from "../../protocol/framing/payload_copies.ts";
 import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/rpc/gather_from_workers.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { inParts } from "../../comm/rpc/split_requests.ts";
-import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { looksRefused } from "../../comm/core/retry.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
@@ -26,6 +26,7 @@ import { FetchBatcher, type Fetched } from "./fetch_batching.ts";
 import { whileWorkerAlive } from "./worker_liveness.ts";
 import { SHORT_DIAL, WorkerRoutes } from "./worker_reachability.ts";
 import type { KeyState } from "../state/key_state.ts";
+import type { DialLimits } from "../../comm/rpc/pooled_requests.ts";
 
 const logger = getLogger("distributed.client");
 

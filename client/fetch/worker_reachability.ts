@@ -11,7 +11,8 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { Latency } from "../../comm/rpc/latency.ts";
 import { UnansweredError } from "../../comm/rpc/min_transfer_rate.ts";
-import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import type { DialLimits } from "../../comm/rpc/pooled_requests.ts";
 
 const logger = getLogger("distributed.client");
 

@@ -1,14 +1,9 @@
 /**
- * A pool of connections for RPC requests. Source: `ConnectionPool` in `distributed/core.py`.
- *
- * A comm carries one request at a time; concurrent requests to one peer use several comms
- * (`adaptive_concurrency.ts` decides how many). An idle comm keeps a read pending, so that a disconnect is
- * noticed immediately rather than at the next request.
+ * A pool of connections for RPC requests: opens them, keeps idle ones, and limits their number.
+ * `pooled_requests.ts` sends the requests. Source: `ConnectionPool` in `distributed/core.py`.
  */
 
 import { onAbort } from "../../internal/async/abort.ts";
-import { Deadline, orAborted } from "../../internal/async/deadline.ts";
-import { TimeoutError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import type { Comm } from "../core/comm.ts";
@@ -16,15 +11,12 @@ import type { ConnectOptions } from "../core/connect.ts";
 import { type Platform, systemPlatform } from "../core/injected_dependencies.ts";
 import { CommClosed } from "../core/errors.ts";
 import { wasIgnored } from "../core/retry.ts";
-import { type Throttle, Throttles } from "./adaptive_concurrency.ts";
-import { CANCEL_REQUEST, isWait, mayCancel } from "./cancel_request.ts";
+import { Throttles } from "./adaptive_concurrency.ts";
 import { LivenessMonitor, SCHEDULER_TIMEOUT_FACTOR } from "./liveness.ts";
-import { MinRateMonitor, UnansweredError } from "./min_transfer_rate.ts";
-import { RpcError } from "./errors.ts";
-import { callWith, type OnPart } from "./send_recv.ts";
+import type { OnPart } from "./send_recv.ts";
 import { Dials } from "./pending_dials.ts";
-import type { Latency } from "./latency.ts";
-import { withRequestRetries } from "./retries.ts";
+import { PooledConnection } from "./pooled_connection.ts";
+import { type DialLimits, PooledRequests, type RequestOptions } from "./pooled_requests.ts";
 
 /** Default maximum number of connections; Dask's limit for clients and workers. */
 const CONNECTIONS_MAX = 512;
@@ -33,11 +25,9 @@ const CONNECTIONS_MAX = 512;
  * that the caller can retry or use another peer.
  */
 const BUSY_TIMEOUT_FACTOR = 3;
-/** Internal abort reason for a request whose timeout expires while it waits for a connection. */
-const DUE = new TimeoutError("Timed out waiting for a connection");
 
 /** Options of a {@linkcode ConnectionPool}. */
-export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
+export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal">, RequestOptions {
   /**
    * Maximum number of connections. At the limit, idle connections are closed, and requests wait. Blocking
    * requests, such as `queue_get`, do not count against this limit, because they could otherwise starve the
@@ -46,15 +36,6 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
    */
   readonly limit?: number | undefined;
   /**
-   * Address of the scheduler: its certificate must allow that role. All other peers must have the role
-   * `expect`.
-   */
-  readonly scheduler?: Address | undefined;
-  /**
-   * Latency to the scheduler, which the pool updates with its own samples. Default: low latency is assumed.
-   */
-  readonly distance?: Latency | undefined;
-  /**
    * If true, opening a comm is considered cheap, so a request waits for a comm only when the pool has reached
    * `limit`. Default: false.
    */
@@ -62,9 +43,6 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
   /** Network and clock. Default: the real ones. */
   readonly platform?: Platform | undefined;
 }
-
-/** Timeout and maximum number of attempts for opening one connection. */
-export type DialLimits = Pick<ConnectOptions, "timeout" | "tries">;
 
 /** A request that waits for a connection. */
 interface Waiter {
@@ -81,10 +59,7 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #limit: number;
   readonly #connections = new Set<PooledConnection>();
   readonly #idle = new Map<Address, PooledConnection[]>();
-  readonly #throttles: Throttles;
-  /** Number of blocking requests (`mayWait`) in progress. */
-  #waits = 0;
-  readonly #rateMonitors = new Set<MinRateMonitor>();
+  readonly #requests: PooledRequests;
   readonly #dials: Dials;
   /**
    * Requests that wait because the pool is full, in FIFO order. A request that is woken but finds no free
@@ -93,10 +68,7 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #waiting = new Set<Waiter>();
   /** Monitors the peers of pooled connections. The role also uses it for the peers of its streams. */
   readonly liveness: LivenessMonitor;
-  /** Whether connections are closed after their request instead of being kept idle. */
   #isRetired = false;
-  /** Aborts the dial that goes on after its request was aborted; undefined if there is none. */
-  #spareDial: AbortController | undefined;
   readonly #ended = new AbortController();
   #closing: Promise<void> | undefined = undefined;
 
@@ -106,13 +78,14 @@ export class ConnectionPool implements AsyncDisposable {
     this.#platform = options.platform ?? systemPlatform;
     this.#limit = options.limit ?? CONNECTIONS_MAX;
     this.#dials = new Dials(this.#platform.clock);
-    this.#throttles = new Throttles({
+    const throttles = new Throttles({
       clock: this.#platform.clock,
       limit: this.#limit,
       opensFreely: options.opensFreely === true,
       distance: options.distance,
       dials: this.#dials,
     });
+    this.#requests = new PooledRequests(this, throttles, options, this.#platform);
     this.liveness = new LivenessMonitor({
       silenceTimeout: options.silenceTimeout,
       platform: this.#platform,
@@ -133,6 +106,15 @@ export class ConnectionPool implements AsyncDisposable {
     return this.open - idle;
   }
 
+  get isClosed(): boolean {
+    return this.#ended.signal.aborted;
+  }
+
+  /** Whether connections are closed after their request instead of being kept idle. */
+  get isRetired(): boolean {
+    return this.#isRetired;
+  }
+
   /** All open comms, including idle ones. */
   get openComms(): Comm[] {
     return Array.from(this.#connections, (connection) => connection.comm);
@@ -140,7 +122,7 @@ export class ConnectionPool implements AsyncDisposable {
 
   /** Whether a new request would queue behind other requests with the same operation and peer. */
   wouldWait(address: Address, op: string): boolean {
-    return !this.#idle.has(address) && this.#throttles.isFull(address, op);
+    return this.#requests.wouldWait(address, op);
   }
 
   /**
@@ -162,220 +144,15 @@ export class ConnectionPool implements AsyncDisposable {
     dial?: DialLimits,
     onPart?: OnPart<Reply>,
   ): Promise<Reply> { // hot: per request
-    const seconds = operation.isTimed === true ? (request as { readonly timeout?: unknown }).timeout : null;
-    if (typeof seconds === "number") {
-      return this.#callWithin(seconds, address, operation, request, signal, dial);
-    }
-    const { retries } = this.#options;
-    if (operation.isRetried !== true || retries === undefined || retries.count === 0) {
-      return this.#callOnce(address, operation, request, signal, dial, onPart);
-    }
-    const ask = () => this.#callOnce(address, operation, request, signal, dial, onPart);
-    return withRequestRetries(ask, retries, this.#platform, signal);
+    return this.#requests.call(address, operation, request, signal, dial, onPart);
   }
 
-  /**
-   * Sends a request that has a `timeout` field, which is reduced by the time that the request spent queued.
-   * If the timeout expires while the request is queued, the request skips the queue and is sent with a
-   * timeout of 0. The peer then replies immediately, and the operation may still succeed.
-   */
-  async #callWithin<Request, Reply>(
-    seconds: number,
-    address: Address,
-    operation: Operation<Request, Reply>,
-    request: FieldsOf<Request>,
-    signal: AbortSignal | undefined,
-    dial: DialLimits | undefined,
-  ): Promise<Reply> {
-    const { clock } = this.#platform;
-    const began = clock.now();
-    const isDue = seconds === 0;
-    const throttle = this.#throttles.of(address, isDue ? `${operation.op} at once` : operation.op, !isDue);
-    let timeout = seconds;
-    try {
-      using limit = new Deadline({ signal, timeout: isDue ? Infinity : 1000 * seconds }, () => DUE, clock);
-      const wait = throttle.enter(this.#idle.has(address), limit.signal);
-      if (wait !== undefined) {
-        await wait;
-        timeout = Math.max(seconds - (clock.now() - began) / 1000, 0);
-      }
-    } catch (error) {
-      if (error !== DUE) throw error;
-      return await this.#callWithin(0, address, operation, request, signal, dial);
-    }
-    return await this.#send(throttle, undefined, address, operation, { ...request, timeout }, signal, dial);
+  hasIdle(address: Address): boolean {
+    return this.#idle.has(address);
   }
 
-  #callOnce<Request, Reply>(
-    address: Address,
-    operation: Operation<Request, Reply>,
-    request: FieldsOf<Request>,
-    signal: AbortSignal | undefined,
-    dial: DialLimits | undefined,
-    onPart: OnPart<Reply> | undefined,
-  ): Promise<Reply> { // hot: per request
-    const throttle = this.#throttles.of(address, operation.op, operation.isTimed === true);
-    const wait = throttle.enter(this.#idle.has(address), signal);
-    return this.#send(throttle, wait, address, operation, request, signal, dial, onPart);
-  }
-
-  /** Waits until `throttle` admits another concurrent request, sends the request, then leaves `throttle`. */
-  async #send<Request, Reply>(
-    throttle: Throttle,
-    wait: Promise<void> | undefined,
-    address: Address,
-    operation: Operation<Request, Reply>,
-    request: FieldsOf<Request>,
-    signal: AbortSignal | undefined,
-    dial: DialLimits | undefined,
-    onPart?: OnPart<Reply>,
-  ): Promise<Reply> { // hot: per request
-    if (wait !== undefined) await wait;
-    const waits = operation.mayWait === true ? 1 : 0;
-    this.#waits += waits;
-    let connection: PooledConnection | undefined;
-    try {
-      const isOver = this.#ended.signal.aborted || signal?.aborted === true;
-      const idle = isOver ? undefined : this.#takeIdle(address);
-      if (signal !== undefined && !isOver && isWait(operation)) {
-        connection = idle ?? await this.#acquireForWait(address, signal, dial);
-        return await this.#wait(connection, operation, request, signal);
-      }
-      connection = idle ?? await this.#acquire(address, signal, dial);
-      return await this.#ask(connection, operation, request, signal, onPart);
-    } catch (error) {
-      // The peer is unreachable, so fail the queued requests too. Otherwise they would dial a few at a time,
-      // and the last one would wait for the sum of all timeouts.
-      if (connection === undefined && signal?.aborted !== true && !this.#hasConnectionTo(address)) {
-        throttle.rejectWaiters(error);
-      }
-      throw error;
-    } finally {
-      this.#waits -= waits;
-      throttle.leave();
-    }
-  }
-
-  /**
-   * Sends a request that may block. An abort cancels the request by a message if the peer supports that, and
-   * the connection returns to the pool when the peer has replied.
-   */
-  async #wait<Request, Reply>(
-    connection: PooledConnection,
-    operation: Operation<Request, Reply>,
-    request: FieldsOf<Request>,
-    signal: AbortSignal,
-  ): Promise<Reply> {
-    if (signal.aborted) this.#keepIdle(connection);
-    signal.throwIfAborted();
-    const { comm, next: reply } = connection;
-    const stop = onAbort(signal, () => {
-      // If the connection has a new pending read, the reply has arrived, and another request may be using it.
-      if (connection.next !== reply) return;
-      if (mayCancel(comm) && !this.#isRetired) comm.write(CANCEL_REQUEST).catch(() => {});
-      else this.#drop(connection);
-    });
-    try {
-      return await orAborted(this.#ask(connection, operation, request, undefined, undefined), signal);
-    } catch (error) {
-      throw signal.aborted ? signal.reason : error;
-    } finally {
-      stop();
-    }
-  }
-
-  /**
-   * Gets a connection for a request that may block. After an abort, the dial goes on and leaves an idle
-   * connection. Otherwise a caller that polls with a signal that is shorter than a handshake would never get
-   * one. Only one dial at a time goes on like this.
-   */
-  async #acquireForWait(
-    address: Address,
-    signal: AbortSignal,
-    limits: DialLimits | undefined,
-  ): Promise<PooledConnection> {
-    const dial = new AbortController();
-    const acquiring = this.#acquire(address, dial.signal, limits);
-    try {
-      return await orAborted(acquiring, signal);
-    } catch (error) {
-      if (!signal.aborted) throw error;
-      if (this.#spareDial === undefined && !this.#isRetired) this.#spareDial = dial;
-      else dial.abort(error);
-      void acquiring.then((connection) => this.#keepIdle(connection), () => {}).finally(() => {
-        if (this.#spareDial === dial) this.#spareDial = undefined;
-      });
-      throw error;
-    }
-  }
-
-  #hasConnectionTo(address: Address): boolean {
+  hasConnectionTo(address: Address): boolean {
     return this.#connections.values().some(({ comm }) => comm.peerAddress === address);
-  }
-
-  /**
-   * Opens a replacement for a silent connection, which may be dead although its peer is healthy. If no
-   * connection can be opened, throws the error `unanswered`.
-   */
-  async #renew(
-    address: Address,
-    signal: AbortSignal | undefined,
-    unanswered: Error,
-  ): Promise<PooledConnection> {
-    this.dropIdle(address);
-    const limits = { timeout: this.#options.silenceTimeout, tries: 1 };
-    // Use a deadline in addition to the dial timeout, so that waiting for room in a full pool is limited too.
-    using deadline = new Deadline({ signal, ...limits }, () => unanswered, this.#platform.clock);
-    try {
-      return await this.#acquire(address, deadline.signal, limits);
-    } catch (error) {
-      throw signal?.aborted === true ? error : unanswered;
-    }
-  }
-
-  async #ask<Request, Reply>(
-    connection: PooledConnection,
-    operation: Operation<Request, Reply>,
-    request: FieldsOf<Request>,
-    signal: AbortSignal | undefined,
-    onPart: OnPart<Reply> | undefined,
-    mayRenew = true,
-  ): Promise<Reply> { // hot: per request
-    const pace = this.#rateMonitorFor(connection.comm, operation);
-    const { distance, scheduler } = this.#options;
-    const { clock } = this.#platform;
-    const began = distance?.isFar === true && connection.comm.peerAddress === scheduler
-      ? clock.now()
-      : undefined;
-    try {
-      const given = pace === undefined ? signal : joined(signal, pace.signal);
-      const reply = await callWith(connection.comm, operation, request, given, connection.answer, onPart);
-      if (began !== undefined) distance?.note(clock.now() - began);
-      this.#release(connection);
-      return reply;
-    } catch (error) {
-      // After an error reply the connection is reusable; after any other error its state is unknown.
-      if (isErrorReply(error)) this.#release(connection);
-      else this.#drop(connection);
-      if (!mayRenew || !(error instanceof UnansweredError && error.isConnectionSilent)) throw error;
-      pace?.[Symbol.dispose]();
-      const other = await this.#renew(connection.comm.peerAddress, signal, error);
-      return await this.#ask(other, operation, request, signal, onPart, false);
-    } finally {
-      pace?.[Symbol.dispose](); // faster than `using`, which has a cost even for undefined
-    }
-  }
-
-  /**
-   * Returns a monitor that enforces a minimum transfer rate, if the operation fetches task results. A slow
-   * worker is not worth waiting for, because other workers can provide the results.
-   */
-  #rateMonitorFor(comm: Comm, { isPaced }: Operation): MinRateMonitor | undefined { // hot: per request
-    const { silenceTimeout = Infinity } = this.#options;
-    if (isPaced !== true || silenceTimeout === Infinity || comm.receivedBytes === undefined) {
-      return undefined;
-    }
-    return new MinRateMonitor(comm, silenceTimeout, this.#platform.clock, this.#rateMonitors);
   }
 
   /** Drops all connections to `address`, and cancels its dials; their requests reject with `reason`. */
@@ -386,10 +163,10 @@ export class ConnectionPool implements AsyncDisposable {
       `Connections to "${address}" were dropped: the peer is gone`,
     ),
   ): void {
-    for (const throttle of this.#throttles.to(address)) throttle.rejectWaiters(reason);
+    this.#requests.rejectQueued(address, reason);
     this.#dials.abort(address, reason);
     for (const connection of this.#connections) {
-      if (connection.comm.peerAddress === address) this.#drop(connection, reason);
+      if (connection.comm.peerAddress === address) this.drop(connection, reason);
     }
   }
 
@@ -398,21 +175,18 @@ export class ConnectionPool implements AsyncDisposable {
    * too.
    */
   dropIdle(address: Address): void {
-    for (const connection of [...this.#idle.get(address) ?? []]) this.#drop(connection);
+    for (const connection of [...this.#idle.get(address) ?? []]) this.drop(connection);
   }
 
   /** Closes idle connections, now and in future, so that only active requests keep the process alive. */
   retire(): void {
     this.#isRetired = true;
-    this.#spareDial?.abort();
+    this.#requests.abortSpareDial();
     while (this.#closeOneIdle());
   }
 
-  async #acquire(
-    address: Address,
-    signal: AbortSignal | undefined,
-    limits: DialLimits | undefined,
-  ): Promise<PooledConnection> {
+  /** Returns an idle connection, or dials one as soon as the pool has room. */
+  async acquire(address: Address, signal?: AbortSignal, limits?: DialLimits): Promise<PooledConnection> {
     const waiter: Waiter = { wake: undefined };
     let stop: (() => void) | undefined;
     try {
@@ -421,9 +195,9 @@ export class ConnectionPool implements AsyncDisposable {
         // An aborted request may have been woken for a free connection, so wake another request in its place.
         if (signal?.aborted === true) this.#changed();
         signal?.throwIfAborted();
-        const idle = this.#takeIdle(address);
+        const idle = this.takeIdle(address);
         if (idle !== undefined) return idle;
-        if (this.open < this.#limit + this.#waits) break;
+        if (this.open < this.#limit + this.#requests.blocking) break;
         if (this.#closeOneIdle()) continue;
         this.#waiting.add(waiter);
         if (signal !== undefined) stop ??= onAbort(signal, () => waiter.wake?.());
@@ -453,7 +227,7 @@ export class ConnectionPool implements AsyncDisposable {
         comm.abort();
         throw closedError(address);
       }
-      const connection = new PooledConnection(comm, (gone) => this.#drop(gone));
+      const connection = new PooledConnection(comm, (gone) => this.drop(gone));
       this.#connections.add(connection);
       connection.unwatch = this.liveness.watch({
         comm,
@@ -495,7 +269,8 @@ export class ConnectionPool implements AsyncDisposable {
     return network.connect(address, options);
   }
 
-  #takeIdle(address: Address): PooledConnection | undefined {
+  /** Returns the idle connection that was used last, if there is one. */
+  takeIdle(address: Address): PooledConnection | undefined {
     const connections = this.#idle.get(address);
     const connection = connections?.pop();
     if (connections?.length === 0) this.#idle.delete(address);
@@ -507,22 +282,23 @@ export class ConnectionPool implements AsyncDisposable {
     for (const connections of this.#idle.values()) {
       const [oldest] = connections;
       if (oldest === undefined) continue;
-      this.#drop(oldest);
+      this.drop(oldest);
       return true;
     }
     return false;
   }
 
   /** Returns a connection to the pool after a reply. */
-  #release(connection: PooledConnection): void {
+  release(connection: PooledConnection): void {
     if (!connection.comm.closed) connection.readNext();
-    this.#keepIdle(connection);
+    this.keepIdle(connection);
   }
 
-  #keepIdle(connection: PooledConnection): void {
+  /** Returns a connection to the pool that has a read pending. */
+  keepIdle(connection: PooledConnection): void {
     const address = connection.comm.peerAddress;
     if (connection.comm.closed || this.#isRetired || this.#ended.signal.aborted) {
-      return this.#drop(connection);
+      return this.drop(connection);
     }
     connection.isIdle = true;
     const connections = this.#idle.get(address);
@@ -531,7 +307,8 @@ export class ConnectionPool implements AsyncDisposable {
     this.#changed();
   }
 
-  #drop(connection: PooledConnection, reason?: CommClosed): void {
+  /** Closes a connection, and removes it from the pool. */
+  drop(connection: PooledConnection, reason?: CommClosed): void {
     if (!this.#connections.delete(connection)) return;
     connection.unwatch();
     if (connection.isIdle) {
@@ -560,7 +337,7 @@ export class ConnectionPool implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#ended.abort();
-    for (const connection of this.#connections) this.#drop(connection);
+    for (const connection of this.#connections) this.drop(connection);
     for (const { wake } of this.#waiting) wake?.();
     await this.liveness.close();
     await this.#dials.ended();
@@ -570,47 +347,6 @@ export class ConnectionPool implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
-}
-
-class PooledConnection {
-  readonly comm: Comm;
-  /** The pending read: the reply to the next request. */
-  next: Promise<unknown>;
-  isIdle = false;
-  /** Stops the liveness monitoring of this connection. */
-  unwatch: () => void = () => {};
-  /** Returns the reply to a request. */
-  readonly answer = (): Promise<unknown> => this.next;
-  readonly #onGone: (connection: PooledConnection) => void;
-
-  constructor(comm: Comm, onGone: (connection: PooledConnection) => void) {
-    this.comm = comm;
-    this.#onGone = onGone;
-    this.next = this.#read();
-  }
-
-  /** Starts the next pending read, after a reply. */
-  readNext(): void {
-    this.next = this.#read();
-  }
-
-  #read(): Promise<unknown> {
-    const next = this.comm.read();
-    // No request is outstanding on an idle connection, so drop it if the read settles, even with a message.
-    const settled = () => {
-      if (this.isIdle && this.next === next) this.#onGone(this);
-    };
-    next.then(settled, settled);
-    return next;
-  }
-}
-
-function joined(signal: AbortSignal | undefined, other: AbortSignal): AbortSignal {
-  return signal === undefined ? other : AbortSignal.any([signal, other]);
-}
-
-function isErrorReply(error: unknown): boolean {
-  return error instanceof RpcError;
 }
 
 function closedError(address: Address): CommClosed {

@@ -244,7 +244,7 @@ Deno.test("ConnectionPool retries a request for results on a new connection if t
   };
   const platform = { ...systemPlatform, clock: { ...systemClock, every } };
   await using pool = new ConnectionPool({ platform, silenceTimeout: 10_000 });
-  const asked = pool.call(peer.address, { ...untyped("hold"), isPaced: true }, {});
+  const asked = pool.call(peer.address, { ...untyped("hold"), hasMinRate: true }, {});
   await peer.holding(1);
   for (let i = 0; i < 8; i++) for (const check of looks) check();
   await peer.holding(2);

@@ -9,7 +9,8 @@ import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { UpdateWorkerData } from "../../protocol/messages/requests/data_transfer.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import type { ConnectionPool, DialLimits } from "./pool.ts";
+import type { ConnectionPool } from "./pool.ts";
+import type { DialLimits } from "./pooled_requests.ts";
 
 /** Values by key. */
 export type Values = Readonly<Record<string, Serialized>>;

@@ -4,7 +4,7 @@ import { type Platform, systemPlatform } from "../../comm/core/injected_dependen
 import { PeerLog } from "../../comm/core/rate_limited_log.ts";
 import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/rpc/gather_from_workers.ts";
 import { gatherFault } from "../../comm/rpc/gather_failure.ts";
-import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -14,6 +14,7 @@ import type { GatherReply, GetData } from "../../protocol/messages/requests/data
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { DialLimits } from "../../comm/rpc/pooled_requests.ts";
 
 const logger = getLogger("distributed.scheduler");
 

@@ -148,7 +148,7 @@ export const WORKER_OPERATIONS = named({
     request: parseGetData,
     reply: converted("results", getDataReply),
     isConfirmed: ({ status }: GetDataReply): boolean => status === "OK",
-    isPaced: true,
+    hasMinRate: true,
     isRetried: true,
   },
   "update_data": {
@@ -156,7 +156,7 @@ export const WORKER_OPERATIONS = named({
     answer: "small",
     request: parseUpdateWorkerData,
     reply: converted("sizes of the values", updateWorkerDataReply),
-    isPaced: true,
+    hasMinRate: true,
   },
   "terminate": {
     access: { client: "administer", roles: ["scheduler"] },

@@ -103,7 +103,7 @@ export interface Operation<Request = unknown, Reply = unknown> {
    * Whether the caller gives up on a peer that accepts the request but responds below a minimum rate.
    * Default: false.
    */
-  readonly isPaced?: boolean;
+  readonly hasMinRate?: boolean;
   /** Whether the request is resent after a broken connection, if retries are configured. Default: false. */
   readonly isRetried?: boolean;
   /** Whether the connection is closed after the response. Default: false. */

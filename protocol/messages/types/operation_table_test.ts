@@ -82,7 +82,7 @@ function treatment(table: OperationTable): Readonly<Record<string, readonly stri
     parts: those(({ answer }) => answer === "parts"),
     stream: those(({ answer }) => answer === "stream"),
     closesConnection: those(({ closesConnection }) => closesConnection === true),
-    isPaced: those(({ isPaced }) => isPaced === true),
+    hasMinRate: those(({ hasMinRate }) => hasMinRate === true),
     mayWait: those(({ mayWait }) => mayWait === true),
   };
 }
@@ -127,7 +127,7 @@ Deno.test("SCHEDULER_OPERATIONS: responses are small and prompt, except these", 
       "subscribe_worker_status",
     ],
     closesConnection: ["close"],
-    isPaced: [],
+    hasMinRate: [],
     mayWait: [
       "actor_execute",
       "broadcast",
@@ -165,7 +165,7 @@ Deno.test("WORKER_OPERATIONS: responses are small and prompt, except these", () 
     parts: ["actor_execute"],
     stream: [],
     closesConnection: ["close"],
-    isPaced: ["get_data", "update_data"],
+    hasMinRate: ["get_data", "update_data"],
     mayWait: [
       "actor_execute",
       "benchmark_disk",
@@ -188,7 +188,7 @@ Deno.test("NANNY_OPERATIONS: responses are small; those that wait for a worker m
     parts: [],
     stream: [],
     closesConnection: ["close"],
-    isPaced: [],
+    hasMinRate: [],
     mayWait: ["instantiate", "kill", "plugin_add", "plugin_remove", "restart"],
   });
 });
