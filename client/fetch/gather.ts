@@ -101,7 +101,8 @@ async function valuesOfSuccessful(
   markAwaited(futures);
   for (;;) {
     for (const future of futures.filter(hasFailed)) {
-      ownerOf(future).lifecycle.checkOpen(); // closing a client cancels its tasks; throw instead of skipping them
+      // Closing a client cancels its tasks; throw instead of skipping them.
+      ownerOf(future).lifecycle.checkOpen();
       skipped.add(future);
     }
     const fine = futures.filter((future) => !skipped.has(future));

@@ -86,7 +86,8 @@ export async function* follow(
       let message = await orAborted(Promise.race([comm.read(), gone]), signal).finally(() => given.abort());
       for (; message !== undefined; message = await orAborted(comm.read(), signal)) {
         const report = checked(host, parseReport(message));
-        if (host.scheduler.isJournaled) retries = new FetchRetries(); // a long job may see any number of restarts
+        // A long job may see any number of restarts.
+        if (host.scheduler.isJournaled) retries = new FetchRetries();
         yield report;
         if (report.status !== "running") return undefined;
       }

@@ -80,7 +80,7 @@ export class Dataset<T> {
     // The scheduler must know the tasks before they are published. The request below waits only for this
     // client's earlier messages, so first wait for those of the other clients that own some of the Futures.
     for (const owner of new Set(futures.values().map(ownerOf))) {
-      if (owner !== this.#host.tasks) await owner.scheduler.acknowledged(options);
+      if (owner.scheduler !== this.#host.scheduler) await owner.scheduler.acknowledged(options);
     }
     // Use one request, so that publishing is atomic.
     const request = {

@@ -5,22 +5,42 @@ import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/async/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
-import type { ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { SchedulerClosed } from "../futures/errors.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
 import type { Lifecycle } from "../connection/lifecycle.ts";
-import type { SchedulerClient } from "../connection/scheduler_client.ts";
-import type { TaskRegistry } from "../futures/task_registry.ts";
+import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
+import type { TopicListener } from "../connection/topic_listeners.ts";
+import type { KeyState } from "../state/key_state.ts";
 
-/** The parts of a session that this folder uses. */
+/**
+ * The parts of a session that this folder uses. Public classes take it, so it must not name `SchedulerClient`
+ * or `TaskRegistry`, which document these members: JSR would refuse the inferred message types behind them.
+ */
 export interface SharedHost {
   readonly config: Config;
   readonly platform: Pick<Platform, "clock" | "ids">;
   readonly lifecycle: Lifecycle;
-  readonly scheduler: SchedulerClient;
-  readonly tasks: TaskRegistry;
+  readonly scheduler: {
+    readonly clientId: ClientId;
+    readonly address: Address;
+    readonly isPython: boolean;
+    readonly isJournaled: boolean;
+    ask<Request, Reply>(
+      operation: Operation<Request, Reply>,
+      request: FieldsOf<Request>,
+      options: DeadlineOptions | undefined,
+      what: string,
+    ): Promise<Reply>;
+    send(message: CoordinationMessage): void;
+    sendAhead(message: CoordinationMessage): void;
+    sendDurably(message: CoordinationMessage): Promise<void>;
+    acknowledged(options: DeadlineOptions | undefined): Promise<void>;
+    listen(topic: string, listener: TopicListener): () => void;
+  };
+  readonly tasks: { desire(key: Key): KeyState; future<T>(state: KeyState): Future<T> };
 }
 
 /**
