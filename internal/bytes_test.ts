@@ -11,6 +11,7 @@ Deno.test("toHex and toBase64 match the built-in methods of newer runtimes, and 
     assertEquals(fromBase64(toBase64(bytes)), Uint8Array.from(bytes));
   }
   assertEquals(fromHex("aBcD"), Uint8Array.of(0xab, 0xcd));
+  assertEquals(fromBase64("YWI=").buffer.byteLength, 2); // may be a key, so it shares no memory
 });
 
 Deno.test("fromHex and fromBase64 reject malformed input", () => {

@@ -1,5 +1,7 @@
 /** Seeded pseudo-random numbers: a seed gives the same sequence on every machine. */
 
+import { fnv1a } from "./hash.ts";
+
 /** A generator of pseudo-random numbers (mulberry32). */
 export class Random {
   #state: number;
@@ -36,7 +38,5 @@ export class Random {
 
 /** Derives a seed from a name, so that each scheduler, worker or client makes its own repeatable choices. */
 export function seedOf(name: string): number {
-  let hash = 0x811c9dc5; // FNV-1a
-  for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193) >>> 0;
-  return hash;
+  return fnv1a(name) >>> 0;
 }

@@ -139,14 +139,3 @@ export function displayUrl(url: string): string {
     .replace(/^(s3:\/\/)[^/]*:.*@/i, "$1") // a secret key of AWS can contain slashes
     .replace(/^(\w+:\/\/)[^/]*@/, "$1");
 }
-
-/** Copies `chunks` into one new array. */
-export function concatenate(chunks: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(chunks.reduce((size, chunk) => size + chunk.length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    bytes.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return bytes;
-}

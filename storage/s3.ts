@@ -7,10 +7,10 @@ import { createHash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
 import { wrongArgument } from "../internal/errors.ts";
 import { runtime } from "../internal/js_runtime_compat.ts";
+import { concatenate } from "../internal/bytes.ts";
 import {
   type Backend,
   type Chunks,
-  concatenate,
   type Entries,
   type FileInfo,
   type S3Options,

@@ -3,10 +3,10 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { wrongArgument } from "../internal/errors.ts";
+import { concatenate } from "../internal/bytes.ts";
 import {
   type Backend,
   type Chunks,
-  concatenate,
   displayUrl,
   type Entries,
   FileChangedError,
@@ -19,7 +19,7 @@ import { local } from "./local.ts";
 import { realPath } from "./local_info.ts";
 import type { Pattern } from "./pattern.ts";
 
-export { concatenate, displayUrl, FileChangedError, StorageError } from "./backend.ts";
+export { displayUrl, FileChangedError, StorageError } from "./backend.ts";
 export type { Chunks, FileInfo, S3Options, StorageOptions } from "./backend.ts";
 
 /** Returns the scheme of a URL in lower case, or `undefined` for a path. */

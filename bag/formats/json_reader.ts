@@ -1,7 +1,8 @@
 /** Reads files that are one JSON array. It is parsed in runs of elements, which end at its own commas. */
 
 import { messageOf } from "../../internal/errors.ts";
-import { concatenate, type FileInfo, type Storage } from "../../storage/storage.ts";
+import { concatenate } from "../../internal/bytes.ts";
+import { type FileInfo, type Storage } from "../../storage/storage.ts";
 import { contentOf } from "./common/content_cursors.ts";
 import type { Split } from "./common/format.ts";
 import { parseJson } from "./common/json.ts";

@@ -5,6 +5,7 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
+import { fnv1a } from "../../internal/hash.ts";
 import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";
 
@@ -44,18 +45,11 @@ export class KeyIndex {
 export function hashOf(key: unknown): number { // hot: per row
   let hash = typeof key === "number" && (key | 0) === key
     ? key
-    : hashOfText(typeof key === "string" ? key : textOf(key));
+    : fnv1a(typeof key === "string" ? key : textOf(key));
   // The finalizer of MurmurHash3, so that keys such as multiples of `count` are spread too.
   hash = Math.imul(hash ^ hash >>> 16, 0x85ebca6b);
   hash = Math.imul(hash ^ hash >>> 13, 0xc2b2ae35);
   return (hash ^ hash >>> 16) >>> 0;
-}
-
-/** FNV-1a over UTF-16 code units. */
-function hashOfText(text: string): number {
-  let hash = 0x811c9dc5 | 0;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  return hash;
 }
 
 /** Whether a key goes through {@linkcode textOf}, which also refuses functions and symbols. */

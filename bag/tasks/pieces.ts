@@ -6,10 +6,10 @@
 
 import { taskMemory } from "../../runtime/memory/task_memory.ts";
 import { bytesText } from "../../internal/units.ts";
+import { concatenate } from "../../internal/bytes.ts";
 import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
-import { concatenate } from "../../storage/backend.ts";
 import type { Piece, Skipped } from "./pass.ts";
 
 /** Maximum number of rows in a batch that this package makes. */

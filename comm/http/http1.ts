@@ -4,7 +4,9 @@
  * bodies.
  */
 
+import { Buffer } from "node:buffer";
 import type { ByteStream } from "../transport/byte_stream.ts";
+import { asBuffer, concatenate } from "../../internal/bytes.ts";
 
 /** Maximum bytes of a request line with its headers. */
 const HEAD_BYTES = 16_384;
@@ -88,10 +90,7 @@ class Reader {
 
   /** Appends a copy of `chunk` to the buffer, because the stream reuses the chunk's memory. */
   #keep(chunk: Uint8Array): void {
-    const joined = new Uint8Array(this.#rest.length + chunk.length);
-    joined.set(this.#rest);
-    joined.set(chunk, this.#rest.length);
-    this.#rest = joined;
+    this.#rest = concatenate([this.#rest, chunk]);
   }
 
   #read(): Promise<Uint8Array | null> {
@@ -108,7 +107,7 @@ class Reader {
     for (let looked = 0;;) {
       const end = endOfHead(this.#rest, looked);
       if (end >= 0) {
-        const head = latin1(this.#rest.subarray(0, end));
+        const head = asBuffer(this.#rest).toString("latin1", 0, end);
         this.#rest = this.#rest.subarray(end + 4); // no copy, because many requests may be pipelined
         return head;
       }
@@ -297,12 +296,6 @@ function endOfHead(bytes: Uint8Array, from: number): number {
   return -1;
 }
 
-function latin1(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += String.fromCharCode(byte);
-  return text;
-}
-
 function bytesOf(text: string): Uint8Array {
-  return Uint8Array.from(text, (char) => char.charCodeAt(0));
+  return Buffer.from(text, "latin1");
 }

@@ -1,6 +1,7 @@
 /** Splits large payload frames into shards and compresses them for sending; reverses both on receipt. */
 
 import { fillsBuffer } from "../../internal/v8/buffer_sizes.ts";
+import { concatenate } from "../../internal/bytes.ts";
 import { COMPRESS_MIN_BYTES, type Compression, decompress, maybeCompress } from "./compression.ts";
 import { SerializationError, Serialized } from "../msgpack/serialized.ts";
 
@@ -146,13 +147,7 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   if (first !== undefined && isContiguous) {
     return parts.length === 1 ? first : new Uint8Array(first.buffer, first.byteOffset, size);
   }
-  const joined = new Uint8Array(size);
-  let at = 0;
-  for (const part of parts) {
-    joined.set(part, at);
-    at += part.byteLength;
-  }
-  return joined;
+  return concatenate(parts);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { pipeline, Readable, type Transform } from "node:stream";
 import { constants, createGunzip, createGzip, createZstdCompress, createZstdDecompress } from "node:zlib";
-import { concatenate } from "../../../storage/storage.ts";
+import { concatenate } from "../../../internal/bytes.ts";
 
 /** A compression of whole files. */
 export type Compression = "gzip" | "zstd";

@@ -1,9 +1,10 @@
 /** Finds out how a text file is stored (compression, encoding, line ends), and divides it into blocks. */
 
 import { Buffer } from "node:buffer";
-import { concatenate, type FileInfo, type Storage } from "../../../storage/storage.ts";
+import { type FileInfo, type Storage } from "../../../storage/storage.ts";
 import { type Compression, compressionOf, decompress, DecompressionError } from "./compression.ts";
 import { BadFileError, type PlanRequest, type Range } from "./reader.ts";
+import { asBuffer, concatenate } from "../../../internal/bytes.ts";
 
 /** How much of a file planning looks at, in bytes. */
 const SAMPLE_BYTES = 128 * 1024;
@@ -158,11 +159,6 @@ export async function* content(
     const reason = `the ${compression} data is damaged or incomplete (${cause.message}).`;
     throw new BadFileError(file, undefined, reason, { cause });
   }
-}
-
-/** Views bytes as a `Buffer`, whose searches are much faster. */
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 async function head(chunks: AsyncIterable<Uint8Array>, size: number): Promise<Buffer> {

@@ -11,7 +11,8 @@ import type { Storage } from "../../../storage/storage.ts";
 import { contentOf } from "./content_cursors.ts";
 import type { SkippedRow, Split } from "./format.ts";
 import { BadFileError, type Cut, describeFault, SKIP_ADVICE } from "./reader.ts";
-import { asBuffer, content, isSeekable, type TextLayout } from "./text_file.ts";
+import { content, isSeekable, type TextLayout } from "./text_file.ts";
+import { asBuffer } from "../../../internal/bytes.ts";
 
 /** Bytes per piece, and so per batch. The rows of a small batch die young, which is cheap to collect. */
 const PIECE_BYTES = 64 * 1024;

@@ -2,7 +2,8 @@
 
 import type { AsyncBuffer } from "hyparquet";
 import { codeOf, messageOf } from "../../../internal/errors.ts";
-import { concatenate, type FileInfo, type Storage } from "../../../storage/storage.ts";
+import { concatenate } from "../../../internal/bytes.ts";
+import { type FileInfo, type Storage } from "../../../storage/storage.ts";
 import { BadFileError, quoted } from "../common/reader.ts";
 
 /** Ranges with at most this many bytes between them are fetched as one: a request costs more than these. */

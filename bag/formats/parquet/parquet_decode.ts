@@ -5,7 +5,7 @@
 
 import { type FileMetaData, parquetScan, type SchemaElement, type SchemaTree } from "hyparquet";
 import { sum } from "../../../internal/sum.ts";
-import { concatenate } from "../../../storage/storage.ts";
+import { concatenate } from "../../../internal/bytes.ts";
 import type { Chunk, Excerpt } from "./parquet_chunk.ts";
 import { compressors } from "./parquet_pages.ts";
 import { textOf } from "./parquet_values.ts";

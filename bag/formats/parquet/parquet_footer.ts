@@ -4,9 +4,9 @@
  */
 
 import { type FileMetaData, parquetMetadata } from "hyparquet";
-import { concatenate } from "../../../storage/storage.ts";
 import type { FileBytes, Range } from "./parquet_bytes.ts";
 import { structListHeader, ThriftReader } from "./thrift.ts";
+import { concatenate } from "../../../internal/bytes.ts";
 
 /** The field `row_groups` of `FileMetaData` in parquet.thrift. */
 const ROW_GROUPS = 4;

@@ -9,6 +9,7 @@
 
 import type { ByteStream } from "../byte_stream.ts";
 import { dialTcp } from "../tcp.ts";
+import { concatenate } from "../../../internal/bytes.ts";
 
 /** TLS record type of handshake messages. */
 const HANDSHAKE = 22;
@@ -33,7 +34,7 @@ export async function fetchPlainCertificates(
     while (received.length < MOST_BYTES) {
       const chunk = await stream.read();
       if (chunk === null) return [];
-      received = joined(received, chunk);
+      received = concatenate([received, chunk]);
       const found = certificatesIn(messagesIn(received));
       if (found !== undefined) return found;
     }
@@ -51,22 +52,25 @@ function clientHello(): Uint8Array<ArrayBuffer> {
   const suites = [0xc02c, 0xc02b, 0xcca9, 0xc030, 0xc02f, 0xcca8];
   const signatures = [0x0403, 0x0503, 0x0603, 0x0807, 0x0804, 0x0805, 0x0806, 0x0401, 0x0501, 0x0601];
   const extension = (type: number, content: Uint8Array): Uint8Array =>
-    joined(uint16(type), sized(2, content));
-  const extensions = joined(
+    concatenate([uint16(type), sized(2, content)]);
+  const extensions = concatenate([
     extension(10, sized(2, uint16(0x001d, 0x0017, 0x0018, 0x0019))),
     extension(11, Uint8Array.of(1, 0)),
     extension(13, sized(2, uint16(...signatures))),
     extension(23, new Uint8Array()),
-  );
-  const hello = joined(
+  ]);
+  const hello = concatenate([
     uint16(0x0303),
     crypto.getRandomValues(new Uint8Array(32)),
     Uint8Array.of(0), // no session
     sized(2, uint16(...suites)),
     Uint8Array.of(1, 0), // no compression
     sized(2, extensions),
-  );
-  return joined(Uint8Array.of(HANDSHAKE, 3, 1), sized(2, joined(Uint8Array.of(1), sized(3, hello))));
+  ]);
+  return concatenate([
+    Uint8Array.of(HANDSHAKE, 3, 1),
+    sized(2, concatenate([Uint8Array.of(1), sized(3, hello)])),
+  ]);
 }
 
 /** Returns the bytes of all handshake messages so far. */
@@ -77,7 +81,7 @@ function messagesIn(records: Uint8Array): Uint8Array {
     parts.push(records.subarray(at + 5, at + 5 + length));
     at += 5 + length;
   }
-  return joined(...parts);
+  return concatenate([...parts]);
 }
 
 /** Extracts the certificates from handshake messages; undefined until the certificate message is complete. */
@@ -112,15 +116,5 @@ function uint16(...numbers: readonly number[]): Uint8Array<ArrayBuffer> {
 /** Prefixes `content` with its length, as a big-endian integer of `bytes` bytes. */
 function sized(bytes: number, content: Uint8Array): Uint8Array<ArrayBuffer> {
   const length = Array.from({ length: bytes }, (_, at) => content.length >> 8 * (bytes - 1 - at) & 0xff);
-  return joined(Uint8Array.from(length), content);
-}
-
-function joined(...parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  const whole = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
+  return concatenate([Uint8Array.from(length), content]);
 }

@@ -2,6 +2,7 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { Heap } from "../../../internal/collections/heap.ts";
+import { fnv1a } from "../../../internal/hash.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskErred } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
@@ -130,8 +131,7 @@ export function retryDelayOf(
  * Hashes a string to a number from 0 to 1. The state machine uses no randomness, so that it can be replayed.
  */
 function hashToFraction(text: string): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
+  let hash = fnv1a(text);
   // Mix the bits once more, because keys often differ only in their last character.
   hash = Math.imul(hash ^ hash >>> 15, 0x2c1b3c6d);
   return ((hash ^ hash >>> 13) >>> 0) / 2 ** 32;

@@ -10,6 +10,7 @@ import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
 import type { Random } from "../../../internal/random.ts";
+import { fnv1a } from "../../../internal/hash.ts";
 import type { Profile } from "./profile.ts";
 import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
 
@@ -102,8 +103,7 @@ function makeLimit(random: Random): TaskLimit {
 
 /** Result of a task as a number that names the task and all its inputs. */
 function mixValue(key: Key, inputs: readonly number[]): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
+  let hash = fnv1a(key);
   for (const input of inputs) hash = Math.imul(hash ^ input ^ (hash >>> 13), 0x85ebca6b);
   return hash >>> 0;
 }

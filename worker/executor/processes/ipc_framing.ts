@@ -8,6 +8,7 @@
 
 import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import type { SlicedFrame } from "../../../protocol/msgpack/sliced_payload.ts";
+import { concatenate } from "../../../internal/bytes.ts";
 
 /** Bytes to write. */
 export type Piece = Uint8Array | SlicedFrame;
@@ -74,22 +75,12 @@ export function encodeIpcMessage(
       small.push(piece);
       continue;
     }
-    if (small.length > 0) pieces.push(joined(small));
+    if (small.length > 0) pieces.push(concatenate(small));
     pieces.push(piece);
     small = [];
   }
-  if (small.length > 0) pieces.push(joined(small));
+  if (small.length > 0) pieces.push(concatenate(small));
   return pieces;
-}
-
-function joined(pieces: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(pieces.reduce((sum, { byteLength }) => sum + byteLength, 0));
-  let at = 0;
-  for (const piece of pieces) {
-    bytes.set(piece, at);
-    at += piece.byteLength;
-  }
-  return bytes;
 }
 
 /** Decodes the MessagePack map of a message. */
