@@ -5,7 +5,7 @@ import type { Comm } from "../comm/core/comm.ts";
 import { connect, type ConnectOptions } from "../comm/core/connect.ts";
 import { messageOf, TimeoutError } from "../internal/errors.ts";
 import { printable } from "../internal/escape_for_display.ts";
-import { runtime } from "../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../internal/system_errors.ts";
 import { call } from "../comm/rpc/send_recv.ts";
 import { dialTcp } from "../comm/transport/tcp.ts";
 import { Deadline, orAborted } from "../internal/async/deadline.ts";
@@ -140,7 +140,7 @@ async function reach(address: string, signal: AbortSignal): Promise<void> {
     (await dialTcp({ hostname: host, port, signal })).abort();
   } catch (cause) {
     // A permission error is rethrown, because its message already says which flag to add.
-    if (runtime.faultOf(cause) === "unpermitted") throw cause;
+    if (systemFaultOf(cause) === "unpermitted") throw cause;
     throw new Error(
       `Nothing accepts connections at "${address}": ${messageOf(cause)}; ` +
         `check that the role is running, its host and port, and any firewalls`,

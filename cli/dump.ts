@@ -7,6 +7,7 @@ import type { Comm } from "../comm/core/comm.ts";
 import { isPython } from "../comm/core/handshake.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { messageOf } from "../internal/errors.ts";
+import { files } from "../internal/files.ts";
 import { runtime } from "../internal/js_runtime_compat.ts";
 import { isRecord, type Key } from "../protocol/messages/types/field_validators.ts";
 import type { StoryRow } from "../protocol/messages/requests/coordination.ts";
@@ -58,7 +59,7 @@ export const DUMP: Subcommand = {
     }
     const text = asciiJson(await fetchDump(question));
     if (path === "-") printText(text);
-    else await runtime.writeText(path, text);
+    else await files.writeText(path, text);
   },
 };
 
@@ -120,7 +121,7 @@ function tasksIn(
  * @throws {TypeError} If the file is not a dump.
  */
 export async function readDump(path: string): Promise<ClusterDump> {
-  const text = await runtime.readText(path);
+  const text = await files.readText(path);
   const isDump = text.slice(0, 100).includes(`"${FORMAT}"`);
   if (isDump) return JSON.parse(text);
   throw new TypeError(`"${path}" is not a cluster dump: make one by "${shortCommand("dump")} FILE ADDRESS"`);

@@ -6,7 +6,7 @@ import { getLogger, logsJson, setLogRewriter } from "../runtime/config/logging.t
 import { systemClock } from "../internal/async/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { printableLines } from "../internal/escape_for_display.ts";
-import { needsDeno, type ProgramSignal, refuseOldDeno, runtime } from "../internal/js_runtime_compat.ts";
+import { needsDeno, refuseOldDeno, runtime } from "../internal/js_runtime_compat.ts";
 import { ContradictionError } from "../security/material/errors.ts";
 import { commandName } from "./command_name.ts";
 import { withFlagNames } from "./flag_names.ts";
@@ -28,8 +28,10 @@ export interface RunningRole {
   reloadSecurity?(): Promise<void>;
 }
 
+type Signal = "SIGINT" | "SIGTERM" | "SIGBREAK" | "SIGHUP";
+
 /** Signals that end a role. */
-const END_SIGNALS: readonly ProgramSignal[] = process.platform === "win32"
+const END_SIGNALS: readonly Signal[] = process.platform === "win32"
   ? ["SIGINT", "SIGBREAK"]
   : ["SIGINT", "SIGTERM"];
 
@@ -96,14 +98,14 @@ export async function runRole(
 ): Promise<never> {
   const end = new AbortController();
   let isStarting = true;
-  const giveUp = (signal: ProgramSignal) => {
+  const giveUp = (signal: Signal) => {
     if (!isStarting) return;
     logger.info(`Received signal ${signal}`);
     if (end.signal.aborted) runtime.exit(0);
     end.abort();
     systemClock.timer(CLEAN_UP_MS, () => runtime.exit(0)); // no need to cancel: the process exits
   };
-  const removeListeners = END_SIGNALS.map((signal) => runtime.onSignal(signal, () => giveUp(signal)));
+  const removeListeners = END_SIGNALS.map((signal) => listenFor(signal, () => giveUp(signal)));
   // Listen for SIGHUP during start-up, because it would otherwise end the process. A SIGHUP that asks for a
   // certificate reload is ignored here: the role polls its certificate files for changes anyway.
   onHangUp(() => giveUp("SIGHUP"), () => {});
@@ -118,6 +120,12 @@ export async function runRole(
   }, removeListeners);
 }
 
+/** Adds a signal handler. Returns a function that removes it. */
+function listenFor(signal: Signal, listener: () => void): () => void {
+  process.on(signal, listener);
+  return () => process.off(signal, listener);
+}
+
 /**
  * Listens for SIGHUP, which means either that the terminal was closed or that certificates should be
  * reloaded.
@@ -125,7 +133,7 @@ export async function runRole(
 function onHangUp(onClosed: () => void, onReload: () => void): () => void {
   if (process.platform === "win32") return () => {};
   const hadTerminal = isatty(STDIN);
-  return runtime.onSignal("SIGHUP", () => hadTerminal && !isatty(STDIN) ? onClosed() : onReload());
+  return listenFor("SIGHUP", () => hadTerminal && !isatty(STDIN) ? onClosed() : onReload());
 }
 
 /** Whether the error is a broken pipe on output, as in `client logs ADDRESS | head`. */
@@ -144,14 +152,14 @@ async function untilEnd(role: RunningRole, removeListeners: (() => void)[]): Pro
     for (const stop of removeListeners.splice(0)) stop();
   };
   let isFirst = true;
-  const onSignal = (signal: ProgramSignal) => {
+  const onSignal = (signal: Signal) => {
     if (!isFirst) stopListening(); // a third signal ends the process, even if it hangs
     logger.info(`Received signal ${signal}`);
     const end = isFirst && role.closeGracefully !== undefined ? role.closeGracefully() : role.close();
     end.catch(() => {}); // an error is reported through `role.finished`
     isFirst = false;
   };
-  for (const signal of END_SIGNALS) removeListeners.push(runtime.onSignal(signal, () => onSignal(signal)));
+  for (const signal of END_SIGNALS) removeListeners.push(listenFor(signal, () => onSignal(signal)));
   if (role.reloadSecurity !== undefined) {
     // Ignore a failed reload here, because `reloadSecurity` logs its own errors.
     const reload = () => void role.reloadSecurity?.().catch(() => {});

@@ -1,6 +1,6 @@
 /**
- * Abstracts what differs between Deno, Node and Bun for a client: files, permissions, environment, output,
- * threads and TCP. APIs that all three have, such as `node:tls` and `node:crypto`, are used directly.
+ * Abstracts what differs between Deno, Node and Bun for a client: permissions, environment, output, threads
+ * and TCP. APIs that all three have, such as `node:tls` and `node:crypto`, are used directly.
  * Schedulers and workers require Deno, and use its API directly.
  */
 
@@ -9,7 +9,7 @@ import { networkInterfaces } from "node:os";
 import process from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { parentPort, Worker as NodeThread } from "node:worker_threads";
-import { codeOf, DistributedError, messageOf } from "./errors.ts";
+import { codeOf, DistributedError } from "./errors.ts";
 import { connectNode, type SocketAddress, type TcpConn } from "./node_socket_adapter.ts";
 
 /** A runtime permission. */
@@ -18,28 +18,6 @@ export type Permission =
   | { readonly name: "env"; readonly variable?: string }
   | { readonly name: "sys"; readonly kind: "homedir" | "inspector" }
   | { readonly name: "net"; readonly host: string };
-
-/**
- * The category of a failed system call.
- *
- * - `"denied"`: refused by the operating system.
- * - `"unpermitted"`: refused by the runtime's permissions.
- * - `"no file"`: the path is a directory, or can't lead to a file, as in `/dev/null/x`.
- * - `"passing"`: any other system error, such as an I/O error or too many open files. It may be transient.
- */
-export type Fault = "absent" | "denied" | "unpermitted" | "in use" | "no file" | "passing";
-
-/** File metadata, as from `stat`. */
-export interface FileInfo {
-  /** Whether it is a file. */
-  readonly isFile: boolean;
-  /** Whether it is a folder. */
-  readonly isDirectory: boolean;
-  /** Size of the file in bytes. */
-  readonly size: number;
-  /** A string that changes whenever the file is written or replaced. */
-  readonly stamp: string;
-}
 
 /** An address of this machine. */
 export interface MachineAddress {
@@ -75,40 +53,20 @@ export interface Runtime {
   exit(code: number): never;
   /** Writes all bytes synchronously. */
   print(to: "stdout" | "stderr", bytes: Uint8Array): void;
-  /** Adds a signal handler. Returns a function that removes it. */
-  onSignal(signal: ProgramSignal, listener: () => void): () => void;
   /** Calls `callback` once the main module has been evaluated. Never calls it on Node and Bun. */
   onceLoaded(callback: () => void): void;
   /** Whether a permission is granted. Never prompts the user. */
   may(permission: Permission): boolean;
   /** Creates the runtime's error for a missing permission. */
   notAllowed(message: string): Error;
-  /** Categorizes a system or permission error; undefined for other errors. */
-  faultOf(error: unknown): Fault | undefined;
   /** Returns all environment variables. */
   environment(): Record<string, string>;
   /** Returns one environment variable. */
   variable(name: string): string | undefined;
   /** Returns the IP addresses of this machine; undefined without the permission to list them. */
   addresses(): readonly MachineAddress[] | undefined;
-  /** Reads a file. */
-  readFile(path: string): Promise<Uint8Array>;
-  /** Reads a UTF-8 file. `signal` aborts the read. */
-  readText(path: string, signal?: AbortSignal): Promise<string>;
-  /** Reads a file synchronously. */
-  readFileSync(path: string | URL): Uint8Array;
   /** Opens a file for reading, to hold a file descriptor. Only on Deno. */
   readonly openSync?: (path: string) => Disposable;
-  /** Reads a UTF-8 file synchronously. */
-  readTextSync(path: string | URL): string;
-  /** Writes a UTF-8 file. A new file gets mode 0600. */
-  writeText(path: string, text: string): Promise<void>;
-  /** Lists the names in a directory. */
-  namesIn(folder: string): string[];
-  /** Returns the metadata of a file. */
-  look(path: string): Promise<FileInfo>;
-  /** Returns the type of a file synchronously. */
-  lookSync(path: string): Pick<FileInfo, "isFile" | "isDirectory">;
   /**
    * Transpiles TypeScript as the runtime does, with an inline source map. Absent on runtimes that have no
    * public API for it.
@@ -132,12 +90,6 @@ export interface Runtime {
   answer(value: unknown): void;
 }
 
-/** Signals that this package's command-line programs handle. */
-export type ProgramSignal = "SIGINT" | "SIGTERM" | "SIGBREAK" | "SIGHUP";
-
-/** Error codes for paths that don't lead to a regular file. */
-const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
-
 function transform(text: string): string {
   // Deno has these options, but `@types/node` 26, which a program's npm packages may bring, lacks them.
   return modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true } as object);
@@ -159,41 +111,17 @@ const DENO: Runtime = {
   print(to, bytes) {
     for (let written = 0; written < bytes.length;) written += Deno[to].writeSync(bytes.subarray(written));
   },
-  onSignal(signal, listener) {
-    Deno.addSignalListener(signal, listener);
-    return () => Deno.removeSignalListener(signal, listener);
-  },
   onceLoaded: (callback) => globalThis.addEventListener("load", callback, { once: true }),
   may: (permission) =>
     Deno.permissions.querySync(permission as Deno.PermissionDescriptor).state === "granted",
   notAllowed: (message) => new Deno.errors.NotCapable(message),
-  faultOf(error) {
-    if (error instanceof Deno.errors.NotFound) return "absent";
-    if (error instanceof Deno.errors.NotCapable) return "unpermitted";
-    if (error instanceof Deno.errors.PermissionDenied) return "denied";
-    if (error instanceof Deno.errors.AddrInUse) return "in use";
-    if (NO_FILE.includes(codeOf(error))) return "no file";
-    // Match the message, as Deno sets no code for some errors, such as ESTALE and ENFILE.
-    return /\(os error \d+\)/.test(messageOf(error)) ? "passing" : undefined;
-  },
   environment: () => Deno.env.toObject(),
   variable: (name) => Deno.env.get(name),
   addresses() {
     const { state } = Deno.permissions.querySync({ name: "sys", kind: "networkInterfaces" });
     return state === "granted" ? Deno.networkInterfaces() : undefined;
   },
-  readFile: (path) => Deno.readFile(path),
-  readText: (path, signal) => Deno.readTextFile(path, signal === undefined ? {} : { signal }),
-  readFileSync: (path) => Deno.readFileSync(path),
   openSync: (path) => Deno.openSync(path),
-  readTextSync: (path) => Deno.readTextFileSync(path),
-  writeText: (path, text) => Deno.writeTextFile(path, text, { mode: 0o600 }),
-  namesIn: (folder) => Array.from(Deno.readDirSync(folder), ({ name }) => name),
-  async look(path) {
-    const { isFile, isDirectory, size, mtime, ino, dev } = await Deno.stat(path);
-    return { isFile, isDirectory, size, stamp: `${mtime?.getTime()} ${size} ${ino} ${dev}` };
-  },
-  lookSync: (path) => Deno.statSync(path),
   compile: transform,
   stripTypes: transform,
   connect: ({ hostname, port }, signal) =>
@@ -214,18 +142,6 @@ const DENO: Runtime = {
     }),
   answer: (value) => (globalThis as unknown as MessagePort).postMessage(value),
 };
-
-/** Categories of Node's error codes. */
-const FAULTS: Readonly<Record<string, Fault>> = {
-  ENOENT: "absent",
-  EACCES: "denied",
-  EPERM: "denied",
-  ERR_ACCESS_DENIED: "unpermitted",
-  EADDRINUSE: "in use",
-};
-
-/** Loads `node:fs` lazily. A static import would add 9 ms to each start on Deno, which doesn't need it. */
-const fs = () => process.getBuiltinModule("node:fs");
 
 /** Node's permission API; undefined unless Node runs with `--permission`. */
 function nodePermissions(): { has(scope: string, path?: string): boolean } | undefined {
@@ -280,25 +196,18 @@ const NODE: Runtime = {
   exit: (code) => process.exit(code),
   print(to, bytes) {
     const file = to === "stdout" ? 1 : 2;
+    const { writeSync } = process.getBuiltinModule("node:fs");
     let written = 0;
     try {
-      while (written < bytes.length) written += fs().writeSync(file, bytes, written);
+      while (written < bytes.length) written += writeSync(file, bytes, written);
     } catch (error) {
       if (codeOf(error) !== "EAGAIN") throw error;
       process[to].write(bytes.subarray(written)); // the pipe is full, so write asynchronously
     }
   },
-  onSignal(signal, listener) {
-    process.on(signal, listener);
-    return () => process.off(signal, listener);
-  },
   onceLoaded: () => {},
   may: nodeMay,
   notAllowed: (message) => Object.assign(new Error(message), { code: "ERR_ACCESS_DENIED" }),
-  faultOf(error) {
-    if (NO_FILE.includes(codeOf(error))) return "no file";
-    return FAULTS[codeOf(error)] ?? (error instanceof Error && "syscall" in error ? "passing" : undefined);
-  },
   environment() {
     const all = Object.entries(process.env);
     return Object.fromEntries(all.flatMap(([name, value]) => value === undefined ? [] : [[name, value]]));
@@ -306,27 +215,6 @@ const NODE: Runtime = {
   variable: (name) => process.env[name],
   addresses: () =>
     Object.entries(networkInterfaces()).flatMap(([name, own = []]) => own.map((one) => ({ name, ...one }))),
-  // A plain `Uint8Array`, because some methods of `Buffer` behave differently.
-  readFile: async (path) => new Uint8Array(await fs().promises.readFile(path)),
-  readText: (path, signal) => fs().promises.readFile(path, { encoding: "utf8", signal }),
-  readFileSync: (path) => fs().readFileSync(path),
-  readTextSync: (path) => fs().readFileSync(path, "utf8"),
-  writeText: (path, text) => fs().promises.writeFile(path, text, { mode: 0o600 }),
-  namesIn: (folder) => fs().readdirSync(folder),
-  async look(path) {
-    const stats = await fs().promises.stat(path);
-    const { size, mtimeMs, ino, dev } = stats;
-    return {
-      isFile: stats.isFile(),
-      isDirectory: stats.isDirectory(),
-      size,
-      stamp: `${mtimeMs} ${size} ${ino} ${dev}`,
-    };
-  },
-  lookSync(path) {
-    const stats = fs().statSync(path);
-    return { isFile: stats.isFile(), isDirectory: stats.isDirectory() };
-  },
   stripTypes: "Bun" in globalThis ? stripOnBun : stripOnNode,
   connect: connectNode,
   mayStartThreads: () => nodePermissions()?.has("worker") ?? true,
@@ -345,11 +233,6 @@ export const runtime: Runtime = "Deno" in globalThis ? DENO : NODE;
 
 /** Name of the environment variable that holds the user's home directory. */
 export const HOME: string = process.platform === "win32" ? "USERPROFILE" : "HOME";
-
-/** Whether the `cause` of an error is a system error that may be transient. */
-export function mayPass(error: unknown): boolean {
-  return error instanceof Error && runtime.faultOf(error.cause) === "passing";
-}
 
 /** The oldest supported Deno release. The TLS implementation of 2.8 crashes the process. */
 const OLDEST_DENO = "2.9.6";

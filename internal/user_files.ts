@@ -7,7 +7,7 @@
  */
 
 import { fromBase64, toBase64 } from "./bytes.ts";
-import { runtime } from "./js_runtime_compat.ts";
+import { files } from "./files.ts";
 
 /** The contents of pipes in base64, by path. They may be private keys. */
 export type PipeContents = Readonly<Record<string, string>>;
@@ -24,16 +24,16 @@ const reading = new Map<string, Promise<Uint8Array>>();
 export async function readUserFile(path: string, most = Infinity): Promise<Uint8Array> {
   const known = pipes.get(path);
   if (known !== undefined) return known;
-  const { size, isFile, isDirectory } = await runtime.look(path);
-  if (isDirectory) throw new TypeError("it is a directory; name a file in it");
-  if (!isFile) return pipes.get(path) ?? await readPipe(path);
-  if (size > most) throw new RangeError(`it is larger than ${most} bytes`);
-  return await runtime.readFile(path);
+  const stats = await files.stat(path);
+  if (stats.isDirectory()) throw new TypeError("it is a directory; name a file in it");
+  if (!stats.isFile()) return pipes.get(path) ?? await readPipe(path);
+  if (stats.size > most) throw new RangeError(`it is larger than ${most} bytes`);
+  return await files.read(path);
 }
 
 function readPipe(path: string): Promise<Uint8Array> {
   const read = reading.get(path) ??
-    runtime.readFile(path).then((bytes) => keep(path, bytes)).finally(() => reading.delete(path));
+    files.read(path).then((bytes) => keep(path, bytes)).finally(() => reading.delete(path));
   reading.set(path, read);
   return read;
 }
@@ -42,8 +42,8 @@ function readPipe(path: string): Promise<Uint8Array> {
 export function readUserFileSync(path: string): Uint8Array {
   const known = pipes.get(path);
   if (known !== undefined) return known;
-  const { isFile } = runtime.lookSync(path);
-  const bytes = runtime.readFileSync(path);
+  const isFile = files.statSync(path).isFile();
+  const bytes = files.readSync(path);
   return isFile ? bytes : keep(path, bytes);
 }
 

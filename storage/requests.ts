@@ -2,7 +2,7 @@
 
 import { systemClock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";
-import { runtime } from "../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../internal/system_errors.ts";
 import { retry } from "../internal/async/retry.ts";
 import { displayUrl, FileChangedError, type FileInfo, NoRangesError, StorageError } from "./backend.ts";
 
@@ -68,7 +68,7 @@ export async function send(url: string, init: RequestInit): Promise<Reply> {
     try {
       return await operation;
     } catch (error) {
-      if (runtime.faultOf(error) === "unpermitted") throw error;
+      if (systemFaultOf(error) === "unpermitted") throw error;
       // The runtime's error quotes the URL, whose query may be a credential. So it is not kept as the cause.
       const cause = error instanceof Error && error.cause !== undefined ? `: ${messageOf(error.cause)}` : "";
       throw new TransientError((messageOf(error) + cause).replace(/https?:\/\/\S+/gi, displayUrl));

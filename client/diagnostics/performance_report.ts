@@ -7,7 +7,9 @@ import { dirname } from "node:path";
 import { outOfRange } from "../../internal/errors.ts";
 import { PATH, type Validator } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
+import { files } from "../../internal/files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 import { Client, sessionOf } from "../client.ts";
 import type { SchedulerInfo } from "../cluster_queries.ts";
 import { MemorySampler } from "./memory_sampler.ts";
@@ -93,7 +95,7 @@ export async function performanceReport(
       const runs = await stream.runs();
       const { series: ofWorkers } = poller;
       const page = reportPage({ cluster, runs, start, stop: timeOf(client), memory, ofWorkers });
-      if (typeof target === "string") await runtime.writeText(target, page);
+      if (typeof target === "string") await files.writeText(target, page);
       else await target(page);
     },
   };
@@ -105,10 +107,10 @@ function checkFolder(file: string): void {
   if (!runtime.may({ name: "read", path: folder })) return;
   let cause: unknown;
   try {
-    if (runtime.lookSync(folder).isDirectory) return;
+    if (files.statSync(folder).isDirectory()) return;
   } catch (error) {
     // Ignore errors other than a missing folder, because writing may still succeed.
-    if (runtime.faultOf(error) !== "absent") return;
+    if (systemFaultOf(error) !== "absent") return;
     cause = error;
   }
   throw outOfRange(`Cannot write the report to "${file}": there is no folder "${folder}". Create it first`, {

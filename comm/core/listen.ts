@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { getLogger } from "../../runtime/config/logging.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { SecurityError } from "../../security/material/errors.ts";
@@ -214,7 +214,7 @@ const NO_ADDRESS: ReadonlySet<unknown> = new Set(["EADDRNOTAVAIL", "EINVAL"]);
 
 /** Rethrows a bind error in a form that is the same for all transports. */
 export function refuseAddress(address: string, error: unknown): never {
-  const fault = runtime.faultOf(error);
+  const fault = systemFaultOf(error);
   if (fault === "unpermitted" || error instanceof SecurityError) throw error;
   if (fault === "in use" || systemCode(error) === "EADDRINUSE") {
     throw addressInUse(

@@ -3,6 +3,7 @@
  * to peers (`get_ip` in `distributed/utils.py`).
  */
 
+import { files } from "../../internal/files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { isWildcard } from "./address.ts";
 import { AddressError } from "./errors.ts";
@@ -51,7 +52,7 @@ function defaultInterface(): string | undefined {
   const path = "/proc/net/route";
   try {
     if (!runtime.may({ name: "read", path })) return undefined;
-    const routes = runtime.readTextSync(path).split("\n").map((line) => {
+    const routes = files.readTextSync(path).split("\n").map((line) => {
       const [name, , , , , , metric, mask] = line.split("\t");
       return { name, metric: Number(metric), mask };
     });

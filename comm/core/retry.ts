@@ -8,7 +8,7 @@ import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { CommAuthError, CommClosed, CommTimeoutError } from "./errors.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 import { exponentialBackoff, retry } from "../../internal/async/retry.ts";
 import { ClosedBeforeHandshake, HandshakeError, SpeaksTlsError } from "./handshake.ts";
 
@@ -182,7 +182,7 @@ export function looksRefused(error: Error): boolean {
 }
 
 function checkFinal(address: Address, error: unknown): void {
-  if (error instanceof TypeError || error instanceof RangeError || runtime.faultOf(error) === "unpermitted") {
+  if (error instanceof TypeError || error instanceof RangeError || systemFaultOf(error) === "unpermitted") {
     throw error; // a programming error or a missing permission
   }
   const message = `Cannot connect to "${address}": ${messageOf(error)}`;

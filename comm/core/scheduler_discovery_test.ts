@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import { Config } from "../../runtime/config/config.ts";
 import type { Logger } from "../../runtime/config/logging.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { files } from "../../internal/files.ts";
 import type { Comm } from "./comm.ts";
 import { AddressError, CommTimeoutError } from "./errors.ts";
 import { listen } from "./listen.ts";
@@ -124,9 +124,9 @@ Deno.test("SchedulerSearch names a scheduler file that it can't read", async () 
 Deno.test("SchedulerSearch reads a scheduler file again after a temporary I/O error", async () => {
   await using file = await schedulerFile(JSON.stringify({ address: DEAD }));
   using search = searchFor({ file: file.path }, undefined);
-  const { readText } = runtime;
-  runtime.readText = () => {
-    runtime.readText = readText;
+  const { readText } = files;
+  files.readText = () => {
+    files.readText = readText;
     return Promise.reject(new Error("Stale file handle (os error 116)"));
   };
   assertEquals<string>(await search.locate(), DEAD);

@@ -1,7 +1,9 @@
 /** Reads the file that a scheduler writes (`--scheduler-file`). */
 
 import { messageOf } from "../../internal/errors.ts";
+import { files } from "../../internal/files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 import { type Address, isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { splitAddress } from "./address.ts";
 import { AddressError } from "./errors.ts";
@@ -30,12 +32,12 @@ export async function readSchedulerFile(
   }
   let text: string;
   try {
-    text = await runtime.readText(path, signal);
+    text = await files.readText(path, signal);
   } catch (cause) {
     if (signal?.aborted === true) throw signal.reason;
-    const fault = runtime.faultOf(cause);
+    const fault = systemFaultOf(cause);
     if (fault === "absent") return { what: `There was no scheduler file "${path}"` };
-    if (fault === "passing") return { what: `Scheduler file "${path}" could not be read`, cause };
+    if (fault === "transient") return { what: `Scheduler file "${path}" could not be read`, cause };
     throw new AddressError(path, `Cannot read scheduler file "${path}": ${messageOf(cause)}`, { cause });
   }
   if (text.trim() === "") return { what: `There was nothing in scheduler file "${path}"` };

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertNotMatch, assertThrows } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { files as fileSystem } from "../../internal/files.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { ineffectiveSettings } from "./unknown_settings.ts";
 import { Config, type ConfigLayer } from "./config.ts";
@@ -128,7 +128,10 @@ Deno.test("loadConfig requires what DASK_CONFIG names, but no standard location"
   using empty = new Files({});
   const missing = empty.path("missing");
   const error = assertThrows(() => loadConfig({ env: { DASK_CONFIG: missing } }), ConfigError);
-  assertMatch(error.message, /^Cannot read configuration ".*missing", which DASK_CONFIG names: No such file/);
+  assertMatch(
+    error.message,
+    /^Cannot read configuration ".*missing", which DASK_CONFIG names: ENOENT: no such file/,
+  );
   for (const DASK_CONFIG of ["", empty.root, "/dev/null"]) {
     const env = { DASK_CONFIG, DASK_ROOT_CONFIG: missing, HOME: missing };
     assertEquals(loadConfig({ env }).wholeNumber(KEY), 3);
@@ -441,13 +444,13 @@ Deno.test("freshConfig adds new revocations to those of a file that is gone", ()
 
 /** Has reads of a file fail; also for root. */
 function failing(path: string, error: Error): Disposable {
-  const { readFileSync } = runtime;
+  const { readSync } = fileSystem;
   const read = (file: string | URL) => {
     if (file === path) throw error;
-    return readFileSync(file);
+    return readSync(file);
   };
-  Object.assign(runtime, { readFileSync: read });
-  return { [Symbol.dispose]: () => void Object.assign(runtime, { readFileSync }) };
+  Object.assign(fileSystem, { readSync: read });
+  return { [Symbol.dispose]: () => void Object.assign(fileSystem, { readSync }) };
 }
 
 Deno.test("loadConfig reads the other files of a folder if one is gone, or can't be read", () => {

@@ -3,7 +3,9 @@
  * variables. Standard sources that permissions don't cover are skipped and reported; there is never a prompt.
  */
 
+import { files } from "../../internal/files.ts";
 import { HOME, runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 import { isKnownPipe } from "../../internal/user_files.ts";
 import type { ConfigLayer, UnreadPlace } from "./config.ts";
 import { DEFAULTS } from "./defaults.ts";
@@ -124,7 +126,7 @@ export function readPlace(place: string, namedBy?: NamedBy, before?: Found): Fou
       return read(path);
     } catch (cause) {
       if (cause instanceof ConfigError) throw cause;
-      if (!isNamed && runtime.faultOf(cause) === "absent") return [];
+      if (!isNamed && systemFaultOf(cause) === "absent") return [];
       const why = cause instanceof Error ? cause.message : String(cause);
       if (isNamed || isRequired(path, cause, before)) {
         throw new ConfigError(`${cannotRead(path)}: ${why}`, { cause });
@@ -142,15 +144,15 @@ export function readPlace(place: string, namedBy?: NamedBy, before?: Found): Fou
  * unless an earlier load has read it.
  */
 function isRequired(path: string, cause: unknown, before: Found | undefined): boolean {
-  const fault = runtime.faultOf(cause);
+  const fault = systemFaultOf(cause);
   if (fault !== "denied" && fault !== "unpermitted" && fault !== "no file") return true;
   return before?.layers.some(({ source }) => source.startsWith(path)) ?? false;
 }
 
 function filesAt(place: string): string[] {
-  if (isKnownPipe(place) || !runtime.lookSync(place).isDirectory) return [place];
+  if (isKnownPipe(place) || !files.statSync(place).isDirectory()) return [place];
   const folder = place.replace(/[/\\]$/, "");
-  return runtime.namesIn(place)
+  return files.readDirSync(place)
     .filter((name) => /\.(json|ya?ml)$/i.test(name))
     .sort()
     .map((name) => `${folder}/${name}`);

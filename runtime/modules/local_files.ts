@@ -4,7 +4,9 @@ import { dirname } from "node:path";
 import process from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf } from "../../internal/errors.ts";
+import { files } from "../../internal/files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 
 const decoder = new TextDecoder();
 
@@ -20,11 +22,11 @@ export interface Unread {
 export function readBytes(url: string): Uint8Array | Unread {
   const path = new URL(url);
   try {
-    if (runtime.may({ name: "read", path })) return runtime.readFileSync(path);
+    if (runtime.may({ name: "read", path })) return files.readSync(path);
     const flag = `${runtime.readFlag}=${dirname(fileURLToPath(path))}`;
     return { isAbsent: false, why: `this program may not read it; run it with ${flag}` };
   } catch (error) {
-    const isAbsent = runtime.faultOf(error) === "absent";
+    const isAbsent = systemFaultOf(error) === "absent";
     return {
       isAbsent,
       why: isAbsent ? "there is no such file on this machine; copy it to that path" : messageOf(error),

@@ -6,6 +6,7 @@
 import { TextLineStream } from "@std/streams/text-line-stream";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 import { type FirstLine, fromLine, toLine } from "./messages.ts";
 import { printOutput } from "../config/status_lines.ts";
 import { type ChildEnd, type ChildSignal, spawn, type Spawned } from "./spawn.ts";
@@ -99,7 +100,7 @@ export class Child implements AsyncDisposable {
     try {
       return new Child(options, spawn(program, rest, env));
     } catch (cause) {
-      const hint = runtime.name === "Deno" && runtime.faultOf(cause) === "unpermitted"
+      const hint = runtime.name === "Deno" && systemFaultOf(cause) === "unpermitted"
         ? ": add --allow-run"
         : "";
       throw new DistributedError("PROCESS", `Cannot start a process: ${messageOf(cause)}${hint}`, { cause });

@@ -8,6 +8,7 @@
 import { dirname, resolve } from "node:path";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 import { journalDamaged, journalForbidden, journalInUse, journalUnusable } from "./errors.ts";
 import { APPLICATION_ID } from "./sqlite_format.ts";
 
@@ -131,7 +132,7 @@ function checkHeader(name: string, file: string): void {
 
 function explain(name: string, action: "open" | "read", cause: unknown): DistributedError {
   if (cause instanceof DistributedError) return cause;
-  const fault = runtime.faultOf(cause);
+  const fault = systemFaultOf(cause);
   const why = fault === "absent" && name.startsWith("~")
     ? "only a shell replaces ~ by the home folder, and not after = or in quotes. Give the full path"
     : fault === "absent"

@@ -1,7 +1,7 @@
 /** Detects changes of files, by their metadata or by a hash of their contents. */
 
 import { createHash } from "node:crypto";
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { files } from "../../internal/files.ts";
 import { readUserFile } from "../../internal/user_files.ts";
 
 /**
@@ -10,7 +10,8 @@ import { readUserFile } from "../../internal/user_files.ts";
 export async function stamp(paths: Iterable<string>): Promise<string> {
   const stamps = await Promise.all(Array.from(paths, async (path) => {
     try {
-      return (await runtime.look(path)).stamp;
+      const { mtimeMs, size, ino, dev } = await files.stat(path);
+      return `${mtimeMs} ${size} ${ino} ${dev}`;
     } catch (error) {
       return String(error);
     }

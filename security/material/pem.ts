@@ -4,6 +4,7 @@
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 import { decodeTextFile, readUserFile } from "../../internal/user_files.ts";
 import { type Certificate, parseCertificate } from "../x509/certificate.ts";
 import { DerReader, Tag } from "../x509/der.ts";
@@ -181,7 +182,7 @@ function isDer(bytes: Uint8Array): boolean {
 
 /** Why a file could not be read, with what to do about it. */
 function whyUnreadable(cause: unknown, path: string): string {
-  const fault = runtime.faultOf(cause);
+  const fault = systemFaultOf(cause);
   if (fault === "absent") return "there is no such file";
   if (fault === "unpermitted") {
     return `${runtime.name} lacks the permission; run it with ${runtime.readFlag}="${path}"`;

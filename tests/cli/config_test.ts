@@ -159,7 +159,7 @@ Deno.test("no role or client starts if DASK_CONFIG names a file that is missing 
       run(file, `--allow-read=${fileURLToPath(new URL(".", url))}`),
     ]);
     assertEquals([missing.code, outside.code], [1, 1]);
-    assertMatch(missing.stderr, /a\.yaml\.typo", which DASK_CONFIG names: No such file/);
+    assertMatch(missing.stderr, /a\.yaml\.typo", which DASK_CONFIG names: ENOENT: no such file/);
     assertMatch(outside.stderr, /a\.yaml", which DASK_CONFIG names: add --allow-read=.*a\.yaml/);
   }
 });

@@ -6,7 +6,7 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { mayPass } from "../../internal/js_runtime_compat.ts";
+import { hasTransientCause } from "../../internal/system_errors.ts";
 import { retry } from "../../internal/async/retry.ts";
 
 const logger = getLogger("distributed.worker.memory");
@@ -39,7 +39,7 @@ export class ReadRetries {
       signal: this.#signal,
       delayMs: RETRY_MS,
       shouldRetry: (error, failures) => {
-        if (!mayPass(error)) return false;
+        if (!hasTransientCause(error)) return false;
         // Also limit this read's own wait, because other reads may succeed and reset the shared budget.
         if (this.#noteFault() >= GIVE_UP_MS || failures * RETRY_MS > GIVE_UP_MS) return false;
         if (failures === 1 && this.#first === this.#last) {

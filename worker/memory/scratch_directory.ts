@@ -6,7 +6,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../internal/system_errors.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -78,7 +78,7 @@ export async function removeStaleDirectories(parent: string): Promise<void> {
 async function sharedToClean(parent: string): Promise<string | undefined> {
   const mayScan = (folder: string) =>
     isUsable(folder).catch((error) => {
-      if (runtime.faultOf(error) === "passing") return true; // e.g. a disk full of leftovers
+      if (systemFaultOf(error) === "transient") return true; // e.g. a disk full of leftovers
       throw error;
     });
   try {

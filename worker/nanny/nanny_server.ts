@@ -16,7 +16,7 @@ import { configOf, recipeOf } from "../../runtime/config/load.ts";
 import { getLogger, relayedLine } from "../../runtime/config/logging.ts";
 import { Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { mayPass } from "../../internal/js_runtime_compat.ts";
+import { hasTransientCause } from "../../internal/system_errors.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo } from "../../protocol/messages/types/cluster_info.ts";
@@ -435,7 +435,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       });
     } catch (error) {
       this.#failure = messageOf(error);
-      this.#handle({ op: "spawn-failed", reason: this.#failure, mayPass: mayPass(error) });
+      this.#handle({ op: "spawn-failed", reason: this.#failure, mayPass: hasTransientCause(error) });
     }
   }
 

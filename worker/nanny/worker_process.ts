@@ -8,7 +8,7 @@ import { announceConfig, configBy } from "../../runtime/config/load.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
-import { mayPass } from "../../internal/js_runtime_compat.ts";
+import { hasTransientCause } from "../../internal/system_errors.ts";
 import { adoptPipes } from "../../internal/user_files.ts";
 import { containPluginError } from "../../runtime/plugins/background_errors.ts";
 import { Parent } from "../../runtime/processes/parent.ts";
@@ -63,7 +63,7 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
   } catch (error) {
     if (end.signal.aborted) return 0;
     const isFileError = error instanceof ConfigError || error instanceof SecurityError;
-    if (task.isReplacement && isFileError && mayPass(error)) {
+    if (task.isReplacement && isFileError && hasTransientCause(error)) {
       logger.error(error.message);
       return ExitCode.crashed; // the next process may be able to read the file
     }

@@ -5,7 +5,7 @@
  */
 
 import { type Clock, systemClock } from "../../../internal/async/clock.ts";
-import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../../internal/system_errors.ts";
 import { TlsRefusedError } from "../../../security/tls_errors.ts";
 
 /** Milliseconds without a connection after which the next address is tried as well, as in Dask. */
@@ -46,7 +46,7 @@ export async function dialAny<T extends { abort(): void }>(
       if (left.length > 0) cancelTimer = clock.timer(headStartMs, next);
       void attempt(address);
     } else if (dialling === 0) reject(failure);
-    else if (connected === 0 && runtime.faultOf(failure) !== "unpermitted") {
+    else if (connected === 0 && systemFaultOf(failure) !== "unpermitted") {
       cancelTimer = clock.timer(LAST_CHANCE_MS, () => reject(failure));
     }
   };
@@ -67,7 +67,7 @@ export async function dialAny<T extends { abort(): void }>(
       if (error instanceof TlsRefusedError || given.aborted) return reject(error);
       // Do not let a permission error replace another address's error. Callers never retry after a permission
       // error, so it should be reported only if every address fails with one.
-      if (failure === undefined || runtime.faultOf(error) !== "unpermitted") failure = error;
+      if (failure === undefined || systemFaultOf(error) !== "unpermitted") failure = error;
       dialling--;
       if (isConnected) connected--;
       next();

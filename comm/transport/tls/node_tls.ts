@@ -9,6 +9,7 @@ import { isIP } from "node:net";
 import type { ByteStream } from "../byte_stream.ts";
 import { orAborted } from "../../../internal/async/deadline.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { systemFaultOf } from "../../../internal/system_errors.ts";
 import { codeOf } from "../../../internal/errors.ts";
 import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../../security/tls_errors.ts";
 import type { TlsPeer } from "../../../security/tls_errors.ts";
@@ -168,6 +169,6 @@ function connectError(peer: TlsPeer, cause: unknown): Error {
     ? NO_LINK_LOCAL
     : error.message;
   const text = `Cannot connect to "${peer.address}": ${why}`;
-  if (runtime.faultOf(cause) === "unpermitted") return Object.assign(runtime.notAllowed(text), { cause });
+  if (systemFaultOf(cause) === "unpermitted") return Object.assign(runtime.notAllowed(text), { cause });
   return Object.assign(new Error(text, { cause }), { code });
 }

@@ -1,6 +1,7 @@
 /** Network interfaces of other machines, for tests. */
 
 import { isIPv6 } from "node:net";
+import { files } from "../../../internal/files.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 
 /** Lets this machine seem to have these addresses, in this order, until it is disposed of. */
@@ -14,9 +15,14 @@ export function withInterfaces(names: readonly string[], routes: readonly string
 }
 
 function pretend(all: readonly (readonly [string, string])[], routes: readonly string[]): Disposable {
-  const { addresses, readTextSync } = runtime;
+  const [{ addresses }, { readTextSync }] = [runtime, files];
   runtime.addresses = () =>
     all.map(([name, address]) => ({ name, address, family: isIPv6(address) ? "IPv6" : "IPv4" }));
-  runtime.readTextSync = (path) => path === "/proc/net/route" ? routes.join("\n") : readTextSync(path);
-  return { [Symbol.dispose]: () => void Object.assign(runtime, { addresses, readTextSync }) };
+  files.readTextSync = (path) => path === "/proc/net/route" ? routes.join("\n") : readTextSync(path);
+  return {
+    [Symbol.dispose]() {
+      runtime.addresses = addresses;
+      files.readTextSync = readTextSync;
+    },
+  };
 }

@@ -1,0 +1,23 @@
+/** The file operations that all roles need, on Deno, Node and Bun. */
+
+import type { Stats } from "node:fs";
+import process from "node:process";
+
+/** Loads `node:fs` on first use. That takes Deno 4 ms, which a process that is launching another can save. */
+const fs = () => process.getBuiltinModule("node:fs");
+
+/** Operations of `node:fs`. Tests replace them to inject faults. */
+export const files = {
+  /** Returns a plain `Uint8Array`, because some methods of `Buffer` behave differently. */
+  read: async (path: string): Promise<Uint8Array> => new Uint8Array(await fs().promises.readFile(path)),
+  readSync: (path: string | URL): Uint8Array => new Uint8Array(fs().readFileSync(path)),
+  readText: (path: string, signal?: AbortSignal): Promise<string> =>
+    fs().promises.readFile(path, { encoding: "utf8", signal }),
+  readTextSync: (path: string): string => fs().readFileSync(path, "utf8"),
+  /** A new file gets mode 0600. */
+  writeText: (path: string, text: string): Promise<void> =>
+    fs().promises.writeFile(path, text, { mode: 0o600 }),
+  readDirSync: (folder: string): string[] => fs().readdirSync(folder),
+  stat: (path: string): Promise<Stats> => fs().promises.stat(path),
+  statSync: (path: string): Stats => fs().statSync(path),
+};
