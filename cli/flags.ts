@@ -66,76 +66,61 @@ export interface ParsedFlags {
  * @throws {UsageError} If a flag is unknown, refused, given twice, or lacks its value.
  */
 export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
-  const positional: string[] = [];
-  let beforeDashes: number | undefined;
-  const seen = new Set<string>();
-  const lists: Record<string, string[]> = {};
-  /** Flags normalized to `--name=value`. In any other form, `parseArgs` loses values such as `-1`. */
-  const checked: string[] = [];
-  for (let i = 0; i < args.length; i++) {
-    const arg = args[i] as string;
-    if (arg === "--") {
-      beforeDashes = positional.length;
-      for (const rest of args.slice(i + 1)) positional.push(rest);
-      break;
-    }
-    if (!arg.startsWith("-") || arg === "-") {
-      positional.push(arg);
-      continue;
-    }
-    const [given, attached] = splitOnce(arg, "=");
-    const found = findFlag(given, flags);
-    const { name, flag } = found;
-    const mayRepeat = flag.isList === true || flag.isOverridable === true;
-    if (seen.has(name) && !mayRepeat) throw new UsageError(`${given} is given twice`);
-    seen.add(name);
-    if (found.isNegated || flag.type === "boolean") {
-      checkSwitch(given, attached, found);
-      if (flag.refused === undefined) checked.push(found.isNegated ? `--no-${name}` : `--${name}`);
-    } else {
-      const value = attached ?? args[++i];
-      checkValue(given, value, attached !== undefined, flag);
-      if (flag.isList === true && value !== undefined) (lists[name] ??= []).push(value);
-      else if (flag.refused === undefined && value !== undefined && value !== "") {
-        checked.push(`--${name}=${value}`);
-      }
-    }
-  }
-  return {
-    ...valuesOf(checked, flags, seen),
-    lists,
-    positional,
-    ...beforeDashes !== undefined && { beforeDashes },
-  };
-}
-
-function valuesOf(
-  args: string[],
-  flags: Flags,
-  given: ReadonlySet<string>,
-): Pick<ParsedFlags, "text" | "on"> {
-  const named = (type: Flag["type"]) => Object.keys(flags).filter((name) => flags[name]?.type === type);
-  const switches = named("boolean");
-  const parsed: Readonly<Record<string, unknown>> = parseArgs(args, {
-    string: named("string"),
-    boolean: switches,
-    negatable: switches,
+  const end = args.includes("--") ? args.indexOf("--") : args.length;
+  const own = withAttachedValues(args.slice(0, end), flags);
+  const named = (test: (flag: Flag) => boolean) =>
+    Object.entries(flags).filter(([, flag]) => test(flag)).map(([name]) => name);
+  const before: string[] = [];
+  const parsed: Readonly<Record<string, unknown>> = parseArgs(own, {
+    string: named(({ type }) => type === "string"),
+    boolean: named(({ type }) => type === "boolean"),
+    negatable: named(({ type, refused }) => type === "boolean" || refused !== undefined),
+    collect: Object.keys(flags),
+    unknown(arg, key) {
+      if (key !== undefined) throw new UsageError(unknownFlag(arg.replace(/=.*/s, ""), flags));
+      before.push(arg); // `parseArgs` would turn some into numbers
+      return false;
+    },
   });
   const text: Record<string, string> = {};
   const on: Record<string, boolean> = {};
-  for (const name of given) {
-    const value = parsed[name];
-    if (typeof value === "string") text[name] = value;
-    if (typeof value === "boolean" && flags[name]?.refused === undefined) on[name] = value;
+  const lists: Record<string, string[]> = {};
+  for (const [name, flag] of Object.entries(flags)) {
+    const values = [parsed[name]].flat() as (string | boolean)[];
+    const last = values.at(-1);
+    if (last === undefined) continue;
+    // `--no-flag` is not collected, but replaces the earlier values.
+    const isRepeated = values.length > 1 || (own.includes(`--${name}`) && own.includes(`--no-${name}`));
+    if (flag.refused !== undefined) {
+      if (last !== false || isRepeated) throw new UsageError(`--${name} can't be used: ${flag.refused}`);
+    } else if (flag.isList === true) lists[name] = values as string[];
+    else if (isRepeated && flag.isOverridable !== true) throw new UsageError(`--${name} is given twice`);
+    else if (typeof last === "boolean") on[name] = last;
+    else text[name] = last;
   }
-  return { text, on };
+  const positional = [...before, ...args.slice(end + 1)];
+  return { text, on, lists, positional, ...end < args.length && { beforeDashes: before.length } };
 }
 
-function checkSwitch(given: string, attached: string | undefined, { flag, isNegated }: Found): void {
-  if (attached !== undefined) throw new UsageError(`${given} takes no value, got "${attached}"`);
-  if (flag.refused !== undefined && !isNegated) {
-    throw new UsageError(`${given} can't be used: ${flag.refused}`);
+/**
+ * Turns `--name value` into `--name=value`, and checks the value. Otherwise `parseArgs` would take `-1` for a
+ * flag, a missing value for an empty one, and `--switch=off` for true.
+ */
+function withAttachedValues(args: readonly string[], flags: Flags): string[] {
+  const result: string[] = [];
+  for (let i = 0; i < args.length; i++) {
+    const arg = args[i] as string;
+    const [, no = "", name = "", attached] = /^--(no-)?([^=]+)(?:=(.*))?$/s.exec(arg) ?? [];
+    const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
+    if (flag?.type === "string" && no === "") {
+      const value = attached ?? args[++i];
+      checkValue(`--${name}`, value, attached !== undefined, flag);
+      if (value !== "" && flag.refused === undefined) result.push(`--${name}=${value}`);
+    } else if (flag !== undefined && attached !== undefined) {
+      throw new UsageError(`--${no}${name} takes no value, got "${attached}"`);
+    } else result.push(arg);
   }
+  return result;
 }
 
 function checkValue(given: string, value: string | undefined, isAttached: boolean, flag: Flag): void {
@@ -149,30 +134,6 @@ function checkValue(given: string, value: string | undefined, isAttached: boolea
   if (value === "" && flag.mayBeEmpty !== true) {
     throw new UsageError(`${given} needs a value, got an empty string`);
   }
-}
-
-interface Found {
-  readonly name: string;
-  readonly flag: Flag;
-  /** Whether the name has the prefix `--no-`. */
-  readonly isNegated: boolean;
-}
-
-/** Finds the flag that `given` names, such as `--port` or `--no-dashboard`. */
-function findFlag(given: string, flags: Flags): Found {
-  const [, bare = ""] = /^--(.*)$/s.exec(given) ?? [];
-  if (Object.hasOwn(flags, bare)) return { name: bare, flag: flags[bare] as Flag, isNegated: false };
-  const name = bare.startsWith("no-") ? bare.slice(3) : "";
-  const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
-  if (flag !== undefined && (flag.type === "boolean" || flag.refused !== undefined)) {
-    return { name, flag, isNegated: true };
-  }
-  throw new UsageError(unknownFlag(given, flags));
-}
-
-function splitOnce(text: string, separator: string): [string, string | undefined] {
-  const at = text.indexOf(separator);
-  return at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + 1)];
 }
 
 function unknownFlag(given: string, flags: Flags): string {

@@ -47,6 +47,13 @@ Deno.test("parseFlags takes values that begin with a dash, and everything behind
   });
 });
 
+Deno.test("parseFlags keeps arguments that look like numbers, and takes the last of an overridable flag", () => {
+  const flags = { on: { type: "boolean", isOverridable: true, help: "" } } as const;
+  assertEquals(parseFlags(["007", "--on", "--no-on", "1e3"], flags).positional, ["007", "1e3"]);
+  assertEquals(parseFlags(["--on", "--no-on"], flags).on, { on: false });
+  assertEquals(parseFlags(["--no-on", "--on"], flags).on, { on: true });
+});
+
 Deno.test("parseFlags leaves out what was not given", () => {
   const { text, on, positional } = parseFlags([], FLAGS);
   assertEquals([text, on, positional], [{}, {}, []]);
@@ -67,6 +74,11 @@ const REFUSED: readonly [args: string[], message: RegExp][] = [
   [["--port", "1", "--port", "2"], /--port is given twice/],
   [["--dashboard", "--no-dashboard"], /is given twice/],
   [["--dashboard=yes"], /takes no value/],
+  [["--no-dashboard=1"], /--no-dashboard takes no value/],
+  [["--no-dashboard", "--dashboard"], /is given twice/],
+  [["--jupyter", "--no-jupyter"], /--jupyter can't be used/],
+  [["--prot=secret"], /^--prot is not a flag/],
+  [["--_"], /not a flag/],
   [["--no-port"], /--no-port is not a flag/],
   [["-p", "1"], /-p is not a flag/],
   [["--constructor"], /not a flag/],
