@@ -16,9 +16,9 @@ import { toHex } from "../internal/bytes.ts";
 import { messageOf } from "../internal/errors.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { shellWord } from "../internal/shell_word.ts";
-import { decodeTextFile } from "../internal/user_files.ts";
 import { Authority, CA_LIFETIMES, type Pair } from "../security/material/certificate_authority.ts";
 import { type Certificate, parseCertificate } from "../security/x509/certificate.ts";
+import { textOf } from "../security/material/pem.ts";
 import {
   type AlternativeNames,
   type Names,
@@ -283,7 +283,7 @@ function isNamed(certificate: Certificate | undefined, name: string): boolean {
 /** Returns the text of a file in `folder`; undefined if it does not exist. */
 async function readText(folder: string, name: string): Promise<string | undefined> {
   const file = path(folder)(name);
-  return await exists(file) ? decodeTextFile(await Deno.readFile(file)) : undefined;
+  return await exists(file) ? textOf(`"${file}"`, await Deno.readFile(file)) : undefined;
 }
 
 /** Completes a host, with or without a scheme and a port, to the address of a scheduler. */

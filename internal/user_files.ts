@@ -6,7 +6,7 @@
  * kept for the life of the process, and is handed to the threads and processes that would read the same path.
  */
 
-import { fromBase64, toBase64 } from "./bytes.ts";
+import { fromBase64, toBase64, toHex } from "./bytes.ts";
 import { files } from "./files.ts";
 
 /** The contents of pipes in base64, by path. They may be private keys. */
@@ -69,15 +69,14 @@ export function adoptPipes(contents: PipeContents): void {
 }
 
 /**
- * Returns the text of a file in UTF-8 or UTF-16, without its byte order mark. Windows PowerShell writes
- * UTF-16 for `>`. UTF-16 without a mark is recognized if its first character is ASCII. Invalid bytes become
- * U+FFFD.
+ * Returns the text of a file: UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes for
+ * `>`. Invalid bytes become U+FFFD.
+ *
+ * @throws {TypeError} If the text begins with a NUL, as other files in UTF-16 or UTF-32 do.
  */
 export function decodeTextFile(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes);
-}
-
-function encodingOf([first, second]: Uint8Array): string {
-  if ((first === 0xfe && second === 0xff) || first === 0) return "utf-16be";
-  return (first === 0xff && second === 0xfe) || second === 0 ? "utf-16le" : "utf-8";
+  const mark = toHex(bytes.subarray(0, 2));
+  const text = new TextDecoder({ fffe: "utf-16le", feff: "utf-16be" }[mark]).decode(bytes);
+  if (!text.slice(0, 2).includes("\0")) return text;
+  throw new TypeError("it is binary, UTF-32, or UTF-16 without a byte order mark; save it as UTF-8");
 }

@@ -1,7 +1,6 @@
 /** Makes a `Security` record self-contained, so that it can be sent to a role that runs elsewhere. */
 
-import { decodeTextFile } from "../internal/user_files.ts";
-import { isPemText, readBytes, readPems } from "./material/pem.ts";
+import { isPemText, readBytes, readPems, textOf } from "./material/pem.ts";
 import type { TlsRole } from "./roles.ts";
 import type { Security } from "./security.ts";
 import { pem } from "./x509/pem.ts";
@@ -36,8 +35,9 @@ export async function portable(security: Security, role: TlsRole): Promise<Secur
 async function contentOf(field: string, value: unknown): Promise<unknown> {
   const isFile = /(?:File|Cert|Key)$/.test(field);
   if (!isFile || typeof value !== "string" || isPemText(value)) return value;
-  const bytes = await readBytes(`"${field}" file "${value}"`, value, MAX_BYTES);
-  if (bytes[0] !== DER) return decodeTextFile(bytes);
+  const label = `"${field}" file "${value}"`;
+  const bytes = await readBytes(label, value, MAX_BYTES);
+  if (bytes[0] !== DER) return textOf(label, bytes);
   if (field !== "tlsCrlFile") await readPems(field, value); // throws, with instructions for converting to PEM
   return pem("X509 CRL", bytes);
 }

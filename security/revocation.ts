@@ -8,11 +8,10 @@ import { getLogger } from "../runtime/config/logging.ts";
 import { toBase64 } from "../internal/bytes.ts";
 import { messageOf } from "../internal/errors.ts";
 import { described } from "../internal/options/options.ts";
-import { decodeTextFile } from "../internal/user_files.ts";
 import { hexOf } from "./x509/certificate.ts";
 import { DerReader, Tag } from "./x509/der.ts";
 import { SecurityError } from "./material/errors.ts";
-import { blockError, isPemText, readBytes, sourceOf } from "./material/pem.ts";
+import { blockError, isPemText, readBytes, sourceOf, textOf } from "./material/pem.ts";
 import { isSignedBy } from "./x509/signatures.ts";
 import { hexFingerprints } from "./x509/malleable_signatures.ts";
 import {
@@ -70,7 +69,7 @@ const MAX_BYTES = 64 * 1024 * 1024;
  */
 export function parseLists(bytes: Uint8Array, label: string): RevocationList[] {
   if (bytes[0] === Tag.sequence) return parseDerLists(bytes, label);
-  const { blocks, hint } = sourceOf(label, decodeTextFile(bytes));
+  const { blocks, hint } = sourceOf(label, textOf(label, bytes));
   const lists: RevocationList[] = [];
   for (const block of blocks) {
     if (block.fault !== undefined) throw blockError(label, block, block.fault);

@@ -537,17 +537,18 @@ Deno.test("loadConfig takes the last value of a repeated key, and warns once", (
   );
 });
 
-Deno.test("loadConfig reads UTF-16, and names garbled values and no-break spaces", () => {
+Deno.test("loadConfig reads UTF-16 with a BOM, and names garbled values and no-break spaces", () => {
   using files = new Files({});
   const read = (bytes: Uint8Array) => {
     Deno.writeFileSync(files.path("a.yaml"), bytes);
     return loadConfig({ env: {}, path: files.root }).get("temporary-directory");
   };
   const text = "temporary-directory: /home/zoë\r\n";
-  for (const marked of [text, `\ufeff${text}`]) {
-    assertEquals(read(Buffer.from(marked, "utf8")), "/home/zoë");
-    assertEquals(read(Buffer.from(marked, "utf16le")), "/home/zoë");
-    assertEquals(read(Buffer.from(marked, "utf16le").swap16()), "/home/zoë");
+  for (const marked of [text, `\ufeff${text}`]) assertEquals(read(Buffer.from(marked)), "/home/zoë");
+  const wide = Buffer.from(`\ufeff${text}`, "utf16le");
+  for (const bytes of [wide, Buffer.from(wide).swap16()]) {
+    assertEquals(read(bytes), "/home/zoë");
+    assertThrows(() => read(bytes.subarray(2)), ConfigError, "UTF-16 without a byte order mark");
   }
   assertThrows(() => read(Buffer.from("a: 1\nb:\u00a02\nc: 3")), ConfigError, "Line 2 has a no-break space");
   assertEquals(read(Buffer.from("# zoë\ntemporary-directory: /x", "latin1")), "/x");

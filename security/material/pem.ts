@@ -57,9 +57,18 @@ export async function readPems(option: string, value: string): Promise<Source> {
     const label = `"${option}" file "${value}"`;
     const bytes = await readBytes(label, value, MAX_BYTES);
     refuseDer(bytes, option, label);
-    return sourceOf(label, decodeTextFile(bytes));
+    return sourceOf(label, textOf(label, bytes));
   }
   return sourceOf(`"${option}" (PEM text)`, value);
+}
+
+/** Decodes the file that `label` names. Throws a {@linkcode SecurityError} if it is not text. */
+export function textOf(label: string, bytes: Uint8Array): string {
+  try {
+    return decodeTextFile(bytes);
+  } catch (cause) {
+    throw new SecurityError(`${label} is not PEM: ${reasonOf(cause)}`, { cause });
+  }
 }
 
 /**

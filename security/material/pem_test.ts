@@ -1,7 +1,8 @@
 import { Buffer } from "node:buffer";
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { pem } from "../x509/pem.ts";
 import { readPems } from "./pem.ts";
+import { SecurityError } from "./errors.ts";
 
 const CONTENT = new Uint8Array(100).fill(7);
 const TEXT = pem("PRIVATE KEY", CONTENT);
@@ -27,11 +28,16 @@ Deno.test("readPems reads UTF-16, and line breaks that are written out", async (
   for (const { blocks } of sources) assertEquals(blocks.map(({ content }) => content), [CONTENT]);
 });
 
+Deno.test("readPems refuses UTF-16 without a byte order mark, and says so", async () => {
+  const refused = () => read(Buffer.from(TEXT, "utf16le"));
+  await assertRejects(refused, SecurityError, "UTF-16 without a byte order mark; save it as UTF-8");
+});
+
 Deno.test("readPems gives only hints that are true of the file", async () => {
   for (
     const [content, hint] of [
       ["\n", "; it is empty"],
-      ["\0\x01binary", ""],
+      ["\x01\x02\0binary", ""],
       [TEXT.replaceAll("\n", "\r"), "; its lines end with CR alone: save it with LF or CRLF"],
       [TEXT.replaceAll("\n", " "), "; it has no line breaks, which PEM needs"],
       [`key: |\n  ${TEXT}`, '; line 2 must be "-----BEGIN …-----" with nothing before or after it'],

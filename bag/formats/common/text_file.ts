@@ -75,14 +75,7 @@ export async function sampleText(
   const other = NOT_TEXT.find(([magic]) => start.startsWith(magic));
   if (other) throw new BadFileError(file, undefined, `the file is ${other[1]}.`);
   const [mark, label] = BYTE_ORDER_MARKS.find(([mark]) => start.startsWith(mark)) ?? ["", options.encoding];
-  if (label === undefined && /^([^\0]\0){2}|^(\0[^\0]){2}/.test(start)) {
-    const guess = `utf-16${start.startsWith("\0") ? "be" : "le"}`;
-    throw new BadFileError(
-      file,
-      undefined,
-      `the file seems to be UTF-16. If so, pass { encoding: "${guess}" }.`,
-    );
-  }
+  if (label === undefined) refuseWideText(file, bytes);
   const { encoding } = new TextDecoder(label);
   const convertedFrom = encoding.startsWith("utf-16") ? encoding : undefined;
   if (convertedFrom) bytes = await head(content(storage, file, { compression, convertedFrom }), size);
@@ -100,6 +93,20 @@ export async function sampleText(
     bytes: bytes.subarray(dataStart),
     isWhole: bytes.length < size,
   };
+}
+
+/**
+ * Refuses UTF-16 and UTF-32 without a BOM, which can be valid UTF-8. They have a NUL in the first character or
+ * the first line end. Longer runs of NULs pass, since a crash leaves those in logs.
+ */
+function refuseWideText(file: FileInfo, bytes: Buffer): void {
+  if (!/^(?:[^]?|[^\n]*\n)\0(?!\0{3})|^[^\n]*\0\n/.test(bytes.toString("latin1"))) return;
+  const option = `{ encoding: "utf-16${bytes.indexOf(0) % 2 === 0 ? "be" : "le"}" }`;
+  throw new BadFileError(
+    file,
+    undefined,
+    `the file has NUL bytes and no BOM. If it is UTF-16, pass ${option}.`,
+  );
 }
 
 /** Refuses a web page, such as a login form that a download has saved instead of the data. */

@@ -48,6 +48,8 @@ Deno.test("readCsv gives the same rows for files as people save them", async () 
 Deno.test("readCsv refuses a file with two readings, and names the option that decides", async () => {
   const cases: [string | Uint8Array, ReadCsvOptions, string][] = [
     [Buffer.from(CLEAN, "utf16le"), {}, '{ encoding: "utf-16le" }'],
+    [Buffer.from("город\nОсло\n", "utf16le"), {}, '{ encoding: "utf-16le" }'],
+    [Buffer.from("город\nОсло\n", "utf16le").swap16(), {}, '{ encoding: "utf-16be" }'],
     ["city;amount\nOslo;1.234\n", { columns }, "could be 1.234 or 1234. Pass { decimal"],
     ['city,amount\nOslo,"1,234"\n', { columns }, "could be 1234 or 1.234"],
     ["a,b;c\n1,2;3\n", {}, "Pass the option delimiter"],
