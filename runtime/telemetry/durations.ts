@@ -1,6 +1,7 @@
 /** OpenTelemetry histograms of task durations, by task prefix. */
 
-import { type Histogram, meter } from "./opentelemetry_api.ts";
+import type { Histogram } from "@opentelemetry/api";
+import { meter } from "./opentelemetry_api.ts";
 
 /** Bucket boundaries in seconds; tasks take from under a millisecond to hours. */
 const BOUNDS = [0.001, 0.01, 0.1, 1, 10, 60, 600, 3600];

@@ -3,13 +3,8 @@
  * either.
  */
 
-import {
-  type Attributes,
-  type BatchResult,
-  type Meter,
-  meter,
-  type Observable,
-} from "./opentelemetry_api.ts";
+import type { Attributes, BatchObservableResult, Meter, Observable } from "@opentelemetry/api";
+import { meter } from "./opentelemetry_api.ts";
 
 /** The current value of a metric, or one value per set of labels. */
 export interface Reading {
@@ -29,7 +24,7 @@ export class MetricsExporter implements Disposable {
   readonly #read: () => readonly Reading[] | Promise<readonly Reading[]>;
   readonly #attributes: () => Attributes;
   readonly #observables = new Map<string, Observable>();
-  readonly #callback = (result: BatchResult): Promise<void> => this.#report(result);
+  readonly #callback = (result: BatchObservableResult): Promise<void> => this.#report(result);
   #isEnded = false;
 
   private constructor(
@@ -77,7 +72,7 @@ export class MetricsExporter implements Disposable {
    * Reports the current values to `result`. Without a `result`, it only registers the metrics. Never throws,
    * because Deno ends the process if an export callback throws.
    */
-  async #report(result?: BatchResult): Promise<void> {
+  async #report(result?: BatchObservableResult): Promise<void> {
     let readings: readonly Reading[];
     try {
       readings = await this.#read();

@@ -3,7 +3,7 @@
  * It travels as the annotation `traceparent`, so that it also passes through Python's scheduler.
  */
 
-import type { SpanContext } from "./opentelemetry_api.ts";
+import type { SpanContext } from "@opentelemetry/api";
 
 /** Annotations of a task. */
 type Annotations = Readonly<Record<PropertyKey, unknown>>;
@@ -16,7 +16,7 @@ const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-
 /**
  * Key for the arrival time of a graph or task in its annotations. A symbol, so that it is never serialized.
  */
-const CAME = Symbol("came");
+const ARRIVAL = Symbol("arrival");
 
 /** Formats a span's identity as a `traceparent` string. */
 export function traceparentOf({ traceId, spanId, traceFlags }: SpanContext): string {
@@ -34,10 +34,10 @@ export function parseTraceparent(text: unknown): SpanContext | undefined {
 
 /** Returns a copy of the annotations with their arrival time, in milliseconds since the epoch. */
 export function withArrival<Given extends Annotations>(annotations: Given, time: number): Given {
-  return { ...annotations, [CAME]: time };
+  return { ...annotations, [ARRIVAL]: time };
 }
 
 /** Returns the arrival time of annotations, if it was recorded. */
 export function arrivalOf(annotations: Annotations): number | undefined {
-  return annotations[CAME] as number | undefined;
+  return annotations[ARRIVAL] as number | undefined;
 }

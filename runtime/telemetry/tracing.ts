@@ -3,21 +3,21 @@
  * enabled; if not, it has no {@linkcode Tracing} and does no tracing work.
  */
 
-import {
-  type Context,
-  type ContextManager,
-  type Span,
-  type SpanContext,
-  type SpanOptions,
-  type Tracer,
-  tracingApi,
-} from "./opentelemetry_api.ts";
+import type {
+  Context,
+  ContextManager,
+  Span,
+  SpanContext,
+  SpanOptions,
+  SpanStatusCode,
+  Tracer,
+} from "@opentelemetry/api";
+import { tracingApi } from "./opentelemetry_api.ts";
 import { parseTraceparent, traceparentOf } from "./traceparent.ts";
 
-/** Where `npm:@opentelemetry/api` keeps the span in a context. */
+/** Where `@opentelemetry/api` keeps the span in a context. */
 const SPAN = Symbol.for("OpenTelemetry Context Key SPAN");
-/** Status of spans that ended with an error. */
-const ERROR = 2;
+const ERROR: SpanStatusCode.ERROR = 2;
 
 /** A started span, with its identity for propagation. */
 export interface OpenSpan {

@@ -55,12 +55,18 @@ async function distFiles(): Promise<Map<string, string>> {
       return `./${posix.relative(posix.dirname(path), compiledName(locate(specifier)))}`;
     });
   const addModule = (path: string, text: string): void => {
-    dist.set(compiledName(path), javaScriptOf(rewritten(path, text)));
+    dist.set(compiledName(path), rewritten(path, javaScriptOf(text)));
   };
   const addPackage = (folder: string, { exports, files }: RegistryPackage): void => {
-    for (const [path, types] of declarationsOf(reachable(Object.values(exports), files), files)) {
+    const entries = Object.values(exports);
+    const declarations = new Map<string, Uint8Array<ArrayBuffer>>();
+    for (const [path, types] of declarationsOf(reachable(entries, files), files)) {
       addModule(folder + path, textOf(files, path));
-      dist.set(folder + path.replace(/\.ts$/, ".d.ts"), rewritten(folder + path, types));
+      declarations.set(path, new TextEncoder().encode(types));
+    }
+    // Declarations that no public type needs are left out. They may name packages that are not bundled.
+    for (const path of reachable(entries, declarations)) {
+      dist.set(folder + path.replace(/\.ts$/, ".d.ts"), rewritten(folder + path, textOf(declarations, path)));
     }
   };
   /** Copies a module of an npm package, and those that it imports. */

@@ -14,7 +14,15 @@ import { runToEnd, TestProcess } from "../processes.ts";
 const SUBNET = "10.92.0";
 const CHECKOUT = fileURLToPath(root);
 /** This package's dependencies, and those of the stand-ins in `vendor/`. */
-const LIBRARIES = ["acorn", "aws4fetch", "hyparquet", "hyparquet-writer", "udsv", "uplot/script"];
+const LIBRARIES = [
+  "@opentelemetry/api",
+  "acorn",
+  "aws4fetch",
+  "hyparquet",
+  "hyparquet-writer",
+  "udsv",
+  "uplot/script",
+];
 const OF_STAND_INS = ["npm:js-yaml@4.1.0", "npm:@types/js-yaml@4.0.9"];
 
 /** Whether namespaces can be made here: that takes Linux, root and iproute2. */
