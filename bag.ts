@@ -27,8 +27,6 @@ export {
 export type {
   Columns,
   ColumnType,
-  ColumnValues,
-  PathOf,
   ReadCsvOptions,
   ReadOptions,
   ReadParquetOptions,
@@ -39,13 +37,7 @@ export type {
   WriteParquetOptions,
   WriteTextOptions,
 } from "./bag/formats/common/format.ts";
-export type {
-  ParquetColumns,
-  ParquetRow,
-  ParquetType,
-  ParquetValue,
-  ParquetValues,
-} from "./bag/formats/common/parquet_columns.ts";
+export type { ParquetColumns, ParquetRow, ParquetType } from "./bag/formats/common/parquet_columns.ts";
 export type { JobOptions, SkippedRows } from "./bag/job.ts";
 export type { Written } from "./bag/output.ts";
 export {

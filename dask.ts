@@ -23,7 +23,6 @@ import { runDask } from "./cli/dask.ts";
 import type {} from "./bag.ts";
 import type {} from "./client.ts";
 import type {} from "./mod.ts";
-import type {} from "./nanny.ts";
 import type {} from "./scheduler.ts";
 import type {} from "./security/mod.ts";
 import type {} from "./security_create.ts";

@@ -18,8 +18,8 @@ import type {} from "./dask.ts"; // for `deno cache`, which then fetches all tha
 
 export { type Actor, type ActorMaker } from "./client/actors.ts";
 export { ActorLostError } from "./protocol/messages/requests/actor_handles.ts";
-export { Client } from "./client/client.ts";
-export type { ClientOptions, OwnClusterOptions } from "./client/session/client_options.ts";
+export { Client, type Submitter } from "./client/client.ts";
+export type { ClientOptions, OwnClusterOptions } from "./client/options/client_options.ts";
 export { type MemoryManagerOrder, type RetireWorkersOptions } from "./client/cluster_admin.ts";
 export {
   type ClusterPlugin,
@@ -46,7 +46,6 @@ export {
   type WorkerLogsOptions,
   type WorkersOptions,
 } from "./client/cluster_queries.ts";
-export { ClusterControl, ClusterView, Coordinator } from "./client/client_interfaces.ts";
 export type {
   DurationRange,
   Durations,
@@ -68,7 +67,6 @@ export {
   type AsCompleted,
   asCompleted,
   type DoneAndNotDone,
-  type ResultOf,
   wait,
   type WaitForManyOptions,
 } from "./client/futures/wait_and_as_completed.ts";
@@ -99,13 +97,13 @@ export {
 } from "./client/functions/remote_module.ts";
 export type { GatherOptions } from "./client/fetch/gather.ts";
 export type { ScatterOptions } from "./client/fetch/scatter.ts";
-export { Dataset, type PublishOptions } from "./client/shared/dataset.ts";
-export { SharedEvent } from "./client/shared/event.ts";
-export { Metadata } from "./client/shared/metadata.ts";
+export type { Dataset, PublishOptions } from "./client/shared/dataset.ts";
+export type { SharedEvent } from "./client/shared/event.ts";
+export type { Metadata } from "./client/shared/metadata.ts";
 export { MultiLock, type MultiLockOptions } from "./client/shared/multi_lock.ts";
 export type { Lease } from "./client/shared/lease.ts";
 export { Semaphore } from "./client/shared/semaphore.ts";
-export { type Subscription, type TaskLine, Topic, type TopicEntry } from "./client/shared/topic.ts";
+export type { Subscription, TaskLine, Topic, TopicEntry } from "./client/shared/topic.ts";
 export type { PlainValue } from "./client/shared/plain_data.ts";
 export { Queue, Variable } from "./client/shared/variable_and_queue.ts";
 export { RunError } from "./client/run_on_workers.ts";
@@ -113,35 +111,21 @@ export { workerClient, type WorkerClientOptions } from "./client/worker_client.t
 export type { FutureStatus } from "./client/state/key_state.ts";
 export {
   type Computed,
-  Delayed,
+  type Delayed,
   delayed,
   type DelayedFunction,
   type GraphOptions,
-  type Later,
 } from "./client/graph/delayed.ts";
 export type { MapStreamOptions, ResultStream } from "./client/streams/result_stream.ts";
-export type { RetryPolicy } from "./client/submit/retry_policy.ts";
-export { span, type TaskSpan } from "./client/submit/span.ts";
-export type { TaskOptions } from "./client/submit/task_options.ts";
+export type { RetryPolicy } from "./client/options/retry_policy.ts";
+export { span, type TaskSpan } from "./client/options/span.ts";
+export type { TaskOptions } from "./client/options/task_options.ts";
 export type { CacheOptions } from "./client/submit/cache_admin.ts";
 export type { CacheEntry } from "./runtime/cache/cache_folder.ts";
-export type { LimitOptions } from "./client/submit/limit_options.ts";
+export type { LimitOptions } from "./client/options/limit_options.ts";
 export type { PermissionName, TaskPermissions } from "./protocol/messages/types/permissions.ts";
-export type {
-  ArgsOf,
-  Fitting,
-  Gathered,
-  IsTuple,
-  MapArgs,
-  MapStreamArgs,
-  Resolved,
-  ResolvedIfFinished,
-  RowOf,
-  TaskArgs,
-  Unresolved,
-  WholeValue,
-} from "./client/submit/types.ts";
-export type { PythonFunction, Submitter } from "./client/submitter.ts";
+export type { Gathered, WholeValue } from "./client/submit/types.ts";
+export type { PythonFunction } from "./client/submitter.ts";
 export type { ConnectionLimits } from "./comm/core/limits/limits.ts";
 export type { PeerCertificate, TlsInfo } from "./security/tls_session_info.ts";
 export type { ClientAccess, Grant } from "./protocol/messages/types/access_grant.ts";
@@ -150,14 +134,11 @@ export { MessageError } from "./protocol/messages/types/field_validators.ts";
 export { MessageTooLarge } from "./protocol/framing/message_limits.ts";
 export { RpcError } from "./comm/rpc/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
-export { Config, type ConfigLayer, type ConfigOption, type UnreadPlace } from "./runtime/config/config.ts";
+export { Config, type ConfigOption } from "./runtime/config/config.ts";
 export { ConfigError } from "./runtime/config/errors.ts";
 export type { LogLevel } from "./runtime/config/logging.ts";
-export type { ConfigValue } from "./runtime/config/python_literal.ts";
 export { loadConfig, type LoadOptions } from "./runtime/config/load.ts";
-export type { ConfigEnvironment } from "./runtime/config/sources.ts";
-export type { ConfigSection } from "./runtime/config/settings_tree.ts";
-export { Cluster } from "./deploy/cluster.ts";
+export type { Cluster } from "./deploy/cluster.ts";
 export { LocalCluster } from "./deploy/local_cluster.ts";
 export { SpecCluster, type SpecClusterOptions } from "./deploy/spec_cluster.ts";
 export { SSHCluster, type SSHClusterOptions } from "./deploy/ssh_cluster.ts";
@@ -173,7 +154,6 @@ export type {
   WorkerStart,
 } from "./launcher/spec.ts";
 export type { SSHConnectOptions } from "./launcher/ssh.ts";
-export type { CamelCased, CamelName } from "./protocol/messages/types/camel_case.ts";
 export type { Address, ClientId, Key, WorkerStatus } from "./protocol/messages/types/field_validators.ts";
 export type {
   CertificateFacts,
@@ -210,7 +190,7 @@ export {
 } from "./scheduler/scheduler.ts";
 export { SecurityError } from "./security/material/errors.ts";
 export type { Authorization, CertificateRule } from "./security/authorization.ts";
-export { type ExtraConnArgs, Security, type SecurityMakers } from "./security/security.ts";
+export { type ExtraConnArgs, Security } from "./security/security.ts";
 export type { TlsRole } from "./security/roles.ts";
 export type { TemporaryOptions } from "./security/material/temporary_certificates.ts";
 export { type CurrentTask, currentTask, Reschedule } from "./task.ts";

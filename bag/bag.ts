@@ -4,7 +4,7 @@
  */
 
 import { type AnyFunction, fixedValue } from "../client/functions/function_source.ts";
-import { type Submitter, withoutOptions } from "../client/submitter.ts";
+import { withoutOptions } from "../client/submitter.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { FUNCTION, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
@@ -34,6 +34,7 @@ import {
 import type { Folded, Scored } from "./tasks/aggregates.ts";
 import type { Aggregate, Fold, Keying, Output, Piece, Start, UserFunction } from "./tasks/pass.ts";
 import { fromBytes, toBytes } from "./tasks/pieces.ts";
+import type { Submitter } from "../client/client.ts";
 
 /** What the function of `flatMap` or `mapPartitions` returns. */
 export type Rows<T> = Iterable<T> | AsyncIterable<T> | PromiseLike<Iterable<T> | AsyncIterable<T>>;

@@ -4,8 +4,8 @@ import { type Future, markAwaited } from "../client/futures/future.ts";
 import { progress, progressOf } from "../client/futures/progress.ts";
 import type { ProgressReport } from "../client/futures/progress_report.ts";
 import type { Delayed } from "../client/graph/delayed.ts";
-import { type TaskOptions, withSignal } from "../client/submit/task_options.ts";
-import { type Submitter, withoutOptions } from "../client/submitter.ts";
+import { type TaskOptions, withSignal } from "../client/options/task_options.ts";
+import { withoutOptions } from "../client/submitter.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Validators } from "../internal/options/options.ts";
 import { FUNCTION, SIGNAL } from "../internal/options/validators.ts";
@@ -15,6 +15,7 @@ import { SharedStorage } from "./shared_storage.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { Output, Pack, Planned, Skipped } from "./tasks/pass.ts";
 import { toBytes } from "./tasks/pieces.ts";
+import type { Submitter } from "../client/client.ts";
 
 const logger = getLogger("distributed.client");
 

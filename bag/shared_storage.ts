@@ -10,11 +10,12 @@ import {
   type SharedPaths,
   workerNames,
 } from "../client/files/shared_files.ts";
-import { withSignal } from "../client/submit/task_options.ts";
-import { sessionOf, type Submitter, withoutOptions } from "../client/submitter.ts";
+import { withSignal } from "../client/options/task_options.ts";
+import { sessionOf, withoutOptions } from "../client/submitter.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { schemeOf } from "../storage/storage.ts";
 import type { Sink, Source } from "./formats/common/format.ts";
+import type { Submitter } from "../client/client.ts";
 
 /** Paths of a job, and the workers that have agreed on them. */
 interface Checked {

@@ -1,7 +1,7 @@
 /** The functions that make a Bag from values or files. */
 
-import { Client } from "../client/client.ts";
-import { SessionSubmitter, type Submitter, withoutOptions } from "../client/submitter.ts";
+import { Client, type Submitter } from "../client/client.ts";
+import { SessionSubmitter, withoutOptions } from "../client/submitter.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions, listFrom, type Validators } from "../internal/options/options.ts";
 import type { Validator } from "../internal/options/validators.ts";

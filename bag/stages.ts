@@ -5,7 +5,7 @@
 
 import type { Future } from "../client/futures/future.ts";
 import { type Delayed, delayed } from "../client/graph/delayed.ts";
-import type { TaskOptions } from "../client/submit/task_options.ts";
+import type { TaskOptions } from "../client/options/task_options.ts";
 import type { Job } from "./job.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { Aggregate, End, Keying, Output, Pack, Partition, Piece, Start, Step } from "./tasks/pass.ts";

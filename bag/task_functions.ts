@@ -9,7 +9,7 @@ import { type AnyFunction, ownBody } from "../client/functions/function_source.t
 import { placeholderFor } from "../client/functions/known_bodies.ts";
 import { closure } from "../client/submit/closure.ts";
 import { type Delayed, delayed, type Later } from "../client/graph/delayed.ts";
-import type { TaskOptions } from "../client/submit/task_options.ts";
+import type { TaskOptions } from "../client/options/task_options.ts";
 import { VERSION } from "../internal/versions.ts";
 import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import type * as tasks from "./tasks/tasks.ts";

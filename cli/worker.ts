@@ -194,24 +194,14 @@ export const WORKER_FLAGS: Flags = {
 const ABOUT =
   "Starts workers for the scheduler at ADDRESS, such as tls://10.0.0.5:8786, until SIGINT or SIGTERM.";
 
-/** Like {@linkcode startWorkers}, but with nannies by default. */
-export async function startNannies(
-  args: readonly string[],
-  signal?: AbortSignal,
-): Promise<RunningRole | undefined> {
-  return await startWorkers(args, signal, true);
-}
-
 /**
  * Starts workers from a command line. Returns `undefined` after `--help` or `--version`.
  *
  * @param signal Aborts start-up.
- * @param hasNanny Whether each worker gets a nanny, unless a flag decides. Default: if permissions allow it.
  */
 export async function startWorkers(
   args: readonly string[],
   signal?: AbortSignal,
-  hasNanny?: boolean,
 ): Promise<RunningRole | undefined> {
   const flags = parseFlags(args, WORKER_FLAGS);
   if (flags.on["help"] === true) {
@@ -257,7 +247,7 @@ export async function startWorkers(
     config,
     ...signal !== undefined && { signal },
   };
-  return await withPidFile(flags, () => startEach(address, options, flags, count, hasNanny));
+  return await withPidFile(flags, () => startEach(address, options, flags, count));
 }
 
 /**
@@ -275,13 +265,12 @@ async function startEach(
   options: Omit<WorkerOptions, "plugins">,
   flags: ParsedFlags,
   count: number,
-  hasNanny: boolean | undefined,
 ): Promise<RunningRole> {
   const { name } = flags.text;
   const names = Array.from({ length: count }, (_, i) => {
     return name === undefined ? {} : { name: count === 1 ? name : `${name}-${i}` };
   });
-  if (flags.on["nanny"] ?? hasNanny ?? await mayHaveNanny()) {
+  if (flags.on["nanny"] ?? await mayHaveNanny()) {
     const own = nannyFromFlags(flags, count);
     const start = (one: { name?: string }) => Nanny.start(address, { ...options, ...own, ...one });
     return together(await startAll(names.map(start)), Nanny.closeGracefully);

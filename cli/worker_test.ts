@@ -70,9 +70,7 @@ Deno.test("portRange requires a port for each worker", () => {
 Deno.test("startWorkers refuses an invalid dashboard address before it starts a nanny", async () => {
   const start = () =>
     startWorkers(
-      ["tcp://127.0.0.1:9", "--death-timeout", "1s", "--dashboard-address", "h:x"],
-      undefined,
-      true,
+      ["tcp://127.0.0.1:9", "--death-timeout", "1s", "--dashboard-address", "h:x", "--nanny"],
     );
   await assertRejects(start, TypeError, 'port "x" is not a number');
 });

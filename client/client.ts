@@ -47,7 +47,7 @@ import {
   type OwnClusterOptions,
   SCHEDULER,
   splitConnectOptions,
-} from "./session/client_options.ts";
+} from "./options/client_options.ts";
 import { type CloseOptions, Closer } from "./session/closing.ts";
 import { finishUnawaited } from "./session/finish_unawaited.ts";
 import { OwnCluster } from "./session/own_cluster.ts";
@@ -68,7 +68,12 @@ import {
   type WorkersOptions,
 } from "./cluster_queries.ts";
 import type { PerformanceMetrics } from "./performance_metrics.ts";
-import type { ClusterPlugin, RegisterPluginOptions } from "./plugins.ts";
+import {
+  type ClusterPlugin,
+  registerPlugin,
+  type RegisterPluginOptions,
+  unregisterPlugin,
+} from "./plugins.ts";
 import type { Profile } from "./profile.ts";
 import { Dataset } from "./shared/dataset.ts";
 import type { CacheEntry } from "../runtime/cache/cache_folder.ts";
@@ -87,7 +92,7 @@ import type { KeyState } from "./state/key_state.ts";
 import { currentClient, noteCurrent, runAsCurrent } from "./submit/current_client.ts";
 import type { Computed, Delayed, GraphOptions } from "./graph/delayed.ts";
 import type { MapStreamOptions, ResultStream } from "./streams/result_stream.ts";
-import type { TaskOptions } from "./submit/task_options.ts";
+import type { TaskOptions } from "./options/task_options.ts";
 import type {
   ArgsOf,
   Fitting,
@@ -99,7 +104,7 @@ import type {
   TaskArgs,
   Unresolved,
 } from "./submit/types.ts";
-import { type PythonFunction, SessionSubmitter, type Submitter } from "./submitter.ts";
+import { type PythonFunction, SessionSubmitter } from "./submitter.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -125,6 +130,26 @@ export let offerDashboardLink: (client: Client, link: string | undefined) => voi
 /** Wraps an open session in a `Client`. */
 export let clientOf: (session: Session) => Client;
 
+/** The task methods of a client, bound to a fixed set of options; see {@linkcode Client.with}. */
+export interface Submitter extends
+  Pick<
+    Client,
+    | "submit"
+    | "map"
+    | "mapStream"
+    | "compute"
+    | "graph"
+    | "persist"
+    | "run"
+    | "actor"
+    | "python"
+    | "gather"
+    | "scatter"
+  > {
+  /** Returns a submitter with this one's options, overridden by `options`. */
+  with(options?: TaskOptions): Submitter;
+}
+
 /**
  * A connection to a cluster's scheduler, for submitting tasks and fetching their results. Source:
  * https://distributed.dask.org/en/stable/client.html
@@ -139,9 +164,9 @@ export let clientOf: (session: Session) => Client;
  * console.log(await client.gather(squares)); // [ 1, 4, 9 ]
  * ```
  */
-export class Client implements Submitter, AsyncDisposable {
+export class Client implements AsyncDisposable {
   #session: Session;
-  #submitter: SessionSubmitter;
+  #submitter: Submitter;
   #scatterer: Scatterer;
   readonly #queries: ClusterQueries;
   readonly #admin: ClusterAdmin;
@@ -180,7 +205,7 @@ export class Client implements Submitter, AsyncDisposable {
   private constructor(session: Session) {
     this.#session = session;
     this.#scatterer = new Scatterer(session);
-    this.#submitter = new SessionSubmitter(session, this.#scatterer, {});
+    this.#submitter = this.with();
     this.#queries = new ClusterQueries(session);
     this.#admin = new ClusterAdmin(session);
     session.lifecycle.own({ [Symbol.dispose]: registerOpenClient(session.lifecycle.activity) });
@@ -300,7 +325,7 @@ export class Client implements Submitter, AsyncDisposable {
    * @throws {TypeError} If an option is unknown or has a wrong value; the message names it.
    */
   with(options: TaskOptions = {}): Submitter {
-    return new SessionSubmitter(this.#session, this.#scatterer, options);
+    return new SessionSubmitter(this.#session, this.#scatterer, options) as unknown as Submitter;
   }
 
   /**
@@ -1037,12 +1062,12 @@ export class Client implements Submitter, AsyncDisposable {
    * @throws {DistributedError} With code `"PLUGIN"`, if the plugin's setup failed; the message says where.
    */
   registerPlugin(plugin: ClusterPlugin, options?: RegisterPluginOptions): Promise<void> {
-    return this.#admin.registerPlugin(plugin, options);
+    return registerPlugin(this.#session, plugin, options);
   }
 
   /** Removes a plugin from all workers or nannies. Rejects if no plugin has this name. */
   unregisterPlugin(plugin: Pick<ClusterPlugin, "kind" | "name">, options?: WaitOptions): Promise<void> {
-    return this.#admin.unregisterPlugin(plugin, options);
+    return unregisterPlugin(this.#session, plugin, options);
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Administers a cluster from a client: waiting for, retiring and restarting workers, and plugins. */
+/** Administers a cluster from a client: waiting for, retiring and restarting workers. */
 
 import { messageOf, outOfRange, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { oneOf, type Validator } from "../internal/options/validators.ts";
@@ -8,12 +8,6 @@ import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { ANY_PLACES, WORKER_COUNT } from "../protocol/messages/types/name_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
-import {
-  type ClusterPlugin,
-  registerPlugin,
-  type RegisterPluginOptions,
-  unregisterPlugin,
-} from "./plugins.ts";
 import type { Session } from "./session/session.ts";
 import { askWithTimeout, withGracePeriod } from "./shared/requests.ts";
 
@@ -116,14 +110,6 @@ export class ClusterAdmin {
     }
     return await this.#session.scheduler.ask(operation, { method: "running" }, options, "amm_handler") ===
       true;
-  }
-
-  registerPlugin(plugin: ClusterPlugin, options?: RegisterPluginOptions): Promise<void> {
-    return registerPlugin(this.#session, plugin, options);
-  }
-
-  unregisterPlugin(plugin: Pick<ClusterPlugin, "kind" | "name">, options?: WaitOptions): Promise<void> {
-    return unregisterPlugin(this.#session, plugin, options);
   }
 
   async restart(options?: WaitOptions): Promise<void> {

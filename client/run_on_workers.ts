@@ -18,7 +18,7 @@ import { noWorkersMessage, typescriptWorkers } from "./connection/wait_for_worke
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./connection/inproc_payload_copies.ts";
 import { NO_RUN_IN_SANDBOX } from "../protocol/messages/types/sandbox.ts";
-import { annotationsOf, type TaskOptions } from "./submit/task_options.ts";
+import { annotationsOf, type TaskOptions } from "./options/task_options.ts";
 
 /**
  * A function failed on at least one of the workers on which {@linkcode Client.run} called it.

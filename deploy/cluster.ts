@@ -1,7 +1,7 @@
 /** The base class of all clusters. Source: `distributed/deploy/cluster.py`. */
 
 import { Client, offerDashboardLink, onceClosed } from "../client/client.ts";
-import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";
+import { CLIENT_OPTIONS, type ClientOptions } from "../client/options/client_options.ts";
 import { type CloseOptions, Closer } from "../client/session/closing.ts";
 import { OwnCluster } from "../client/session/own_cluster.ts";
 import type { Config } from "../runtime/config/config.ts";

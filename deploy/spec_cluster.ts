@@ -26,7 +26,8 @@ export interface SpecClusterOptions extends WaitOptions {
   nWorkers?: number;
   /**
    * Certificates with which the cluster and its clients connect to the scheduler. With `authorization`, the
-   * client's certificate needs `administer` access. Default for each field: `Security.fromConfig(config)`.
+   * client's certificate needs `administer` access. Default for each field: its setting in
+   * `distributed.comm.tls`.
    */
   security?: Security;
   /** Configuration of the cluster and its clients. Default: Dask's files and environment variables. */

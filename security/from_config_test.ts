@@ -5,13 +5,13 @@ import { ConfigError } from "../runtime/config/errors.ts";
 import { loadConfig } from "../runtime/config/load.ts";
 import { loadVectors, type Vector } from "../tests/support/protocol/vectors.ts";
 import { SecurityError } from "./material/errors.ts";
-import { asksForTls, requiresEncryption, Security } from "./security.ts";
+import { asksForTls, configuredSecurity, requiresEncryption } from "./security.ts";
 
 function tls(settings: ConfigLayer["settings"]): Config {
   return new Config([{ source: "tls.yaml", settings: { distributed: { comm: { tls: settings } } } }]);
 }
 
-Deno.test("Security.fromConfig reads every setting", () => {
+Deno.test("configuredSecurity reads every setting", () => {
   const config = tls({
     "ca-file": "ca.pem",
     ciphers: "ECDHE+AESGCM",
@@ -24,7 +24,7 @@ Deno.test("Security.fromConfig reads every setting", () => {
     revoked: ["0a1b"],
     authorization: [{ cn: "worker-*", role: "worker" }],
   }).with({ "distributed.comm.require_encryption": true });
-  assertEquals<unknown>({ ...Security.fromConfig(config) }, {
+  assertEquals<unknown>({ ...configuredSecurity(config) }, {
     requireEncryption: true,
     tlsCaFile: "ca.pem",
     tlsCiphers: "ECDHE+AESGCM",
@@ -42,37 +42,37 @@ Deno.test("Security.fromConfig reads every setting", () => {
   });
 });
 
-Deno.test("Security.fromConfig does not enable TLS for the built-in settings", () => {
-  const security = Security.fromConfig(new Config());
+Deno.test("configuredSecurity does not enable TLS for the built-in settings", () => {
+  const security = configuredSecurity(new Config());
   assertEquals<unknown>({ ...security }, {});
   assertEquals([asksForTls(security), requiresEncryption(security)], [false, false]);
 });
 
-Deno.test("Security.fromConfig does not enable TLS for Dask's default file", () => {
+Deno.test("configuredSecurity does not enable TLS for Dask's default file", () => {
   const config = tls({ "ca-file": null, ciphers: null, "min-version": 1.2, "max-version": null });
-  assertEquals(asksForTls(Security.fromConfig(config)), false);
+  assertEquals(asksForTls(configuredSecurity(config)), false);
 });
 
-Deno.test("Security.fromConfig takes rules as a section, too", () => {
+Deno.test("configuredSecurity takes rules as a section, too", () => {
   const rules = [{ uri: "spiffe://acme/worker/*", role: "worker" }];
   assertEquals<unknown>(
-    Security.fromConfig(tls({ "ca-file": "ca.pem", authorization: { rules } })).authorization,
+    configuredSecurity(tls({ "ca-file": "ca.pem", authorization: { rules } })).authorization,
     {
       rules,
     },
   );
 });
 
-Deno.test("Security.fromConfig: certificates from configuration forbid plain text", () => {
-  assertEquals(requiresEncryption(Security.fromConfig(tls({ "ca-file": "ca.pem" }))), true);
+Deno.test("configuredSecurity: certificates from configuration forbid plain text", () => {
+  assertEquals(requiresEncryption(configuredSecurity(tls({ "ca-file": "ca.pem" }))), true);
   const off = tls({ "ca-file": "ca.pem" }).with({ "distributed.comm.require-encryption": false });
-  assertEquals(requiresEncryption(Security.fromConfig(off)), false);
+  assertEquals(requiresEncryption(configuredSecurity(off)), false);
 });
 
-Deno.test("Security.fromConfig hides PEM text", () => {
+Deno.test("configuredSecurity hides PEM text", () => {
   const pem = "-----BEGIN PRIVATE KEY-----\nMIGHSECRET\n-----END PRIVATE KEY-----\n";
   const config = tls({ "ca-file": "ca.pem", client: { cert: "c.pem", key: pem } });
-  const security = Security.fromConfig(config);
+  const security = configuredSecurity(config);
   assertEquals(security.tlsClientKey, pem);
   assertEquals(Deno.inspect(security).includes("SECRET"), false);
   assertEquals(JSON.stringify(security).includes("SECRET"), false);
@@ -100,9 +100,9 @@ const REFUSED: readonly [
 ];
 
 for (const [settings, type, message] of REFUSED) {
-  Deno.test(`Security.fromConfig refuses ${JSON.stringify(settings)}, naming the source`, () => {
+  Deno.test(`configuredSecurity refuses ${JSON.stringify(settings)}, naming the source`, () => {
     assertMatch(
-      assertThrows(() => Security.fromConfig(tls(settings)), type as new (message: string) => Error).message,
+      assertThrows(() => configuredSecurity(tls(settings)), type as new (message: string) => Error).message,
       message,
     );
   });
@@ -122,7 +122,7 @@ Deno.test("withConfigured: given fields override the configuration, and a key st
     tlsWorkerKey: "w.key",
     tlsClientCert: "mine.pem",
   });
-  assertEquals({ ...withConfigured(undefined, config) }, { ...Security.fromConfig(config) });
+  assertEquals({ ...withConfigured(undefined, config) }, { ...configuredSecurity(config) });
 });
 
 /** Why a vector is not checked here. */
@@ -172,7 +172,7 @@ Deno.test("withConfigured agrees with Dask on refused settings, versions, and re
   }
 });
 
-Deno.test("Security.fromConfig reads variables", () => {
+Deno.test("configuredSecurity reads variables", () => {
   const config = loadConfig({
     env: {
       DASK_DISTRIBUTED__COMM__TLS__CA_FILE: "ca.pem",
@@ -180,7 +180,7 @@ Deno.test("Security.fromConfig reads variables", () => {
       DASK_DISTRIBUTED__COMM__TLS__MAX_VERSION: "1.2",
     },
   });
-  assertEquals<unknown>({ ...Security.fromConfig(config) }, {
+  assertEquals<unknown>({ ...configuredSecurity(config) }, {
     tlsCaFile: "ca.pem",
     tlsWorkerCert: "w.pem",
     tlsMaxVersion: "1.2",

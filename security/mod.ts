@@ -17,7 +17,6 @@
 
 export type { Authorization, CertificateRule } from "./authorization.ts";
 export { SecurityError } from "./material/errors.ts";
-export { type RefusalKind, type RefusingSide, TlsRefusedError } from "./tls_errors.ts";
 export type { ClientAccess } from "../protocol/messages/types/access_grant.ts";
-export { type ExtraConnArgs, Security, type SecurityMakers, type TemporaryOptions } from "./security.ts";
+export { type ExtraConnArgs, Security, type TemporaryOptions } from "./security.ts";
 export type { TlsRole } from "./roles.ts";

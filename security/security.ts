@@ -2,14 +2,13 @@
 
 import { type Authorization, checkAuthorization } from "./authorization.ts";
 import { parseCiphers } from "./ciphers/ciphers.ts";
-import { type Config, WHOLE_CONFIG } from "../runtime/config/config.ts";
-import { currentConfig } from "../runtime/config/load.ts";
+import type { Config } from "../runtime/config/config.ts";
 import { ContradictionError, SecurityError } from "./material/errors.ts";
 import { securityFromConfig } from "./from_config.ts";
 import { hidden } from "./material/redaction.ts";
 import { nearest } from "../internal/options/nearest_name.ts";
 import { BOOLEAN, oneOf, text } from "../internal/options/validators.ts";
-import { checkArgument, checkOptions, described, type Validators } from "../internal/options/options.ts";
+import { checkOptions, described, type Validators } from "../internal/options/options.ts";
 import { isPemText } from "./material/pem.ts";
 import { checkRevoked } from "./revocation.ts";
 import { type TemporaryOptions, temporaryPems } from "./material/temporary_certificates.ts";
@@ -72,28 +71,6 @@ export type Security = Readonly<{
   extraConnArgs?: ExtraConnArgs;
 }>;
 
-/** Functions that create and describe {@linkcode Security} records. */
-export interface SecurityMakers {
-  /**
-   * Creates a throw-away CA, and a certificate and key for each role. They exist only in memory and are valid
-   * for a year, which suits a cluster that one program starts. The record hides its keys from inspection and
-   * from `JSON.stringify`.
-   */
-  temporary(options?: TemporaryOptions): Promise<Security>;
-  /**
-   * Creates a record from Dask's settings `distributed.comm.tls.…` and `distributed.comm.require-encryption`.
-   * Roles fall back to these settings for all fields that are not set.
-   *
-   * @param config Default: the configuration of this process.
-   * @throws {SecurityError | ConfigError} If a setting is invalid; the message names it.
-   */
-  fromConfig(config?: Config): Security;
-  /**
-   * Returns a copy of a record that is safe to display: PEM text is replaced by `"Temporary (In-memory)"`.
-   */
-  describe(security: Security): Readonly<Record<string, unknown>>;
-}
-
 const TEMPORARY_OPTIONS: Validators<TemporaryOptions> = {
   shared: BOOLEAN,
   tlsMinVersion: oneOf("1.2", "1.3"),
@@ -111,7 +88,18 @@ const TEMPORARY_OPTIONS: Validators<TemporaryOptions> = {
  * console.log(Security.describe(security)["tlsCaFile"]); // Temporary (In-memory)
  * ```
  */
-export const Security: SecurityMakers = {
+export const Security: {
+  /**
+   * Creates a throw-away CA, and a certificate and key for each role. They exist only in memory and are valid
+   * for a year, which suits a cluster that one program starts. The record hides its keys from inspection and
+   * from `JSON.stringify`.
+   */
+  temporary(options?: TemporaryOptions): Promise<Security>;
+  /**
+   * Returns a copy of a record that is safe to display: PEM text is replaced by `"Temporary (In-memory)"`.
+   */
+  describe(security: Security): Readonly<Record<string, unknown>>;
+} = {
   async temporary(options: TemporaryOptions = {}): Promise<Security> {
     checkOptions("Security.temporary", options, TEMPORARY_OPTIONS);
     const pems = await temporaryPems(options);
@@ -124,12 +112,18 @@ export const Security: SecurityMakers = {
     });
     return hidden(record, "Security", () => describe(record));
   },
-  fromConfig(config: Config = currentConfig()): Security {
-    checkArgument("Security.fromConfig", "config", config, WHOLE_CONFIG);
-    return securityFromConfig(config, checkSecurity);
-  },
   describe,
 };
+
+/**
+ * Returns the record of Dask's settings `distributed.comm.tls.…` and `distributed.comm.require-encryption`.
+ * Roles fall back to it for all fields that are not set.
+ *
+ * @throws {SecurityError | ConfigError} If a setting is invalid; the message names it.
+ */
+export function configuredSecurity(config: Config): Security {
+  return securityFromConfig(config, checkSecurity);
+}
 
 type Kind = "boolean" | "string" | "version" | "object" | "revoked" | "authorization";
 

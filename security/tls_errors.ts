@@ -16,20 +16,7 @@ export type RefusingSide = "here" | "peer";
  */
 export type RefusalKind = "handshake" | "revoked" | "unauthorized";
 
-/**
- * TLS, or this package's certificate policy, refused a connection.
- *
- * ```ts
- * import { TlsRefusedError } from "jsr:@dask/distributed/security";
- *
- * // Whether an error or one of its causes shows that retrying is pointless.
- * function isFinal(error: unknown): boolean {
- *   if (error instanceof TlsRefusedError) return error.final;
- *   return error instanceof Error && error.cause !== undefined && isFinal(error.cause);
- * }
- * console.log(isFinal(new Error("no route to host"))); // false
- * ```
- */
+/** TLS, or this package's certificate policy, refused a connection. */
 export class TlsRefusedError extends DistributedError {
   /** Whether retrying is pointless, for example because a certificate was refused. */
   readonly final: boolean;

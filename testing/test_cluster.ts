@@ -1,7 +1,7 @@
 /** `TestCluster`: a deterministic in-memory cluster on virtual time, for tests. */
 
 import type { Client } from "../client/client.ts";
-import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";
+import { CLIENT_OPTIONS, type ClientOptions } from "../client/options/client_options.ts";
 import { type CloseOptions, Closer } from "../client/session/closing.ts";
 import { CONFIG, Config, type ConfigOption } from "../runtime/config/config.ts";
 import { type LogLevel, silenceLogs } from "../runtime/config/logging.ts";

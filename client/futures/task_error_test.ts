@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
-import type { RemoteTask } from "../../client.ts";
+import type { RemoteTask } from "./errors.ts";
 import * as api from "../../mod.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import {

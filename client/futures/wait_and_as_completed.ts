@@ -85,7 +85,11 @@ async function waitForEnough<T>(all: Future<T>[], options: WaitForManyOptions): 
   return { done, notDone: all.filter((future) => !future.done()) };
 }
 
-/** The type of a Future's result. */
+/**
+ * The type of a Future's result.
+ *
+ * @internal
+ */
 export type ResultOf<F> = F extends Future<infer R> ? R : never;
 
 /** Futures in the order in which their tasks end; the result of {@linkcode asCompleted}. */

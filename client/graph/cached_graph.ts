@@ -10,7 +10,7 @@ import { isFuture, stateOf } from "../futures/future.ts";
 import { type Delayed, type Handle, heldState, isDelayed, planOf } from "./delayed.ts";
 import { type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { permissionsOf, type TaskOptions } from "../submit/task_options.ts";
+import { permissionsOf, type TaskOptions } from "../options/task_options.ts";
 import { type CachedTask, wrapperOf } from "../cache/cached_tasks.ts";
 import { contentKeyOf, pureNotStated } from "../submit/content_keys.ts";
 import { scopedToken } from "../submit/tokenize.ts";

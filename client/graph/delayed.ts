@@ -18,7 +18,7 @@ import { handleNumbers, IN_ARGUMENTS, isFlat } from "../submit/arguments.ts";
 import { currentClient } from "../submit/current_client.ts";
 import { type PathStep, replaceHandles } from "../submit/nested_futures.ts";
 import { pack, type PackedArguments, snapshot } from "../submit/packed_arguments.ts";
-import { checkTaskOptions, mergeOptions, type TaskOptions } from "../submit/task_options.ts";
+import { checkTaskOptions, mergeOptions, type TaskOptions } from "../options/task_options.ts";
 import type { IsTuple, WholeValue } from "../submit/types.ts";
 import type { TaskRegistry } from "../futures/task_registry.ts";
 
@@ -27,7 +27,11 @@ const ALREADY_DELAYED = {
   whatToDo: "use the function itself, as in client.submit(fn) or delayed(readOnly(fn))",
 } as const;
 
-/** `T`, a delayed task or Future of `T`, or `T` with delayed tasks or Futures in place of nested values. */
+/**
+ * `T`, a delayed task or Future of `T`, or `T` with delayed tasks or Futures in place of nested values.
+ *
+ * @internal
+ */
 export type Later<T> =
   | T
   | Delayed<T>

@@ -14,8 +14,8 @@ import type { NamedFunctionBody } from "../functions/function_source.ts";
 import { fusedPlaceholder } from "../functions/fused_function.ts";
 import type { Delayed, DelayedCall } from "./delayed.ts";
 import { ARGUMENT_BYTES_MAX, type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
-import type { TaskOptions } from "../submit/task_options.ts";
-import { limitOf } from "../submit/limit_options.ts";
+import type { TaskOptions } from "../options/task_options.ts";
+import { limitOf } from "../options/limit_options.ts";
 import { repack } from "../submit/packed_arguments.ts";
 import { scopedToken } from "../submit/tokenize.ts";
 

@@ -10,7 +10,7 @@ import { functionBody } from "../functions/function_source.ts";
 import { readOnly } from "../functions/read_only_inputs.ts";
 import { type Delayed, delayed } from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
-import type { TaskOptions } from "../submit/task_options.ts";
+import type { TaskOptions } from "../options/task_options.ts";
 
 const HOST = {
   platform: systemPlatform,

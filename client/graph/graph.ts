@@ -27,7 +27,7 @@ import {
   type SubmitHost,
   TaskSubmitter,
 } from "../submit/submit.ts";
-import { type TaskOptions, withSignal } from "../submit/task_options.ts";
+import { type TaskOptions, withSignal } from "../options/task_options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 
 /** A task whose inputs are being submitted. */

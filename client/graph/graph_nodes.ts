@@ -9,7 +9,7 @@ import { referenceAt, referenceTo } from "../submit/arguments.ts";
 import { type Delayed, type DelayedCall, type Handle, heldState, isDelayed, planOf } from "./delayed.ts";
 import type { PathStep } from "../submit/nested_futures.ts";
 import { refusalBy, type SubmitHost } from "../submit/submit.ts";
-import type { TaskOptions } from "../submit/task_options.ts";
+import type { TaskOptions } from "../options/task_options.ts";
 import { taskToken } from "../submit/tokenize.ts";
 
 /** Maximum total bytes of the arguments of a chain's steps, not counting the first step. */

@@ -19,7 +19,7 @@ import { wrongArgument } from "../../internal/errors.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
 import { hasAuthority, seedTls } from "../../security/live/tls_warm_up.ts";
-import type { ClientOptions } from "./client_options.ts";
+import type { ClientOptions } from "../options/client_options.ts";
 import { firstAttempt, type FirstConnection, type Ticket } from "../connection/register.ts";
 import { JOURNAL_WAIT_MS } from "../../protocol/messages/types/journal.ts";
 import type { ConnectionSettings } from "../connection/reconnect.ts";

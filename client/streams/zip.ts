@@ -4,7 +4,7 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { OF_TASKS } from "../../internal/options/option_homes.ts";
+import { OF_TASKS } from "../options/option_homes.ts";
 import { described } from "../../internal/options/options.ts";
 
 const FOR_CONSTANTS = "To give all calls the same value, use closure({ value }, (x) => f(x, value))";

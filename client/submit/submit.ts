@@ -35,7 +35,7 @@ import { checkTaskSize } from "./task_size.ts";
 import type { SubmitSpans } from "./tracing.ts";
 import type { KeyState, Siblings } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
-import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
+import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "../options/task_options.ts";
 import { KEY_PREFIX, keyOf, scopedToken, taskToken } from "./tokenize.ts";
 import { UploadBackpressure } from "../streams/upload_backpressure.ts";
 import { checkIterables, zip } from "../streams/zip.ts";

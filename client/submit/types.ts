@@ -2,7 +2,11 @@
 
 import type { Future } from "../futures/future.ts";
 
-/** Whether an array type is a tuple: it has a type for each position, or for its first or last positions. */
+/**
+ * Whether an array type is a tuple: it has a type for each position, or for its first or last positions.
+ *
+ * @internal
+ */
 export type IsTuple<T extends readonly unknown[]> = number extends T["length"]
   ? T extends readonly [unknown, ...unknown[]] | readonly [...unknown[], unknown] ? true : false
   : true;
@@ -29,7 +33,11 @@ export type WholeValue =
 // TypeScript always expands tuples eagerly. To keep recursive types finite, the types below treat tuples
 // nested more than three deep as arrays.
 
-/** `T`, or a Future of `T`, or `T` with Futures instead of nested values. */
+/**
+ * `T`, or a Future of `T`, or `T` with Futures instead of nested values.
+ *
+ * @internal
+ */
 export type Unresolved<T, Tuples extends readonly 0[] = [0, 0, 0]> =
   | T
   | Future<T>
@@ -42,7 +50,11 @@ export type Unresolved<T, Tuples extends readonly 0[] = [0, 0, 0]> =
     : T extends object ? { readonly [P in keyof T]: Unresolved<T[P]> }
     : never);
 
-/** The type of a value after all Futures in it were replaced by their results. */
+/**
+ * The type of a value after all Futures in it were replaced by their results.
+ *
+ * @internal
+ */
 export type Resolved<T, Tuples extends readonly 0[] = [0, 0, 0]> = T extends Future<infer R> ? R
   : T extends WholeValue ? T
   : T extends readonly unknown[]
@@ -64,6 +76,8 @@ export type Resolved<T, Tuples extends readonly 0[] = [0, 0, 0]> = T extends Fut
  * const results: ResolvedIfFinished<{ a: Future<number>; b: 2 }> = { a: undefined, b: 2 };
  * console.log(results.a ?? "failed", results.b); // failed 2
  * ```
+ *
+ * @internal
  */
 export type ResolvedIfFinished<T> = T extends Future<infer R> ? R | undefined
   : T extends WholeValue ? T
@@ -92,28 +106,50 @@ export type Gathered<T, Options> = Options extends { readonly errors: "skip" }
   : ResolvedIfFinished<T>
   : Resolved<T>;
 
-/** Arguments of a task: `P`, in which Futures can stand for values. */
+/**
+ * Arguments of a task: `P`, in which Futures can stand for values.
+ *
+ * @internal
+ */
 export type TaskArgs<P extends readonly unknown[]> = { [I in keyof P]: Unresolved<P[I]> };
 
-/** The parameters that a function receives for the arguments `A` of `submit`: results in place of Futures. */
+/**
+ * The parameters that a function receives for the arguments `A` of `submit`: results in place of Futures.
+ *
+ * @internal
+ */
 export type ArgsOf<A extends readonly unknown[]> = { -readonly [I in keyof A]: Resolved<A[I]> };
 
-/** `unknown` if `F` accepts as many arguments as `A` has, otherwise `never`. */
+/**
+ * `unknown` if `F` accepts as many arguments as `A` has, otherwise `never`.
+ *
+ * @internal
+ */
 export type Fitting<A extends readonly unknown[], F extends (...args: never[]) => unknown> =
   A["length"] extends Parameters<F>["length"] ? unknown : never;
 
 /**
  * The parameters that a function receives from the iterables `I` of `map`: one element of each, with results
  * in place of Futures.
+ *
+ * @internal
  */
 export type RowOf<I extends readonly unknown[]> = {
   -readonly [N in keyof I]: I[N] extends Iterable<infer V> | AsyncIterable<infer V> ? Resolved<V> : never;
 };
 
-/** Arguments of `map`: for each parameter an iterable of its values, or of Futures of them; not a string. */
+/**
+ * Arguments of `map`: for each parameter an iterable of its values, or of Futures of them; not a string.
+ *
+ * @internal
+ */
 export type MapArgs<P extends readonly unknown[]> = { [I in keyof P]: Iterable<Unresolved<P[I]>> & object };
 
-/** Like {@linkcode MapArgs}, but iterables may be async, such as a `ReadableStream`. */
+/**
+ * Like {@linkcode MapArgs}, but iterables may be async, such as a `ReadableStream`.
+ *
+ * @internal
+ */
 export type MapStreamArgs<P extends readonly unknown[]> = {
   [I in keyof P]: Iterable<Unresolved<P[I]>> & object | AsyncIterable<Unresolved<P[I]>>;
 };

@@ -7,7 +7,13 @@ import { getLogger, logOnce } from "../../runtime/config/logging.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
 import { SHARD_BYTES } from "../../protocol/framing/payload_shards.ts";
 import { loadTlsContext, type SecuritySource } from "../../security/live/tls_context.ts";
-import { asksForTls, checkSecurity, requiresEncryption, Security } from "../../security/security.ts";
+import {
+  asksForTls,
+  checkSecurity,
+  configuredSecurity,
+  requiresEncryption,
+  type Security,
+} from "../../security/security.ts";
 import type { TlsRole } from "../../security/roles.ts";
 import { connectionLimits } from "./limits/limits.ts";
 import type { CommOptions } from "./connection_options.ts";
@@ -82,7 +88,7 @@ export function commSettings(role: TlsRole, config: Config): CommOptions {
  * @throws {SecurityError | ConfigError} If the record or a setting can't be used.
  */
 export function withConfigured(security: Security | undefined, config: Config): Security {
-  const configured = Security.fromConfig(config);
+  const configured = configuredSecurity(config);
   if (security === undefined) return configured;
   const checked = checkSecurity(security);
   const others: Record<string, unknown> = { ...configured };

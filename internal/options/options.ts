@@ -7,12 +7,20 @@ import { outOfRange, wrongArgument } from "../errors.ts";
 import { classNameOf } from "../short_names.ts";
 import type { Validator } from "./validators.ts";
 import { nearest } from "./nearest_name.ts";
-import { homeOf } from "./option_homes.ts";
 
 /** A validator for each option of `T`. The compiler requires one per option, also for union types. */
 export type Validators<T> = { readonly [Name in NamesOf<T>]: Validator };
 
 type NamesOf<T> = T extends unknown ? keyof T & string : never;
+
+let homeOf: (name: string) => string | undefined = () => undefined;
+
+/**
+ * Adds the sentence that `hint` returns, such as the call that has the option, to errors of unknown options.
+ */
+export function setOptionHint(hint: typeof homeOf): void {
+  homeOf = hint;
+}
 
 /**
  * Validates an options object from user code. Options that are `undefined` count as not given.

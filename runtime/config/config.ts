@@ -9,7 +9,11 @@ import { ConfigError } from "./errors.ts";
 import type { ConfigValue } from "./python_literal.ts";
 import { canonicalName, type ConfigSection, emptySection, isSection, leaves, Tree } from "./settings_tree.ts";
 
-/** Settings from one source, such as a file or an environment variable. */
+/**
+ * Settings from one source, such as a file or an environment variable.
+ *
+ * @internal
+ */
 export interface ConfigLayer {
   /** Name of the source for messages, such as a path. */
   readonly source: string;
@@ -17,7 +21,11 @@ export interface ConfigLayer {
   readonly settings: ConfigSection;
 }
 
-/** A possible source of settings that could not be read. */
+/**
+ * A possible source of settings that could not be read.
+ *
+ * @internal
+ */
 export interface UnreadPlace {
   /** Name of the source, such as `~/.config/dask`. */
   readonly what: string;
@@ -107,7 +115,11 @@ export class Config {
     return this.#tree.origin(key) ?? BUILT_IN;
   }
 
-  /** Returns whether a layer on top of the built-in settings sets `key`. */
+  /**
+   * Returns whether a layer on top of the built-in settings sets `key`.
+   *
+   * @internal
+   */
   isGiven(key: string): boolean {
     return this.origin(key) !== BUILT_IN;
   }
@@ -142,7 +154,11 @@ export class Config {
     return this.#refuse(key, least === -Infinity ? "a number" : `a number of at least ${least}`, value);
   }
 
-  /** Returns an integer of at least `least`; `undefined` if the setting is unset or null. */
+  /**
+   * Returns an integer of at least `least`; `undefined` if the setting is unset or null.
+   *
+   * @internal
+   */
   wholeNumber(key: string, least = 0): number | undefined {
     const value = this.#value(key);
     if (value === undefined) return undefined;
@@ -181,7 +197,11 @@ export class Config {
     );
   }
 
-  /** Returns one of `choices`; `undefined` if the setting is unset or null. */
+  /**
+   * Returns one of `choices`; `undefined` if the setting is unset or null.
+   *
+   * @internal
+   */
   oneOf<const T extends string>(key: string, choices: readonly T[]): T | undefined {
     const value = this.#value(key);
     if (value === undefined) return undefined;

@@ -3,7 +3,11 @@
  * (`dask.config.interpret_value`).
  */
 
-/** A value of configuration. */
+/**
+ * A value of configuration.
+ *
+ * @internal
+ */
 export type ConfigValue =
   | null
   | boolean

@@ -5,7 +5,11 @@
 
 import type { ConfigValue } from "./python_literal.ts";
 
-/** A section: settings and further sections by name. */
+/**
+ * A section: settings and further sections by name.
+ *
+ * @internal
+ */
 export type ConfigSection = { [key: string]: ConfigValue };
 
 /** Whether a value is a section. */

@@ -16,7 +16,11 @@ import { type ConfigValue, interpretValue } from "./python_literal.ts";
 import { readSettingsFile } from "./settings_file.ts";
 import { type ConfigSection, emptySection, isSection } from "./settings_tree.ts";
 
-/** Environment variables by name. */
+/**
+ * Environment variables by name.
+ *
+ * @internal
+ */
 export type ConfigEnvironment = Readonly<Record<string, string>>;
 
 /** Settings that were found, and sources that could not be read. */

@@ -87,7 +87,7 @@ export interface SchedulerOptions extends HttpOptions {
   contactAddress?: string;
   /** Limits on peers' connections, handshakes and messages. Default for each: `distributed.comm.limits`. */
   limits?: ConnectionLimits;
-  /** Certificates and policy. Default for each field: `Security.fromConfig(config)`. */
+  /** Certificates and policy. Default for each field: its setting in `distributed.comm.tls`. */
   security?: Security;
   /**
    * Time without unfinished tasks after which the scheduler closes: milliseconds, or a string such as `"1h"`.

@@ -1,8 +1,8 @@
 /** Options that programs give to the wrong call, and those of a local cluster in `Client.connect`. */
 
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { CLIENT_OPTIONS } from "../../client/session/client_options.ts";
-import { OF_CLIENTS, OF_LOCAL_CLUSTERS, OF_TASKS } from "../../internal/options/option_homes.ts";
+import { CLIENT_OPTIONS } from "../../client/options/client_options.ts";
+import { OF_CLIENTS, OF_LOCAL_CLUSTERS, OF_TASKS } from "../../client/options/option_homes.ts";
 import { LOCAL_CLUSTER_OPTIONS } from "../../launcher/options.ts";
 import { Client, LocalCluster } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";

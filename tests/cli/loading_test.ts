@@ -78,7 +78,7 @@ for (const [entry, [needed, ...unneeded]] of Object.entries(ENTRIES)) {
   });
 }
 
-for (const entry of ["dask.ts", "worker.ts", "nanny.ts", "mod.ts"]) {
+for (const entry of ["dask.ts", "worker.ts", "mod.ts"]) {
   Deno.test(`${entry} makes Deno fetch the whole package, since tasks may load any part of it`, async () => {
     const fetched = new Set((await graphOf(entry)).map(({ specifier }) => specifier.replace(ROOT, "")));
     const published = await publishedFiles(await readManifest());

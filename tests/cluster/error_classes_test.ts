@@ -1,7 +1,6 @@
 /** Every error class in the published source is either exported, or never reaches user code. */
 
-import { assert, assertEquals } from "@std/assert";
-import * as client from "../../client.ts";
+import { assertEquals } from "@std/assert";
 import manifest from "../../deno.json" with { type: "json" };
 import * as api from "../../mod.ts";
 import * as security from "../../security/mod.ts";
@@ -32,6 +31,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "worker/executor/reschedule.ts InputsSkipped",
     "worker/worker_server.ts Restarted",
   ],
+  "is matched by its code, which the manual lists": ["security/tls_errors.ts TlsRefusedError"],
   "becomes an exit code or a status of HTTP": ["cli/flags.ts UsageError", "comm/http/http1.ts BadRequest"],
   "is sent, and arrives as a TaskError or an RpcError": [
     "bag/formats/common/reader.ts BadFileError",
@@ -98,11 +98,4 @@ Deno.test("Every error class that reaches user code extends DistributedError and
   }
   assertEquals(wrong, []);
   assertEquals([...unused], [], "these are gone, or were not found");
-});
-
-Deno.test("client.ts exports the errors that a client throws", () => {
-  for (const [name, value] of Object.entries(api)) {
-    const isError = typeof value === "function" && value.prototype instanceof Error;
-    if (isError && value !== api.Reschedule) assert(Reflect.get(client, name) === value, name);
-  }
 });

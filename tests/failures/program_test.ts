@@ -175,8 +175,8 @@ Deno.test("worker.ts --no-nanny refuses flags that need a nanny", async () => {
   }
 });
 
-Deno.test("nanny.ts without --allow-run names the missing permission", async () => {
-  await using refused = startRole("nanny.ts", ["tcp://127.0.0.1:9"]);
+Deno.test("worker.ts --nanny without --allow-run names the missing permission", async () => {
+  await using refused = startRole("worker.ts", ["tcp://127.0.0.1:9", "--nanny"]);
   assertEquals((await refused.ended).code, 1);
   assertMatch(refused.stderr, /--allow-run/);
 });

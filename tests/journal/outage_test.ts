@@ -6,11 +6,11 @@ import {
   type Client,
   fireAndForget,
   type Future,
+  Nanny,
   SchedulerClosed,
   wait,
   Worker,
 } from "../../mod.ts";
-import { Nanny } from "../../nanny.ts";
 import { committed, countedTask, JournaledCluster } from "../support/clusters/journaled_cluster.ts";
 import { startWorkerProcess } from "../support/clusters/process_cluster.ts";
 import { LogWatch } from "../support/logs.ts";

@@ -123,6 +123,8 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
   /**
    * Set by `LocalCluster`: whether the worker runs in the program's own process or in a child process. It
    * only selects the advice in errors about missing permissions.
+   *
+   * @internal
    */
   localCluster?: "threads" | "processes";
   /**
@@ -169,7 +171,7 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
    * host name in the scheduler's address, if any.
    */
   schedulerSni?: string;
-  /** Certificates and policy. Default for each field: `Security.fromConfig(config)`. */
+  /** Certificates and policy. Default for each field: its setting in `distributed.comm.tls`. */
   security?: Security;
   /**
    * Time to wait for a scheduler, at start-up (default: no limit) and after losing the connection (default:

@@ -17,7 +17,11 @@ import type { FileInfo, HttpOptions, StorageOptions } from "../../../storage/bac
 import type { ParquetColumns } from "./parquet_columns.ts";
 import type { InferredColumns } from "./parquet_parts.ts";
 
-/** The JavaScript type of each column type. */
+/**
+ * The JavaScript type of each column type.
+ *
+ * @internal
+ */
 export interface ColumnValues {
   /** Text. */
   string: string;
@@ -44,7 +48,11 @@ export type RowOf<C extends Columns> = {
     : ColumnValues[C[Name] & keyof ColumnValues];
 };
 
-/** The property that the option `includePath` adds to a row. */
+/**
+ * The property that the option `includePath` adds to a row.
+ *
+ * @internal
+ */
 export type PathOf<P> = P extends true ? { path: string }
   : P extends string ? { [Name in P]: string }
   : unknown;

@@ -6,7 +6,11 @@
 import { RECORD, type Validator } from "../../../internal/options/validators.ts";
 import type { ColumnValues } from "./format.ts";
 
-/** The JavaScript type of each Parquet column type that is not a list or struct. */
+/**
+ * The JavaScript type of each Parquet column type that is not a list or struct.
+ *
+ * @internal
+ */
 export interface ParquetValues extends ColumnValues {
   /** An integer of 32 bits. */
   int32: number;
@@ -39,7 +43,11 @@ export interface ParquetColumns {
   readonly [name: string]: ParquetType;
 }
 
-/** The JavaScript type of the Parquet column type `T`. */
+/**
+ * The JavaScript type of the Parquet column type `T`.
+ *
+ * @internal
+ */
 export type ParquetValue<T> = ParquetType extends T ? unknown
   : T extends `${infer Base}?` ? ParquetValue<Base> | null
   : T extends `${infer Item}[]` ? ParquetValue<Item>[]

@@ -2,12 +2,20 @@
  * Converts scheduler and worker info from Dask's snake_case on the wire to the camelCase of the public API.
  */
 
-/** Converts a name to camelCase: `"valid_to"` becomes `"validTo"`. */
+/**
+ * Converts a name to camelCase: `"valid_to"` becomes `"validTo"`.
+ *
+ * @internal
+ */
 export type CamelName<Name extends string> = Name extends `${infer Head}_${infer Tail}`
   ? `${Head}${Capitalize<CamelName<Tail>>}`
   : Name;
 
-/** `T` with all field names in camelCase. The keys of maps are unchanged. */
+/**
+ * `T` with all field names in camelCase. The keys of maps are unchanged.
+ *
+ * @internal
+ */
 export type CamelCased<T> = T extends string | number | boolean | null | undefined ? T
   : T extends readonly (infer Item)[] ? readonly CamelCased<Item>[]
   : string extends keyof T ? { readonly [Key in keyof T]: CamelCased<T[Key]> }

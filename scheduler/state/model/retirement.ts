@@ -32,7 +32,11 @@ export interface RetireOptions extends DownscaleOptions {
   readonly closeWorkers?: boolean | undefined;
   /** Whether the scheduler removes the workers as soon as they are drained. Default: true. */
   readonly remove?: boolean | undefined;
-  /** Stimulus id, for the log. */
+  /**
+   * Stimulus id, for the log.
+   *
+   * @internal
+   */
   readonly stimulusId?: string | undefined;
 }
 

@@ -13,10 +13,10 @@ import {
   type Future,
   type Key,
   remoteModule,
-  type Resolved,
   type Submitter,
   wait,
 } from "../../../mod.ts";
+import type { Resolved } from "../../../client/submit/types.ts";
 
 /** Compiles if and only if the types are the same. */
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends (<T>() => T extends B ? 1 : 2) ? true : false;

@@ -3,7 +3,7 @@
 import { CONFIG, type ConfigOption } from "../../runtime/config/config.ts";
 import { BOOLEAN, PATH, RECORD, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { OF_LOCAL_CLUSTERS } from "../../internal/options/option_homes.ts";
+import { OF_LOCAL_CLUSTERS } from "./option_homes.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import type { LocalClusterOptions } from "../../launcher/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
@@ -14,7 +14,7 @@ import type { Security } from "../../security/security.ts";
 export interface ClientOptions extends WaitOptions {
   /**
    * Certificates and policy; needed for a `tls://` address. Default for each field:
-   * `Security.fromConfig(config)`.
+   * its setting in `distributed.comm.tls`.
    */
   security?: Security;
   /** A name for this client, shown in the scheduler's logs. */
