@@ -16,7 +16,7 @@ import { MemorySampler } from "../extensions/diagnostics/memory_sampler.ts";
 import { MetadataCollector } from "../extensions/diagnostics/metadata_collector.ts";
 import { Performance } from "../extensions/diagnostics/performance_metrics.ts";
 import { Progress } from "../extensions/diagnostics/progress.ts";
-import { RunTotals } from "../extensions/diagnostics/task_prefix_totals.ts";
+import { RunTotals } from "../extensions/diagnostics/run_totals.ts";
 import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
 import { ProgramNotices } from "../extensions/programs/program_notices.ts";
@@ -25,7 +25,7 @@ import { Shuffles } from "../extensions/shuffles/shuffles.ts";
 import { Introspection } from "../extensions/introspection/introspection.ts";
 import { MemoryManager, type MemoryManagerOptions } from "../extensions/memory_manager/memory_manager.ts";
 import type { Extension } from "../state/model/extension.ts";
-import type { SchedulerStateOptions } from "../state/model/state_machine_data.ts";
+import type { SchedulerStateOptions } from "../state/model/scheduler_machine.ts";
 import { SchedulerState } from "../state/scheduler_state.ts";
 
 /** Dask's default thresholds for `rebalance`. */

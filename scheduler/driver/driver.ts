@@ -11,14 +11,14 @@ import { DistributedError } from "../../internal/errors.ts";
 import type { StoryEntry } from "../../runtime/machine/story.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { GraphSpans } from "./tracing_spans.ts";
+import type { GraphSpans } from "./graph_spans.ts";
 import type { Peers } from "./peer_registry.ts";
 import type { Recorder } from "./stimulus_recorder.ts";
 import type { Answer, AnswerTo, Effects, SchedulerEvent } from "../state/model/effects.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WaitForWorkers } from "../state/model/stimulus.ts";
-import type { JournalWriter } from "../journal/journal.ts";
+import type { JournalWriter } from "../journal/journal_writer.ts";
 import type { Fact, FactChange } from "../state/model/journal_facts.ts";
 
 /**

@@ -9,7 +9,7 @@ import {
   type RecordedOptions,
   RECORDING_VERSION,
   type RecordingEntry,
-} from "../state/views/stimulus_log_format.ts";
+} from "./recording_format.ts";
 import type { SchedulerSnapshot } from "../state/views/snapshot.ts";
 import type { SchedulerStimulus } from "../state/model/stimulus.ts";
 

@@ -6,7 +6,7 @@ import type { Feed } from "../../protocol/messages/requests/feed.ts";
 import { type FeedHost, serveFeed } from "./feeds.ts";
 import { identityForPython } from "../python/peer_adapter.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
-import { WorkerStatusStreams } from "../streams/worker_status.ts";
+import { WorkerStatusStreams } from "../streams/worker_status_streams.ts";
 
 /** What observers need from their scheduler. */
 export interface ObserverHost extends FeedHost {

@@ -35,7 +35,7 @@ import type { FanOutRequests } from "./fan_out_requests.ts";
 import { barrierOf } from "../extensions/shuffles/shuffles.ts";
 import type { DashboardOperation } from "../http/dashboard_operation.ts";
 import { identities } from "./identity.ts";
-import type { Gatherer } from "./gather.ts";
+import type { Gatherer } from "./gatherer.ts";
 import { eventsFor, runsFor } from "../driver/read_only_redaction.ts";
 import type { Observers } from "./monitoring_requests.ts";
 import type { PeerLiveness } from "../streams/peer_liveness.ts";
@@ -50,11 +50,11 @@ import {
   serializersFor,
 } from "../python/peer_adapter.ts";
 import { restart } from "./restart.ts";
-import type { ScatterRelay } from "./scatter.ts";
+import type { ScatterRelay } from "./scatter_relay.ts";
 import type { PluginRegistry } from "../streams/worker_plugin_registry.ts";
 import { endInputs } from "./shuffle_barrier.ts";
 import type { Streams } from "../streams/streams.ts";
-import { checkRetireOptions } from "../state/handlers/retire.ts";
+import { checkRetireOptions } from "../state/features/retirement/retirements.ts";
 import type { RetireOptions } from "../state/model/retirement.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { WorkerDescription } from "../state/model/worker_state.ts";

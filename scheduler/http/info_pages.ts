@@ -22,7 +22,7 @@ import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { TaskDescription, TaskRef } from "../state/views/task_info.ts";
-import type { TaskFailure } from "../state/model/task_options_and_failures.ts";
+import type { TaskFailure } from "../state/model/task_details.ts";
 
 /** Maximum number of rows in a table. */
 const ROWS = 1000;

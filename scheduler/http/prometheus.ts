@@ -8,11 +8,11 @@ import { type Metric, metricsWith, samplesBy } from "../../comm/http/prometheus_
 import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
 import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
 import type { SemaphoreStats } from "../extensions/coordination/semaphores.ts";
-import type { RunTotal } from "../extensions/diagnostics/task_prefix_totals.ts";
+import type { RunTotal } from "../extensions/diagnostics/run_totals.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
-import { COST_MULTIPLIERS, type MoveTotals } from "../state/model/stealing_costs.ts";
+import { COST_MULTIPLIERS, type MoveTotals } from "../state/features/stealing/stealing_costs.ts";
 import type { MonitoringCounts } from "../state/views/monitoring_counts.ts";
 
 /** What collecting metrics needs from the scheduler. */

@@ -9,7 +9,7 @@ import { ScriptedRestarts } from "../support/simulation/scripted_restarts.ts";
 import { runSimulation } from "../support/simulation/simulation.ts";
 import { PYTHON_FUNCTION, unpackValue, versionArguments } from "../support/simulation/workload.ts";
 import type { KeyState } from "../../client/state/key_state.ts";
-import { REJOIN_SECONDS } from "../../scheduler/state/journal/absent_workers.ts";
+import { REJOIN_SECONDS } from "../../scheduler/state/features/journal/absent_workers.ts";
 
 const NAME = "shared" as Key;
 

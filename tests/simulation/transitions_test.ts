@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { type StoryEntry, TRANSITION } from "../../runtime/machine/story.ts";
 import type { TransitionTable } from "../../runtime/machine/transition_table.ts";
 import type { Extension } from "../../scheduler/state/model/extension.ts";
-import type { SchedulerStateOptions } from "../../scheduler/state/model/state_machine_data.ts";
+import type { SchedulerStateOptions } from "../../scheduler/state/model/scheduler_machine.ts";
 import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 import { STATE_NAMES } from "../../scheduler/state/model/task_state.ts";
 import { TRANSITIONS } from "../../scheduler/state/transitions/transitions.ts";

@@ -3,8 +3,8 @@
 import { VERSION } from "../../internal/versions.ts";
 import { encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { DIGEST_EVERY, digestOf } from "../../scheduler/driver/stimulus_recorder.ts";
-import { decodeEntry } from "../../scheduler/state/views/stimulus_log_format.ts";
-import type { SchedulerStateOptions } from "../../scheduler/state/model/state_machine_data.ts";
+import { decodeEntry } from "../../scheduler/driver/recording_format.ts";
+import type { SchedulerStateOptions } from "../../scheduler/state/model/scheduler_machine.ts";
 import { standardState } from "../../scheduler/driver/create_state_machine.ts";
 import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 

@@ -25,8 +25,8 @@ import { standardArguments, standardState } from "../../scheduler/driver/create_
 import { replay, ReplayError } from "./replay.ts";
 import type { Effects } from "../../scheduler/state/model/effects.ts";
 import type { Extension } from "../../scheduler/state/model/extension.ts";
-import { decodeEntry, encodeEntry } from "../../scheduler/state/views/stimulus_log_format.ts";
-import type { SchedulerStateOptions } from "../../scheduler/state/model/state_machine_data.ts";
+import { decodeEntry, encodeEntry } from "../../scheduler/driver/recording_format.ts";
+import type { SchedulerStateOptions } from "../../scheduler/state/model/scheduler_machine.ts";
 import { machineOf, SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../scheduler/state/model/stimulus.ts";
 

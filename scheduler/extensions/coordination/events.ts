@@ -5,7 +5,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import { wait } from "./request_helpers.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 
 /** The events of a scheduler. An event is stored only while it is set or has waiters. */
 export class Events implements Extension {

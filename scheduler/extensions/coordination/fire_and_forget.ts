@@ -6,7 +6,7 @@
 import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import { releaseKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { holdAs } from "./pseudo_clients.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";

@@ -5,7 +5,7 @@ import { isRecord, type Key } from "../../../protocol/messages/types/field_valid
 import { isIndex } from "../../../protocol/msgpack/plain_data.ts";
 import { EnumMember } from "../../../protocol/msgpack/serialized.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { kept, shown } from "./request_helpers.ts";

@@ -4,7 +4,7 @@
 
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { type GiveUp, LATER, RequestError } from "../../state/model/extension_requests.ts";
 
 /** Defers the reply to a request, with a timeout of `seconds`; null for none. */

@@ -6,7 +6,7 @@
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { kept, resumeRequest, shown, wait } from "./request_helpers.ts";
 import type { SharedValue } from "../../state/model/journal_facts.ts";

@@ -10,10 +10,10 @@ import type {
   SlowRun,
 } from "../../../protocol/messages/types/dashboard_data.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { memoryOf } from "../../state/model/worker_memory.ts";
 import { occupancy } from "../../state/placement/worker_load.ts";
-import { unrunnableByReason, unrunnableCount } from "../../state/model/unrunnable_tasks.ts";
+import { unrunnableByReason, unrunnableCount } from "../../state/features/stalls/unrunnable_tasks.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";
 import { State } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";

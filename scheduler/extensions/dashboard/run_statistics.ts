@@ -6,7 +6,7 @@
 import { Throughput } from "../../../internal/throughput.ts";
 import type { TimeLeft } from "../../../protocol/messages/types/dashboard_data.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";

@@ -2,7 +2,7 @@
  * Decides which of a worker's assigned tasks the dashboard counts as running. All panels use this one rule.
  */
 
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";

@@ -4,7 +4,7 @@
 
 import type { TaskGraph } from "../../../protocol/messages/types/dashboard_data.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";
 import { State, stateName } from "../../state/model/task_state.ts";
 

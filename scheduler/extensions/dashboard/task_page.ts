@@ -7,7 +7,7 @@ import type { Address, Key } from "../../../protocol/messages/types/field_valida
 import type { TaskExplanation } from "../../../protocol/messages/types/cluster_info.ts";
 import type { RelatedTasks, TaskPage } from "../../../protocol/messages/types/dashboard_data.ts";
 import { keysFromUserInput, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { Members } from "../../../internal/collections/compact_sets.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import { explain } from "../introspection/explain.ts";

@@ -3,7 +3,7 @@
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskFilter, TaskList } from "../../../protocol/messages/types/dashboard_data.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import { resolveKey } from "./task_page.ts";
 

@@ -5,7 +5,7 @@ import type { ClientId } from "../../../protocol/messages/types/field_validators
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { memoryOf } from "../../state/model/worker_memory.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 

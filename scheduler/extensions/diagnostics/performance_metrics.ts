@@ -11,7 +11,7 @@ import type {
   PerformanceInfo,
 } from "../../../protocol/messages/types/performance_metrics.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /**

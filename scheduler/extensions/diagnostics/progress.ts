@@ -9,9 +9,9 @@ import { keyFromWire } from "../../../protocol/messages/types/keys.ts";
 import { Arrivals } from "../coordination/shared_values.ts";
 import { resumeRequest, wait } from "../coordination/request_helpers.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { type BeginProgress, RequestError } from "../../state/model/extension_requests.ts";
-import type { ErrorPayload } from "../../state/model/task_options_and_failures.ts";
+import type { ErrorPayload } from "../../state/model/task_details.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { taskName } from "../../../protocol/messages/types/key_split.ts";
 

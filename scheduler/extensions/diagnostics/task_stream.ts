@@ -5,7 +5,7 @@ import type { Moment, TaskRecord } from "../../../protocol/messages/requests/dia
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { kept } from "../coordination/request_helpers.ts";

@@ -9,7 +9,7 @@ import type { UpdateGraph } from "../../../protocol/messages/streams/client_to_s
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Check, Extension, ExtensionHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";

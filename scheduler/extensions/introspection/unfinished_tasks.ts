@@ -3,10 +3,10 @@
 import type { UnfinishedTasks } from "../../../protocol/messages/requests/closing.ts";
 import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { poolOf } from "../../state/model/task_classification.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
-import { unrunnableTasks } from "../../state/model/unrunnable_tasks.ts";
+import { unrunnableTasks } from "../../state/features/stalls/unrunnable_tasks.ts";
 import { haveSameConstraints, isPossibleWorker } from "../../state/placement/constraints.ts";
 import { rootCauseOf } from "./explain.ts";
 

@@ -5,10 +5,10 @@
  */
 
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { memoryUsed } from "../../state/model/worker_memory.ts";
 import { dropReplicas, removeReplica } from "../../state/dispatch/worker_accounting.ts";
-import { drainWorker, stays } from "../../state/handlers/retire.ts";
+import { drainWorker, stays } from "../../state/features/retirement/retirements.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 

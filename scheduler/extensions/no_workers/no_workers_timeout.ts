@@ -6,8 +6,8 @@
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { NoWorkerError } from "../../state/model/errors.ts";
 import { EVENT_KEYS_MAX, type Extension } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
-import { unrunnableTasks } from "../../state/model/unrunnable_tasks.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
+import { unrunnableTasks } from "../../state/features/stalls/unrunnable_tasks.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { waitsForIsolation } from "../../state/placement/suspects.ts";
 import { transition } from "../../state/transitions/transitions.ts";

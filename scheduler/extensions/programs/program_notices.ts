@@ -7,7 +7,7 @@ import type { ClientId } from "../../../protocol/messages/types/field_validators
 import { programOf } from "../../../protocol/messages/types/programs.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension } from "../../state/model/extension.ts";
-import type { SchedulerMachine } from "../../state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 

@@ -5,7 +5,7 @@ import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnost
 import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
 import { A, ALICE, B, METRICS } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import { COPIES_PER_RENEWAL } from "../../state/model/replica_retry_schedule.ts";
+import { COPIES_PER_RENEWAL } from "../../state/replicas/replica_retry_schedule.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;

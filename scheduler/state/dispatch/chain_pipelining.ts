@@ -9,7 +9,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { addToProcessing } from "./worker_accounting.ts";
 import { sendTask } from "./task_messages.ts";
 import { mustNotBeBatched, State, type TaskState, tickOf } from "../model/task_state.ts";

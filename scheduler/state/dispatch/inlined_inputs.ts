@@ -17,7 +17,7 @@ import {
   frameToString,
   listOfFrames,
 } from "../../../protocol/framing/frame_strings.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { addReplica } from "./worker_accounting.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";

@@ -5,7 +5,7 @@
 
 import { assert } from "../../../internal/assert.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { checkIdleSaturated, updateOverclaimed } from "../placement/worker_load.ts";
 import { Claims } from "../model/load/resource_demand.ts";
 import type { TaskState } from "../model/task_state.ts";

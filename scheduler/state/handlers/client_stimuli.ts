@@ -9,12 +9,12 @@ import type { ClientId, Key } from "../../../protocol/messages/types/field_valid
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { ClientState } from "../model/client_state.ts";
 import { wantTask } from "./graph.ts";
-import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
+import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { noteSeen } from "../model/exposure.ts";
 import { runTransitions } from "../transitions/transitions.ts";
-import { allowChange, stopAsking } from "./changed_results.ts";
+import { allowChange, stopAsking } from "../features/changed_results/changed_results.ts";
 import type { AddClient, ClientMessage, Retry } from "../model/stimulus.ts";
 
 const UNKNOWN_KEY = "unknown key";

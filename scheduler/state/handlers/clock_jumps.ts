@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 
 /** Records the current time. If the clock went backwards, shifts all stored times by the same amount. */
 export function noteTime(m: SchedulerMachine, now: number): void {

@@ -5,7 +5,7 @@
 
 import type { UpdateGraph } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientState } from "../model/client_state.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 
 /** Warns at most once per client, and only if it has more tasks than there are slots. */
 export function warnOfConcurrency(m: SchedulerMachine, cs: ClientState, graph: UpdateGraph): void {

@@ -5,7 +5,7 @@
 
 import type { WorkerStatusChange } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { CertificateExpired } from "../model/errors.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { poolOf } from "../model/task_classification.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { expiryText, type WorkerState } from "../model/worker_state.ts";

@@ -1,11 +1,11 @@
 /** Registers the end of a task's current run. */
 
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { transition } from "../transitions/transitions.ts";
-import { isDrained, mustRunElsewhere } from "./drained_workers.ts";
+import { isDrained, mustRunElsewhere } from "../features/retirement/drained_workers.ts";
 
 /** Takes the result of a task's current run, unless it would be lost with its drained worker. */
 // hot: per task

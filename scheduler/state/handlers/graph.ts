@@ -21,17 +21,17 @@ import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { warnOfIgnoredOptions } from "./ignored_options.ts";
 import { withoutConflicts } from "./key_conflicts.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { GraphRow, orderRows } from "./graph_order.ts";
 import { joinSpans } from "../model/spans.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
-import { TaskDetails } from "../model/task_options_and_failures.ts";
-import type { Admission } from "../model/task_memory.ts";
+import { TaskDetails } from "../model/task_details.ts";
+import type { Admission } from "../features/task_memory/task_memory.ts";
 import { bytesOfArguments, State, type TaskState, withDependents } from "../model/task_state.ts";
-import type { Place } from "../model/fair_share.ts";
+import type { Place } from "../features/fair_share/fair_share.ts";
 import { discardResult, stopDeferring } from "../transitions/lost_results.ts";
 import { warnOfConcurrency } from "./concurrency_warning.ts";
-import { limitSpecOf } from "../model/limiters.ts";
+import { limitSpecOf } from "../features/limits/limiters.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
 const NAMES_SENT = 100;

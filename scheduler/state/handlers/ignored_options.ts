@@ -11,7 +11,7 @@ import type {
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../model/client_state.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
 

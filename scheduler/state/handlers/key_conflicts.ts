@@ -9,7 +9,7 @@ import type { TaskRow, UpdateGraph } from "../../../protocol/messages/streams/cl
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import { keyInUse } from "../../../protocol/messages/types/keys.ts";
 import type { ClientState } from "../model/client_state.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 
 /** Returns a graph without the refused calls and their dependents, and reports those as cancelled. */
 // hot: per batch

@@ -13,11 +13,11 @@ import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { settlePromises } from "./client_stimuli.ts";
 import { beginGeneration, reasonOfUnknownInput, startTasks, wantTask } from "./graph.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { joinSpans } from "../model/spans.ts";
-import { TaskDetails } from "../model/task_options_and_failures.ts";
+import { TaskDetails } from "../model/task_details.ts";
 import { bytesOfArguments, type TaskState } from "../model/task_state.ts";
-import type { Place } from "../model/fair_share.ts";
+import type { Place } from "../features/fair_share/fair_share.ts";
 
 /** Registers the tasks that the client asked for, and their dependencies. */
 export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: PythonGraph): void {

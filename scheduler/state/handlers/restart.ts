@@ -7,7 +7,7 @@ import { assert } from "../../../internal/assert.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { releaseKeys } from "./client_stimuli.ts";
 import type { ClientState } from "../model/client_state.ts";
-import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
+import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 
 const REASON = "the cluster was restarted";
 

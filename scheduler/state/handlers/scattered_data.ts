@@ -9,8 +9,8 @@ import type { UpdateData } from "../../../protocol/messages/types/update_data.ts
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { wantTask } from "./graph.ts";
-import { isDrained } from "./drained_workers.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import { isDrained } from "../features/retirement/drained_workers.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import {
   addReplica,
   dropReplicas,
@@ -23,7 +23,7 @@ import {
 } from "../dispatch/worker_accounting.ts";
 import { inMemoryReport, reportTask, reportToWanters } from "../dispatch/task_messages.ts";
 import type { UnwantedData } from "../model/stimulus.ts";
-import { NO_DETAILS, type TaskDetails } from "../model/task_options_and_failures.ts";
+import { NO_DETAILS, type TaskDetails } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 

@@ -12,7 +12,7 @@
 
 import { CACHED_GRAPH, type SkipRule } from "../../../protocol/messages/types/cached_tasks.ts";
 import { functionName } from "../../../protocol/messages/types/function_name.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { discardResult } from "../transitions/lost_results.ts";
 

@@ -10,14 +10,14 @@ import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/m
 import { NO_DIGESTS } from "../../../protocol/messages/types/performance_metrics.ts";
 import { MARK } from "../../../protocol/msgpack/canonical_keys.ts";
 import { handOverInlined } from "../dispatch/inlined_inputs.ts";
-import { noteInterrupted } from "./stall_causes.ts";
+import { noteInterrupted } from "../features/stalls/stall_causes.ts";
 import { KilledWorker } from "../model/errors.ts";
 import { EVENT_KEYS_MAX } from "../model/extension.ts";
-import type { Afterwards, SchedulerMachine } from "../model/state_machine_data.ts";
+import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { checkIdleSaturated } from "../placement/worker_load.ts";
 import { removeReplica } from "../dispatch/worker_accounting.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import { EXAMINED_MAX } from "../model/unrunnable_tasks.ts";
+import { EXAMINED_MAX } from "../features/stalls/unrunnable_tasks.ts";
 import { transition } from "../transitions/transitions.ts";
 import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
 import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";

@@ -3,8 +3,8 @@
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { ClientId, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Members } from "../../../internal/collections/compact_sets.ts";
-import { TaskDetails } from "./task_options_and_failures.ts";
-import { WantedTasks } from "./task_set.ts";
+import { TaskDetails } from "./task_details.ts";
+import { WantedTasks } from "./task_collections.ts";
 
 /** The credentials with which a client resumes its session on a new connection. */
 export interface ClientSession {

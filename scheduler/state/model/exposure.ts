@@ -2,7 +2,7 @@
  * Records which results a program may have seen, so that they don't change (`handlers/changed_results.ts`).
  */
 
-import type { SchedulerMachine } from "./state_machine_data.ts";
+import type { SchedulerMachine } from "./scheduler_machine.ts";
 import { Exposure, type TaskState } from "./task_state.ts";
 
 /** Notes that a program may have read the task's result, if it has finished, and so has seen its inputs. */

@@ -15,7 +15,7 @@ import type { CoordinationMessage } from "../../../protocol/messages/requests/co
 import type { Digests } from "../../../protocol/messages/types/performance_metrics.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { ClientState } from "./client_state.ts";
-import type { SchedulerMachine } from "./state_machine_data.ts";
+import type { SchedulerMachine } from "./scheduler_machine.ts";
 import { type ExtensionRequest, LATER, RequestError } from "./extension_requests.ts";
 import type { TaskGroup } from "./task_group.ts";
 import type { TaskState } from "./task_state.ts";

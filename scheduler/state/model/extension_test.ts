@@ -9,7 +9,7 @@ import {
   updateGraph,
 } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { type Extension, type ExtensionHandlers, Extensions } from "./extension.ts";
-import type { SchedulerMachine, SchedulerStateOptions } from "./state_machine_data.ts";
+import type { SchedulerMachine, SchedulerStateOptions } from "./scheduler_machine.ts";
 import { machineOf, SchedulerState } from "../scheduler_state.ts";
 import { State, type TaskState } from "./task_state.ts";
 

@@ -1,12 +1,12 @@
 /**
- * What handlers, transitions and extensions tell a scheduler's journal. `scheduler/state/journal/` implements
+ * What handlers, transitions and extensions tell a scheduler's journal. `scheduler/state/features/journal/` implements
  * it. Without a journal, `SchedulerMachine.journal` is null.
  */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ClientState } from "./client_state.ts";
 import type { FactId, FactKind, FactValue } from "./journal_facts.ts";
-import type { TaskDetails } from "./task_options_and_failures.ts";
+import type { TaskDetails } from "./task_details.ts";
 import type { State, TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 

@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { AssertionError } from "../../../internal/assert.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { NO_DETAILS } from "./task_options_and_failures.ts";
+import { NO_DETAILS } from "./task_details.ts";
 import { TaskGroup } from "./task_group.ts";
 import { OrderedTaskSet } from "./ordered_task_set.ts";
 import { TaskPrefix } from "./load/task_prefix.ts";

@@ -4,7 +4,7 @@
  */
 
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import type { TaskFailure } from "./task_options_and_failures.ts";
+import type { TaskFailure } from "./task_details.ts";
 import type { TaskState } from "./task_state.ts";
 
 /** Maximum size of a kept error, in bytes. A larger one is replaced by a placeholder. */

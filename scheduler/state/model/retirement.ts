@@ -3,8 +3,8 @@
  */
 
 import type { Address, WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";
-import type { ReplicaRequests } from "./replica_requests.ts";
-import type { Renewal } from "./replica_retry_schedule.ts";
+import type { ReplicaRequests } from "../features/retirement/replica_requests.ts";
+import type { Renewal } from "../replicas/replica_retry_schedule.ts";
 import type { WorkerDescription, WorkerState } from "./worker_state.ts";
 
 /**

@@ -6,7 +6,7 @@
 import { assert } from "../../../internal/assert.ts";
 import { isName, isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { SchedulerMachine } from "./state_machine_data.ts";
+import type { SchedulerMachine } from "./scheduler_machine.ts";
 import type { TaskState } from "./task_state.ts";
 
 /** Maximum number of spans to keep; Dask keeps all of them. */

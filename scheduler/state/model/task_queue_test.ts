@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { NO_DETAILS } from "./task_options_and_failures.ts";
+import { NO_DETAILS } from "./task_details.ts";
 import { TaskGroup } from "./task_group.ts";
 import { TaskPrefix } from "./load/task_prefix.ts";
 import { TaskQueue } from "./task_queue.ts";

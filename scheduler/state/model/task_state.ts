@@ -18,7 +18,7 @@ import { NO_STATE } from "../../../runtime/machine/recommendations.ts";
 import type { ClientState } from "./client_state.ts";
 import { Members, NONE, withMember, withoutMember } from "../../../internal/collections/compact_sets.ts";
 import type { Pool } from "./worker_pool.ts";
-import { DetailedTask, type TaskDetails } from "./task_options_and_failures.ts";
+import { DetailedTask, type TaskDetails } from "./task_details.ts";
 import type { TaskGroup } from "./task_group.ts";
 import type { WorkerState } from "./worker_state.ts";
 

@@ -4,7 +4,7 @@ import type { ClientId, Key } from "../../../protocol/messages/types/field_valid
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { ClientState } from "./client_state.ts";
-import { NO_DETAILS } from "./task_options_and_failures.ts";
+import { NO_DETAILS } from "./task_details.ts";
 import { TaskPrefix } from "./load/task_prefix.ts";
 import {
   comparePriority,

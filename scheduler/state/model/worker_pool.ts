@@ -7,7 +7,7 @@ import { TaskQueue } from "./task_queue.ts";
 import type { TaskState } from "./task_state.ts";
 import { WorkerSet } from "./worker_set.ts";
 import type { WorkerState } from "./worker_state.ts";
-import { Workload } from "./load/occupancy.ts";
+import { Workload } from "./load/workload.ts";
 
 /**
  * The workers of one runtime. A task is placed within its pool, and workers are compared within their pool.

@@ -6,7 +6,7 @@ import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/sch
 import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { wantTask } from "../handlers/graph.ts";
 import { Pool } from "./worker_pool.ts";
-import { NO_DETAILS } from "./task_options_and_failures.ts";
+import { NO_DETAILS } from "./task_details.ts";
 import { State, type TaskState } from "./task_state.ts";
 import { fillSlots, runTransitions } from "../transitions/transitions.ts";
 import { WorkerState } from "./worker_state.ts";

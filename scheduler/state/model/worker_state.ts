@@ -15,9 +15,9 @@ import type { Claims } from "./load/resource_demand.ts";
 import { Members } from "../../../internal/collections/compact_sets.ts";
 import { OrderedTaskSet } from "./ordered_task_set.ts";
 import type { TaskState } from "./task_state.ts";
-import { HeldTasks } from "./task_set.ts";
+import { HeldTasks } from "./task_collections.ts";
 import { UrgencyCounts } from "./load/priority_counts.ts";
-import { Workload } from "./load/occupancy.ts";
+import { Workload } from "./load/workload.ts";
 
 /** The part of a worker's registration that the machine uses. */
 export type WorkerInfo =

@@ -3,7 +3,7 @@
  * them is best, and whether it is enough better to move the task there.
  */
 
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { poolOf } from "../model/task_classification.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { Pool } from "../model/worker_pool.ts";

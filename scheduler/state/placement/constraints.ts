@@ -12,7 +12,7 @@
 
 import { assertTask } from "../../../internal/assert.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import type { TaskState } from "../model/task_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";

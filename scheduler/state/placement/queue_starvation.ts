@@ -6,7 +6,7 @@
  */
 
 import { mayRun } from "./constraints.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { runsBefore, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";

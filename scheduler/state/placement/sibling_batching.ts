@@ -6,7 +6,7 @@
  * one by one among many workers, each task would need its own batch.
  */
 
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { isRootish } from "../model/task_classification.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { mustNotBeBatched, State, type TaskState } from "../model/task_state.ts";

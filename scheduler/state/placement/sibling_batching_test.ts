@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
+import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
 
 /** Workers of one thread, which have run tasks of the function "f" for so many seconds. */
 class Fixture extends SchedulerFixture {

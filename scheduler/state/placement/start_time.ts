@@ -7,7 +7,7 @@
  */
 
 import { Demand, roundsOf } from "../model/load/resource_demand.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { occupancy, threadsInUse } from "./worker_load.ts";

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import { levelOf } from "../model/stealing_costs.ts";
+import { levelOf } from "../features/stealing/stealing_costs.ts";
 import type { TaskState } from "../model/task_state.ts";
 import { decideOtherWorker } from "./placement.ts";
 import { Plan, startTime } from "./start_time.ts";

@@ -11,7 +11,7 @@
  * `constraints.ts` enforces the rule. This module tracks the workers and the waiting tasks.
  */
 
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { poolOf } from "../model/task_classification.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { Pool } from "../model/worker_pool.ts";

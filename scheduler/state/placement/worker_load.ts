@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { delaysFold } from "./lagging_reductions.ts";
 import type { Pool } from "../model/worker_pool.ts";

@@ -4,7 +4,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
+import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
 
 /** What differs between cases. */
 interface Fork {

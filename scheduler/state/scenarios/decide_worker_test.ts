@@ -9,7 +9,7 @@ import {
   status,
 } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
+import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
 import { isWorkerFull, occupancy } from "../placement/worker_load.ts";
 import type { GroupRules } from "../model/task_group.ts";
 import type { TaskState } from "../model/task_state.ts";

@@ -4,7 +4,7 @@ import { assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
+import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;
 const NAMES = new Map([[A, "A"], [B, "B"], [C, "C"]]);

@@ -8,7 +8,7 @@ import {
   taskErred,
   taskFinished,
 } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/state_machine_data.ts";
+import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
 import type { WorkerInfo } from "../model/worker_state.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;

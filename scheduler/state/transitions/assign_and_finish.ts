@@ -5,8 +5,8 @@ import { assert, assertTask } from "../../../internal/assert.ts";
 import { noteSmallResult } from "../dispatch/inlined_inputs.ts";
 import { spanOfTask } from "../model/spans.ts";
 import { InputsTooLarge } from "../model/errors.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
-import { computeAgain, findDetour } from "../placement/unreachable_inputs.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
+import { computeAgain, findDetour } from "../features/reachability/unreachable_inputs.ts";
 import { notePlaced, promoteFollower } from "../dispatch/chain_pipelining.ts";
 import { largestIfTooSmall, validatePlacement } from "../placement/constraints.ts";
 import { noteMissedTurn } from "../placement/queue_starvation.ts";
@@ -19,7 +19,7 @@ import { bytesOn } from "../placement/memory_fit.ts";
 import { noteIsolated, noteUnplaced } from "../placement/suspects.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
-import { holdBack, isHeldBack } from "./hold_back.ts";
+import { holdBack, isHeldBack } from "../features/hold_back/hold_back.ts";
 
 /** Sends a ready task to a worker, or recommends the state in which it waits for one. */
 export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {

@@ -15,7 +15,7 @@ import { handOver } from "../dispatch/inlined_inputs.ts";
 import { reportResult, reportTask } from "../dispatch/task_messages.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { noteSeen } from "../model/exposure.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { Exposure, State, type TaskState } from "../model/task_state.ts";
 import { poolOf } from "../model/task_classification.ts";
 import { recommendDependents } from "./assign_and_finish.ts";

@@ -3,12 +3,12 @@
 import { assert, assertTask } from "../../../internal/assert.ts";
 import { ActorLost } from "../model/errors.ts";
 import { takeBack, takeBackFollowers } from "../dispatch/chain_pipelining.ts";
-import { reasonOfLoss } from "../model/lost_scattered_data.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import { reasonOfLoss } from "../model/lost_values.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { NONE } from "../../../internal/collections/compact_sets.ts";
 import { exitProcessing, freeReplicas, needLess } from "../dispatch/worker_accounting.ts";
 import { erredReport, reportToWanters } from "../dispatch/task_messages.ts";
-import type { TaskFailure } from "../model/task_options_and_failures.ts";
+import type { TaskFailure } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { noteSeen } from "../model/exposure.ts";
 import { mayDefer, planRestoring } from "./lost_results.ts";

@@ -10,7 +10,7 @@ import { NO_STATE } from "../../../runtime/machine/recommendations.ts";
 import { InvalidTransition, TRANSITION } from "../../../runtime/machine/story.ts";
 import { TransitionTable } from "../../../runtime/machine/transition_table.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { mayOvertake } from "../placement/root_tasks.ts";
 import { placeSuspects } from "../placement/suspects.ts";
 import type { Pool } from "../model/worker_pool.ts";
@@ -35,7 +35,7 @@ import {
 } from "./assign_and_finish.ts";
 import { releasedMemory, restoreCopies } from "./lost_results.ts";
 import { validateTask } from "./validate.ts";
-import { isReviewDue, noteStateChange, reviewHeldBack } from "./hold_back.ts";
+import { isReviewDue, noteStateChange, reviewHeldBack } from "../features/hold_back/hold_back.ts";
 
 /**
  * Makes one transition. `finished` is the worker's message about the result, only for the step to `memory`.

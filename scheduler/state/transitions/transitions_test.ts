@@ -1,8 +1,8 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { InvalidTransition } from "../../../runtime/machine/story.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { SchedulerMachine } from "../model/state_machine_data.ts";
-import { NO_DETAILS } from "../model/task_options_and_failures.ts";
+import { SchedulerMachine } from "../model/scheduler_machine.ts";
+import { NO_DETAILS } from "../model/task_details.ts";
 import { State } from "../model/task_state.ts";
 import { transition } from "./transitions.ts";
 

@@ -2,7 +2,7 @@
 
 import { AssertionError } from "../../../internal/assert.ts";
 import { sum } from "../../../internal/sum.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { Check } from "../model/extension.ts";
 import { isWorkerFull } from "../placement/worker_load.ts";
 import type { Pool } from "../model/worker_pool.ts";
@@ -10,7 +10,7 @@ import type { TaskGroup } from "../model/task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { hasResources, mayRun } from "../placement/constraints.ts";
-import { checkHeldBack, isHeldBack } from "./hold_back.ts";
+import { checkHeldBack, isHeldBack } from "../features/hold_back/hold_back.ts";
 
 /**
  * Checks a task and its references to other records. Throws `AssertionError` with its story if an invariant

@@ -1,8 +1,8 @@
 /** Counts workers and tasks for monitoring, as `distributed/http/scheduler/prometheus/core.py` does. */
 
 import { assert } from "../../../internal/assert.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
-import type { MoveTotals } from "../model/stealing_costs.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
+import type { MoveTotals } from "../features/stealing/stealing_costs.ts";
 import { State } from "../model/task_state.ts";
 
 /** Counts of workers and tasks. */

@@ -4,7 +4,7 @@
  */
 
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { Span } from "../model/spans.ts";
 import type { StateName, TaskState } from "../model/task_state.ts";
 import { factsOf, type WorkerDescription, type WorkerState } from "../model/worker_state.ts";

@@ -1,8 +1,8 @@
 /** Describes one task, for people who inspect it. */
 
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { SchedulerMachine } from "../model/state_machine_data.ts";
-import type { TaskFailure } from "../model/task_options_and_failures.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
+import type { TaskFailure } from "../model/task_details.ts";
 import type { Members } from "../../../internal/collections/compact_sets.ts";
 import type { StateName, TaskState } from "../model/task_state.ts";
 

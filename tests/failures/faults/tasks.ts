@@ -8,7 +8,7 @@ export const TASKS: Faults = {
       ["tests/cluster/endless_tasks_test.ts", "forever is no longer wanted"],
       ["tests/cluster/endless_tasks_test.ts", "Scheduler moves tasks that are queued behind a task that"],
       ["worker/state/cancelled_runs_test.ts", "is abandoned after its grace"],
-      ["scheduler/state/stealing/stealing_test.ts", "move to an idle worker"],
+      ["scheduler/state/features/stealing/work_stealing_test.ts", "move to an idle worker"],
     ],
   },
   T2: {

@@ -25,7 +25,7 @@ import {
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
-import { JournalWriter } from "../../../scheduler/journal/journal.ts";
+import { JournalWriter } from "../../../scheduler/journal/journal_writer.ts";
 import { PAYLOAD_VERSION, SCHEMA_VERSION } from "../../../scheduler/journal/sqlite_format.ts";
 import { openJournalFile } from "../../../scheduler/journal/sqlite_store.ts";
 import { Folder } from "../files/files.ts";

@@ -16,7 +16,7 @@ import { parseClientStreamMessage } from "../../../protocol/messages/streams/cli
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { type StandardOptions, standardState } from "../../../scheduler/driver/create_state_machine.ts";
 import type { Effects } from "../../../scheduler/state/model/effects.ts";
-import type { SchedulerMachine } from "../../../scheduler/state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../../scheduler/state/model/scheduler_machine.ts";
 import { machineOf, type SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import type { ExtensionRequest } from "../../../scheduler/state/model/extension_requests.ts";
 import type { WorkerInfo } from "../../../scheduler/state/model/worker_state.ts";

@@ -16,7 +16,7 @@ import type { Answer, AnswerTo, Effects, SchedulerEvent } from "../../../schedul
 import { FunctionBodies } from "../../../scheduler/extensions/functions/function_bodies.ts";
 import { schedulerSettings } from "../../../scheduler/driver/options.ts";
 import { standardArguments, type StandardOptions } from "../../../scheduler/driver/create_state_machine.ts";
-import type { SchedulerMachine } from "../../../scheduler/state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../../scheduler/state/model/scheduler_machine.ts";
 import type { WorkerLoss } from "../../../scheduler/state/model/effects.ts";
 import type { RetireOptions } from "../../../scheduler/state/model/retirement.ts";
 import { machineOf, SchedulerState } from "../../../scheduler/state/scheduler_state.ts";

@@ -24,7 +24,7 @@ import { Semaphores } from "../../../scheduler/extensions/coordination/semaphore
 import { GraphQueue } from "../../../scheduler/python/graph_queue.ts";
 import { addReplica } from "../../../scheduler/state/dispatch/worker_accounting.ts";
 import type { Extension } from "../../../scheduler/state/model/extension.ts";
-import type { SchedulerStateOptions } from "../../../scheduler/state/model/state_machine_data.ts";
+import type { SchedulerStateOptions } from "../../../scheduler/state/model/scheduler_machine.ts";
 import type { Effects } from "../../../scheduler/state/model/effects.ts";
 import { machineOf, SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";

@@ -1,9 +1,9 @@
 /** Planted bugs in the scheduler's journal; see `planted_bugs.ts`. */
 
 import { Driver } from "../../../scheduler/driver/driver.ts";
-import { Commits } from "../../../scheduler/state/journal/commits.ts";
-import { RepeatedRequests } from "../../../scheduler/state/journal/repeated_requests.ts";
-import { Limiter } from "../../../scheduler/state/model/limiter.ts";
+import { Commits } from "../../../scheduler/state/features/journal/commits.ts";
+import { RepeatedRequests } from "../../../scheduler/state/features/journal/repeated_requests.ts";
+import { Limiter } from "../../../scheduler/state/features/limits/limiter.ts";
 import type { Fact } from "../../../scheduler/state/model/journal_facts.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";

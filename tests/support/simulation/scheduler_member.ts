@@ -6,7 +6,7 @@ import { standardArguments } from "../../../scheduler/driver/create_state_machin
 import { FunctionBodies } from "../../../scheduler/extensions/functions/function_bodies.ts";
 import { SchedulerShell } from "../../../scheduler/scheduler_server.ts";
 import type { Effects } from "../../../scheduler/state/model/effects.ts";
-import type { SchedulerMachine } from "../../../scheduler/state/model/state_machine_data.ts";
+import type { SchedulerMachine } from "../../../scheduler/state/model/scheduler_machine.ts";
 import { machineOf, type SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
 import type { Random } from "../../../internal/random.ts";

@@ -1,0 +1,131 @@
+/**
+ * Gives each Future one value. A task that is not pure keeps the checksum of its result. If the result is
+ * lost and comes out different, the task fails, unless the first result has left no trace: no worker holds
+ * anything that was computed from it, and no program has read either.
+ *
+ * Clients report their reads only when they release a key. So those that still hold one of the results are
+ * asked, and the task stays `processing` until they have answered.
+ */
+
+import { StringSet } from "../../../../internal/collections/string_map.ts";
+import type { ReadsChecked } from "../../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { TaskFinished } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
+import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
+import { functionName } from "../../../../protocol/messages/types/function_name.ts";
+import type { ClientState } from "../../model/client_state.ts";
+import { ResultChanged } from "../../model/errors.ts";
+import { noteSeen } from "../../model/exposure.ts";
+import type { ChangedRun, SchedulerMachine } from "../../model/scheduler_machine.ts";
+import { Exposure, State, type TaskState } from "../../model/task_state.ts";
+import { discardResult } from "../../transitions/lost_results.ts";
+import { transition } from "../../transitions/transitions.ts";
+import { finishRun } from "../../handlers/finished_runs.ts";
+
+/** Whether a run has returned something else than the task's lost result. */
+export function hasChanged(ts: TaskState, { checksum }: TaskFinished): boolean { // hot: per task
+  return ts.checksum !== null && checksum !== undefined && checksum !== ts.checksum;
+}
+
+/** Handles the current run of a task, for which {@linkcode hasChanged} holds. */
+export function reviewChange(m: SchedulerMachine, ts: TaskState, finished: TaskFinished): void {
+  const run: ChangedRun = { ts, finished, unanswered: new Map() };
+  const results = unusedResults(ts);
+  if (results === undefined) return fail(m, ts);
+  for (const { key, whoWants } of results) {
+    for (const cs of whoWants) {
+      if (cs.isHolder) continue;
+      run.unanswered.set(cs, (run.unanswered.get(cs) ?? new StringSet<Key>()).add(key));
+    }
+  }
+  m.changedRuns.set(finished.run_id, run);
+  for (const cs of run.unanswered.keys()) ask(m, cs, run);
+  decide(m, run);
+}
+
+function ask(m: SchedulerMachine, cs: ClientState, { finished: { run_id }, unanswered }: ChangedRun): void {
+  const keys = unanswered.get(cs);
+  if (keys !== undefined) m.outbox.sendToClient(cs, { op: "check-reads", run_id, keys: [...keys] });
+}
+
+/** Repeats the open questions to a client that has reconnected. */
+export function askAgain(m: SchedulerMachine, cs: ClientState): void {
+  for (const run of m.changedRuns.values()) ask(m, cs, run);
+}
+
+/** Handles a client's answer. */
+export function readsChecked(m: SchedulerMachine, cs: ClientState, answer: ReadsChecked): void {
+  const run = m.changedRuns.get(answer.run_id);
+  const unanswered = run?.unanswered.get(cs);
+  if (run === undefined || unanswered === undefined) return;
+  for (const key of answer.keys) {
+    const ts = unanswered.delete(key) ? m.tasks.get(key) : undefined;
+    if (ts !== undefined && answer.read) noteSeen(m, ts);
+  }
+  if (unanswered.size === 0) run.unanswered.delete(cs);
+  decide(m, run);
+}
+
+/** Stops waiting for the answers of a client that has left. Its results already count as seen. */
+export function stopAsking(
+  m: SchedulerMachine,
+  cs: ClientState,
+  settle: (m: SchedulerMachine) => void,
+): void {
+  for (const run of m.changedRuns.values()) {
+    if (!run.unanswered.delete(cs)) continue;
+    decide(m, run);
+    settle(m);
+  }
+}
+
+/** Fails the task or accepts its new result, unless answers are missing that could matter. */
+function decide(m: SchedulerMachine, { ts, finished, unanswered }: ChangedRun): void {
+  const ws = ts.runId === finished.run_id ? ts.processingOn : null;
+  if (ws !== null && unanswered.size > 0 && ts.exposure !== Exposure.SEEN) return;
+  m.changedRuns.delete(finished.run_id);
+  if (ws === null) return; // the task was released meanwhile, or has lost its worker
+  const results = unusedResults(ts);
+  if (results === undefined) return fail(m, ts);
+  for (const result of results) discardResult(m, result);
+  finishRun(m, ts, ws, finished);
+}
+
+/**
+ * Returns the task, and the finished tasks that depend on it, directly or not. Returns undefined if one of
+ * their results still exists, or may have been read.
+ */
+function unusedResults(ts: TaskState): ReadonlySet<TaskState> | undefined {
+  const found = new Set([ts]);
+  for (const { exposure, whoHas, whoWants, dependents } of found) { // also visits tasks added during the loop
+    if (exposure === Exposure.SEEN || whoHas.size > 0) return undefined;
+    if (whoWants.list.some((cs) => !cs.reportsReads)) return undefined;
+    for (const dts of dependents) if (dts.exposure !== Exposure.NONE) found.add(dts);
+  }
+  return found;
+}
+
+function fail(m: SchedulerMachine, ts: TaskState): void {
+  const { key, processingOn: ws, group: { function: hash } } = ts;
+  const error = new ResultChanged(
+    key,
+    functionName(hash === null ? undefined : m.extensions.functionBody(hash)),
+  );
+  if (ws !== null) m.outbox.freeKey(ws, key, m.stimulusId);
+  ts.hasChanged = true;
+  ts.failure = { culprit: key, exception: m.encodeError(error), traceback: null };
+  transition(m, ts, State.ERRED);
+}
+
+/**
+ * Lets a failed task that is retried have a new result, if a change was its failure, and its dependents too.
+ */
+export function allowChange(m: SchedulerMachine, ts: TaskState): void {
+  if (!ts.hasChanged) return;
+  ts.hasChanged = false;
+  const failed = new Set([ts]);
+  for (const one of failed) { // also visits tasks added during the loop
+    one.checksum = null;
+    m.journal?.taskChanged(one);
+    for (const dts of one.dependents) if (dts.state === State.ERRED) failed.add(dts);
+  }
+}

@@ -1,0 +1,138 @@
+/** Retries failed tasks, immediately or after a backoff delay. Dask always retries immediately. */
+
+import { fnv1a } from "../../../../internal/hash.ts";
+import { assert } from "../../../../internal/assert.ts";
+import { Heap } from "../../../../internal/collections/heap.ts";
+import type { RetryPolicy } from "../../../../protocol/messages/types/retry_policy.ts";
+import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
+import type { TaskErred } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { decodeError } from "../../../../protocol/values/errors/remote_error.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import { State, type TaskState } from "../../model/task_state.ts";
+
+/** A task that is waiting out its retry delay. */
+interface RetryDelay {
+  readonly ts: TaskState;
+  /** Time at which the task may run again, in seconds since the epoch. */
+  at: number;
+  heapIndex: number;
+}
+
+/** Tasks that are waiting out their retry delay. Their state is `waiting`. */
+export class RetryDelays {
+  readonly #byTime: Heap<RetryDelay> = new Heap((left, right) => left.at < right.at);
+  readonly #byTask = new Map<TaskState, RetryDelay>();
+
+  /** Number of tasks that are waiting out their retry delay. */
+  get size(): number { // hot: per task
+    return this.#byTask.size;
+  }
+
+  #deadline = Infinity;
+
+  /** Time at which the next task may run; `Infinity` if none waits. */
+  get deadline(): number { // hot: per batch
+    return this.#deadline;
+  }
+
+  #findDeadline(): void {
+    this.#deadline = this.#byTime.peek()?.at ?? Infinity;
+  }
+
+  /** Whether a task is waiting out its retry delay. */
+  has(ts: TaskState): boolean {
+    return this.#byTask.has(ts);
+  }
+
+  /** Returns the time at which a task's retry delay ends; null if it has none. */
+  endOf(ts: TaskState): number | null {
+    return this.#byTask.get(ts)?.at ?? null;
+  }
+
+  /** Delays a task until the time `at`. */
+  add(ts: TaskState, at: number): void {
+    assert(!this.#byTask.has(ts), () => `Task "${ts.key}" already has a retry delay`);
+    const pause = { ts, at, heapIndex: -1 };
+    this.#byTask.set(ts, pause);
+    this.#byTime.push(pause);
+    assert(this.#byTime.size === this.#byTask.size, "The heap and the map of delayed retries differ in size");
+    this.#findDeadline();
+  }
+
+  /** Removes a task that is being forgotten. */
+  remove(ts: TaskState): void {
+    const pause = this.#byTask.get(ts);
+    if (pause === undefined) return;
+    this.#byTask.delete(ts);
+    assert(this.#byTime.remove(pause), "A delayed retry is missing from the heap");
+    this.#findDeadline();
+  }
+
+  /** Removes and returns the tasks that may run now. */
+  takeDue(now: number): readonly TaskState[] { // hot: per batch
+    const due: TaskState[] = [];
+    while (this.deadline <= now) {
+      const ts = this.#byTime.pop()?.ts as TaskState;
+      this.#byTask.delete(ts);
+      due.push(ts);
+      this.#findDeadline();
+    }
+    return due;
+  }
+
+  /** Shifts retry times after the clock was set back by `seconds` (forward, if negative). */
+  setBack(seconds: number): void {
+    for (const pause of this.#byTask.values()) pause.at -= seconds;
+    this.#findDeadline();
+  }
+}
+
+/** Returns whether a failed task is retried. If so, uses up one retry, and schedules the delay, if any. */
+export function mayRetry(m: SchedulerMachine, ts: TaskState, failure: TaskErred): boolean {
+  assert(ts.state === State.PROCESSING, "A task to retry is not in the state `processing`");
+  if (ts.retries === 0) return false;
+  const { retryPolicy: policy } = ts;
+  if (policy !== null) {
+    if (policy.errors !== undefined && !isAmong(policy.errors, failure)) return false;
+    const seconds = retryDelayOf(policy, ts.key, ts.failures);
+    if (seconds > 0) m.pauses.add(ts, m.now + seconds);
+  }
+  ts.retries--;
+  return true;
+}
+
+/** Starts the tasks whose retry delay has expired. */
+export function startDueRetries(m: SchedulerMachine, now: number): void {
+  m.begin(`retry-${now}`, now);
+  const due = m.pauses.takeDue(now).filter((ts) => ts.state === State.WAITING && ts.waitingOn.size === 0);
+  m.recommendAll(due, State.PROCESSING);
+}
+
+/** Whether the name of an error, of its class or of a superclass is in `names`. */
+function isAmong(names: readonly string[], { exception, exception_text: text }: TaskErred): boolean {
+  // `text` looks like `RangeError("Invalid array length")`.
+  const name = typeof text === "string" ? text.slice(0, text.indexOf("(")) : "";
+  if (names.includes(name) || names.includes("Error")) return true;
+  return decodeError(exception).classNames?.some((one) => names.includes(one)) === true;
+}
+
+/** Returns the retry delay in seconds after a task has failed `failures` times. */
+export function retryDelayOf(
+  { delay, factor, max_delay, jitter }: RetryPolicy,
+  key: Key,
+  failures: number,
+): number {
+  assert(failures > 0, "Cannot compute a retry delay for a task that has not failed");
+  return Math.min(delay * factor ** (failures - 1), max_delay) *
+    (1 - jitter * hashToFraction(`${failures} ${key}`));
+}
+
+/**
+ * Hashes a string to a number from 0 to 1. The state machine uses no randomness, so that it can be replayed.
+ */
+function hashToFraction(text: string): number {
+  let hash = fnv1a(text);
+  // Mix the bits once more, because keys often differ only in their last character.
+  hash = Math.imul(hash ^ hash >>> 15, 0x2c1b3c6d);
+  return ((hash ^ hash >>> 13) >>> 0) / 2 ** 32;
+}

@@ -1,0 +1,133 @@
+/**
+ * Finds the tasks that can make no progress, each with the cause and the cure. To report a new kind of stall,
+ * yield it from {@linkcode stalledTasks}, and set `m.stranded.hasChanged` where it can begin.
+ */
+
+import { bytesText } from "../../../../internal/units.ts";
+import { MEMORY_CURE } from "../../model/errors.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import { poolOf } from "../../model/task_classification.ts";
+import { State, type TaskState } from "../../model/task_state.ts";
+import { reasonOf } from "./unrunnable_tasks.ts";
+import type { WorkerState } from "../../model/worker_state.ts";
+import { haveSameConstraints, isPossibleWorker } from "../../placement/constraints.ts";
+import { waitsForIsolation } from "../../placement/suspects.ts";
+import { onlyExpired } from "../../handlers/expired_workers.ts";
+
+/** Why a task makes no progress, in words for its client. Tasks with the same `reason` share one warning. */
+export interface Cause {
+  /** The state of the job, with which the warning begins. */
+  readonly heading: string;
+  /** What happens to the task: completes "task x …". */
+  readonly effect: string;
+  /** The cause: completes "as …". */
+  readonly reason: string;
+  /** What the user can do, as a sentence without the full stop. */
+  readonly cure: string;
+}
+
+/** Number of times that a task must lose its work with a worker before it counts as stalled. */
+const INTERRUPTIONS_MIN = 2;
+
+/** Returns the cause of a task that waits for a worker. */
+export function waiting(reason: string, cure: string): Cause {
+  return { heading: "Waiting for a worker", effect: "can't run", reason, cure };
+}
+
+const PAUSED = waiting(
+  "its workers are paused because their memory is nearly full",
+  "Release Futures that are no longer needed, raise --memory-limit, add workers, " +
+    "or let the workers spill to disk (on Deno, that needs --allow-write)",
+);
+/** The one cause that is not warned of: `expired_workers.ts` ends such stalls. */
+export const EXPIRED: Cause = waiting("the certificates of its workers have expired", "Renew them");
+const NO_THREADS = waiting(
+  "all threads of its workers are blocked by cancelled tasks",
+  "Restart the workers, or start them with --executor processes, which can stop any task",
+);
+const ISOLATED = waiting(
+  "a task that was on several dying workers must run alone on a worker",
+  "Add a worker, or wait until the running tasks end",
+);
+const INTERRUPTED: Cause = {
+  heading: "Repeating work",
+  effect: "has to start again and again",
+  reason: "its workers keep leaving the cluster",
+  cure: "If they have a --lifetime or a time limit, make it longer than the work takes, or split the work " +
+    "into shorter tasks. Otherwise see the workers' logs",
+};
+
+/** Returns the cause of a task whose workers are killed at a memory limit of `limit` bytes. */
+function killedAt(limit: number): Cause {
+  const reason = `its workers are killed for exceeding their memory limit of ${bytesText(limit)}`;
+  return { ...INTERRUPTED, reason, cure: MEMORY_CURE };
+}
+
+/** Records that a worker left while it was running these tasks, or held their only results. */
+export function noteInterrupted(
+  { stranded }: SchedulerMachine,
+  ws: WorkerState,
+  tasks: Iterable<TaskState>,
+): void {
+  for (const ts of tasks) {
+    const count = (stranded.interruptions.get(ts) ?? 0) + 1;
+    stranded.interruptions.set(ts, count);
+    if (count < INTERRUPTIONS_MIN) continue;
+    stranded.interrupted.set(ts, ws.hasExceededMemory ? ws.info.memory_limit ?? 0 : undefined);
+    stranded.hasChanged = true;
+  }
+}
+
+/** Returns why a worker can start no task although it stays in the cluster; undefined if it can. */
+export function blockOf(ws: WorkerState): Cause | undefined {
+  if (ws.status === "paused") return ws.isExpired ? EXPIRED : PAUSED;
+  return ws.nthreads === 0 ? NO_THREADS : undefined;
+}
+
+/** Yields the tasks that can make no progress now. A task can have several causes. */
+export function* stalledTasks(m: SchedulerMachine): Generator<readonly [TaskState, Cause], void, undefined> {
+  for (const [ts, limit] of m.stranded.interrupted) {
+    const isUnfinished = ts.state !== State.RELEASED && ts.state < State.MEMORY;
+    if (isUnfinished) yield [ts, limit === undefined ? INTERRUPTED : killedAt(limit)];
+    else m.stranded.interrupted.delete(ts);
+  }
+  for (const { workers, unrunnable, queued } of m.pools) {
+    let last: readonly [TaskState, Cause] | undefined; // tasks of a graph share their constraints
+    const withCause = (ts: TaskState) => {
+      if (waitsForIsolation(m, ts)) return [ts, ISOLATED] as const;
+      return last = [ts, last !== undefined && haveSameConstraints(ts, last[0]) ? last[1] : causeOf(m, ts)];
+    };
+    const usable = workers.filter((ws) => ws.status === "running" && ws.nthreads > 0);
+    // Tasks on a blocked worker can still be stolen, unless the other workers are idle and have not done so.
+    if (usable.every(({ busy }) => busy === 0)) yield* blockedTasks(workers);
+    for (const ts of unrunnable) yield withCause(ts);
+    if (usable.length === 0) { for (const ts of queued.values()) yield withCause(ts); }
+  }
+}
+
+/** Yields the tasks that are assigned to blocked workers, and have not started. */
+function* blockedTasks(
+  workers: readonly WorkerState[],
+): Generator<readonly [TaskState, Cause], void, undefined> {
+  for (const ws of workers) {
+    const cause = blockOf(ws);
+    if (cause === undefined) continue;
+    for (const ts of ws.processing) if (!Object.hasOwn(ws.executing, ts.key)) yield [ts, cause];
+  }
+}
+
+/** Returns why no worker takes a task in the state `no-worker` or `queued`. */
+export function causeOf(m: SchedulerMachine, ts: TaskState): Cause {
+  if (waitsForIsolation(m, ts)) return ISOLATED;
+  const { workers } = poolOf(ts);
+  for (const ws of workers) {
+    const cause = blockOf(ws);
+    if (cause !== undefined && cause !== EXPIRED && isPossibleWorker(m, ts, ws)) return cause;
+  }
+  if (onlyExpired(m, ts) !== undefined) return EXPIRED;
+  const isConstrained = workers.length > 0 && (ts.restrictions !== null || ts.resources !== null);
+  const cure = isConstrained
+    ? `Start such a worker, or change the task's "workers" or "resources"`
+    : "Start one";
+  return waiting(reasonOf(m, ts), cure);
+}

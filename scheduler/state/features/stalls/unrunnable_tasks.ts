@@ -1,0 +1,131 @@
+/**
+ * The tasks that no worker can run, and the Python graphs that no worker can turn into tasks. They start as
+ * soon as a suitable worker joins. `handlers/stall_warnings.ts` warns their clients.
+ */
+
+import { assert } from "../../../../internal/assert.ts";
+import { StringMap } from "../../../../internal/collections/string_map.ts";
+import type { WaitingFacts } from "../../../../protocol/messages/types/cluster_info.ts";
+import { type Runtime, WORKER_FOR } from "../../../../protocol/messages/types/run_spec.ts";
+import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
+import type { ClientState } from "../../model/client_state.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { Pool } from "../../model/worker_pool.ts";
+import type { GraphsWait } from "../../model/stimulus.ts";
+import { State, type TaskState } from "../../model/task_state.ts";
+
+/** Maximum number of waiting tasks that one check examines. */
+export const EXAMINED_MAX = 10_000;
+
+/** State of the warnings about tasks and graphs that make no progress. */
+export class StallWarnings {
+  /** Time of the next check, in seconds since the epoch; `Infinity` if nothing has changed. */
+  checkAt = Infinity;
+  /** Whether a stall may have begun since the last check. */
+  hasChanged = false;
+  /** Stalled tasks that the last check found. */
+  tasks: ReadonlySet<TaskState> = new Set();
+  /** Number of waiting graphs, by client. */
+  readonly graphs: Map<ClientState, number> = new Map();
+  /** How often each task has lost its work because a worker left. */
+  readonly interruptions: WeakMap<TaskState, number> = new WeakMap();
+  /**
+   * Tasks to which that happened repeatedly, each with the memory limit that its last worker exceeded, if it
+   * did. The next check removes those that have ended.
+   */
+  readonly interrupted: Map<TaskState, number | undefined> = new Map();
+  /** The reasons that the last check found, by client. */
+  warned: ReadonlyMap<ClientState, ReadonlySet<string>> = new Map();
+}
+
+/** Records how many of a client's graphs are waiting for a Python worker, and their keys. */
+export function noteGraphs(m: SchedulerMachine, stimulus: GraphsWait): void {
+  const { client, count, keys = [], cancelled = [] } = stimulus;
+  const cs = m.clients.get(client);
+  if (cs === undefined) return;
+  for (const key of cancelled) m.promised.cancel(key, cs);
+  for (const key of keys) {
+    if (m.tasks.has(key)) continue;
+    m.promised.add(key, cs);
+    if (m.awaitedKeys.delete(key)) m.appearedKeys.push(key);
+  }
+  if (count === 0) {
+    m.stranded.graphs.delete(cs);
+  } else {
+    assert(count > 0, "The number of waiting graphs is negative");
+    m.stranded.graphs.set(cs, count);
+    m.stranded.hasChanged = true;
+  }
+}
+
+/** Yields the tasks that no worker may run, and the queued tasks of pools that have no workers. */
+export function* unrunnableTasks(m: SchedulerMachine): Generator<TaskState, void, undefined> {
+  for (const pool of m.pools) {
+    yield* pool.unrunnable;
+    if (pool.workers.length === 0) yield* pool.queued.values();
+  }
+}
+
+/** Returns the number of {@linkcode unrunnableTasks}. */
+export function unrunnableCount(m: SchedulerMachine): number {
+  let count = 0;
+  for (const pool of m.pools) {
+    count += pool.unrunnable.size + (pool.workers.length === 0 ? pool.queued.size : 0);
+  }
+  return count;
+}
+
+/** Returns the numbers of unrunnable tasks and graphs, by reason. */
+export function unrunnableByReason(m: SchedulerMachine): WaitingFacts[] {
+  const counts = new StringMap<string, { tasks: number; graphs: number }>();
+  const countOf = (reason: string) => {
+    let found = counts.get(reason);
+    if (found === undefined) counts.set(reason, found = { tasks: 0, graphs: 0 });
+    return found;
+  };
+  for (const ts of unrunnableTasks(m).take(EXAMINED_MAX)) countOf(reasonOf(m, ts)).tasks++;
+  for (const count of m.stranded.graphs.values()) countOf(missingWorker("python")).graphs += count;
+  return Array.from(counts, ([reason, found]) => ({ reason, ...found }));
+}
+
+/** Returns the reason why no worker may run a task. */
+export function reasonOf(m: SchedulerMachine, ts: TaskState): string {
+  assert(
+    ts.state === State.NO_WORKER || ts.state === State.QUEUED,
+    "An unrunnable task is in neither the state `no-worker` nor `queued`",
+  );
+  const { pool, restrictions, resources, looseRestrictions } = ts;
+  if (pool === null || pool.workers.length === 0) return missingWorker(pool?.runtime);
+  const only = restrictions === null || looseRestrictions ? [] : restrictions.slice(0, 5);
+  const names = only.map(keyText).join(", ");
+  const lack = (one: string, many: string) => {
+    return only.length === 1 ? `the worker ${names} ${one}` : `none of the workers ${names} ${many}`;
+  };
+  const language = LANGUAGE[pool.runtime];
+  if (areElsewhere(m, pool, only)) return lack(`does not run ${language}`, `runs ${language}`);
+  const needed = resources === null ? "" : JSON.stringify(resources);
+  if (names !== "" && needed !== "") {
+    return lack(`is not connected, or lacks the resources ${needed}`, `has the resources ${needed}`);
+  }
+  if (names !== "") return lack("is not connected, or accepts no tasks", "takes tasks");
+  return needed !== "" ? `no worker has the resources ${needed}` : "no worker takes tasks";
+}
+
+/** Whether all workers with these names are in other pools. A host name can match many workers. */
+function areElsewhere(m: SchedulerMachine, pool: Pool, names: readonly string[]): boolean {
+  let isKnown = false;
+  for (const name of names) {
+    for (const ws of m.workersByName.get(name) ?? []) {
+      if (ws.pool === pool) return false;
+      isKnown = true;
+    }
+  }
+  return isKnown;
+}
+
+const LANGUAGE: Readonly<Record<Runtime, string>> = { python: "Python", deno: "TypeScript" };
+
+/** Returns the reason for a runtime that has no worker. */
+export function missingWorker(runtime: Runtime | undefined): string {
+  return `there is no ${WORKER_FOR[runtime ?? "deno"]}`;
+}
