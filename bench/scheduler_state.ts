@@ -192,7 +192,9 @@ function bytesOfTask(collectGarbage: () => void): number {
   messages.pop(); // leaves only the tasks in memory
   collectGarbage();
   const bytes = (getHeapStatistics().used_heap_size - before) / count;
-  if (scheduler.queuedCount !== count) throw new Error(`${scheduler.queuedCount} of ${count} tasks wait`);
+  if (scheduler.view.tasks.queuedCount !== count) {
+    throw new Error(`${scheduler.view.tasks.queuedCount} of ${count} tasks wait`);
+  }
   return bytes;
 }
 

@@ -115,7 +115,7 @@ function countTasks(path: string, facts: readonly Fact[]): JournalSummary["tasks
   } catch (cause) {
     throw journalInconsistent(path, cause);
   }
-  const tasks = Object.entries(state.prefixStates()).map(([name, counts]) => {
+  const tasks = Object.entries(state.view.tasks.prefixStates()).map(([name, counts]) => {
     const { released = 0, waiting = 0, queued = 0, processing = 0, memory = 0, erred = 0 } = counts;
     const pending = waiting + queued + (counts["no-worker"] ?? 0);
     return { name, released, pending, processing, memory, erred };

@@ -18,10 +18,10 @@ import type { Security } from "../security/security.ts";
 import { identities } from "./handlers/identity.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "./driver/options.ts";
 import type { SchedulerShell } from "./scheduler_server.ts";
-import type { RetireOptions } from "./state/model/retirement.ts";
+import type { RetireOptions } from "./state/model/stimulus.ts";
 
 export type { SchedulerOptions } from "./driver/options.ts";
-export type { DownscaleOptions, RetireOptions } from "./state/model/retirement.ts";
+export type { DownscaleOptions, RetireOptions } from "./state/model/stimulus.ts";
 
 const RETIRE_OPTIONS: Validators<RetireOptions> = {
   workers: ANY_PLACES,

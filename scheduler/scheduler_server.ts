@@ -57,26 +57,26 @@ import { PeerLiveness } from "./streams/peer_liveness.ts";
 import { Peers } from "./driver/peer_registry.ts";
 import { closingError, Driver } from "./driver/driver.ts";
 import { GraphQueue } from "./python/graph_queue.ts";
-import { withOtherReaders } from "./python/graph_readers.ts";
+import { firstReader, otherReader, withOtherReaders } from "./python/graph_readers.ts";
 import { materialise } from "./python/materialiser.ts";
 import { Recorder, RecordingFile } from "./driver/stimulus_recorder.ts";
 import { ScatterRelay } from "./handlers/scatter_relay.ts";
 import { SchedulerFile } from "./scheduler_file.ts";
 import { SchedulerPlugins } from "./scheduler_plugins.ts";
 import type { SchedulerEvent } from "./state/model/effects.ts";
-import type { SchedulerStateOptions } from "./state/model/scheduler_machine.ts";
-import { checkRetireOptions } from "./state/features/retirement/retirements.ts";
-import type { RetireOptions } from "./state/model/retirement.ts";
+import type { SchedulerState, SchedulerStateOptions } from "./state/scheduler_state.ts";
+import { checkRetireOptions } from "./state/features/retirement/workers_to_close.ts";
+import type { RetireOptions } from "./state/model/stimulus.ts";
 import { standardState } from "./driver/create_state_machine.ts";
 import { replaceSilent } from "./handlers/restart.ts";
 import { Streams } from "./streams/streams.ts";
 import { WorkerMachines } from "./streams/worker_machines.ts";
-import type { SchedulerState } from "./state/scheduler_state.ts";
 import type { WorkerDescription } from "./state/model/worker_state.ts";
 import { journalInconsistent } from "./journal/errors.ts";
 import { JournalWriter } from "./journal/journal_writer.ts";
 import type { JournalStore } from "./journal/store.ts";
 import { type Fact, StoredFacts } from "./state/model/journal_facts.ts";
+import type { SchedulerView } from "./state/views/scheduler_view.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -109,7 +109,7 @@ export class SchedulerShell {
   readonly finished: Promise<void>;
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #platform: Platform;
-  readonly #state: SchedulerState;
+  readonly #state: SchedulerView;
   readonly #driver: Driver;
   readonly #peers = new Peers();
   readonly #machines = new WorkerMachines();
@@ -157,11 +157,15 @@ export class SchedulerShell {
     this.#started = clock.time();
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // not an unhandled rejection if nobody awaits it
-    this.#state = makeState({ ...settings.state, encodeError: (error) => encodeError(error, withoutFrames) });
+    const machine = makeState({
+      ...settings.state,
+      encodeError: (error) => encodeError(error, withoutFrames),
+    });
+    this.#state = machine.view;
     this.#credentials = new Credentials(commOptions.context);
     this.#pool = new ConnectionPool({ ...commOptions, expect: "worker", platform });
     this.#driver = new Driver({
-      state: this.#state,
+      state: machine,
       clock,
       peers: this.#peers,
       spans: GraphSpans.open(clock),
@@ -174,8 +178,8 @@ export class SchedulerShell {
     const [state, driver, peers, pool] = [this.#state, this.#driver, this.#peers, this.#pool];
     this.#gatherer = new Gatherer({
       pool,
-      state,
-      holders: (keys) => state.whoHas(keys),
+      workers: state.workers,
+      holders: (keys) => state.tasks.whoHas(keys),
       onLacking: (worker, keys) => driver.handle([{ op: "lacking", worker, keys }]),
       onUnreachable: (worker, keys, reason) => {
         // Report the worker as unreachable only if the scheduler is expected to reach workers. With
@@ -184,11 +188,11 @@ export class SchedulerShell {
       },
     }, platform);
     this.#graphs = new GraphQueue({
-      chooseWorker: (tried) => state.leastBusy("python", tried, clock.time()),
+      chooseWorker: (tried) => firstReader(state.workers, tried, clock.time()),
       materialise: withOtherReaders({
         materialise: (graphs, worker, signal) =>
-          materialise(graphs, worker, state.freeMemory(worker), graphValuesThatFit(), pool, signal),
-        otherReader: (tried, names) => state.otherReader(tried, names),
+          materialise(graphs, worker, state.workers.freeMemory(worker), graphValuesThatFit(), pool, signal),
+        otherReader: (tried, names) => otherReader(state.workers, tried, names),
       }),
       deliver: driver.onClientMessages,
       onWait: (client, count, keys, cancelled) =>

@@ -10,7 +10,7 @@ import { RawPeer } from "../tests/support/network/comm_pair.ts";
 import { registration } from "../tests/support/matrix/peer_scripts.ts";
 import { Scheduler } from "./scheduler.ts";
 import { SchedulerShell } from "./scheduler_server.ts";
-import type { RetireOptions } from "./state/model/retirement.ts";
+import type { RetireOptions } from "./state/model/stimulus.ts";
 
 /** A clock that advances only when the test sets it, and whose timers never fire. */
 class StoppedClock implements Clock {

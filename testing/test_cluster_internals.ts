@@ -349,7 +349,7 @@ export class Engine {
 
   /** Fails everything that waits for the cluster, because it has made no progress within the limit. */
   #stall(): void {
-    const tasks = this.#scheduler?.state?.snapshot().tasks ?? [];
+    const tasks = this.#scheduler?.state?.view.snapshot().tasks ?? [];
     const waiting = tasks.filter(({ state }) => state !== "memory" && state !== "erred");
     const named = waiting.slice(0, NAMED_MAX).map(({ key, state }) => `"${key}" is ${state}`);
     if (waiting.length > NAMED_MAX) named.push(`and ${waiting.length - NAMED_MAX} more`);

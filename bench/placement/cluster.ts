@@ -180,7 +180,7 @@ class ModelWorker {
     };
     const executing = this.#state.executing(cluster.now);
     cluster.send({ op: "heartbeat", ask: 0, worker: address, metrics, executing });
-    cluster.schedule(cluster.now + cluster.scheduler.heartbeatInterval, () => this.#heartbeat());
+    cluster.schedule(cluster.now + cluster.scheduler.view.workers.heartbeatInterval, () => this.#heartbeat());
   }
 
   #handle(stimuli: readonly Stimulus[]): void {

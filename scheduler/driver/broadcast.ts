@@ -17,14 +17,14 @@ import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_opera
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { pickleError } from "../../protocol/values/errors/remote_error.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /** What a {@linkcode Broadcast} needs from its scheduler. */
 export interface BroadcastHost {
   /** Connections to workers and nannies. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** The state machine, for reading only. */
-  readonly state: SchedulerState;
+  readonly state: SchedulerView;
   /** Logs failures of peers. */
   readonly log: Pick<PeerLog, "about">;
 }
@@ -60,7 +60,7 @@ export class Broadcast {
 
   /** Returns the workers of a runtime, or their nannies if `isNanny` is true. */
   ofRuntime(runtime: Runtime, isNanny: boolean): Recipient[] {
-    return recipientsOf(this.#host.state.members(runtime), isNanny);
+    return recipientsOf(this.#host.state.workers.members(runtime), isNanny);
   }
 
   /**
@@ -77,22 +77,22 @@ export class Broadcast {
     isNanny: boolean,
     clientRuntime: Runtime = "python",
   ): Recipient[] {
-    const members = this.#host.state.members();
+    const members = this.#host.state.workers.members();
     if (workers === null && hosts === null) {
       if (!hasOperation(op) || (clientRuntime === "python" && PYTHON_CLIENT_OPS.has(op))) {
         return this.python(isNanny);
       }
-      return recipientsOf(op === "run" ? this.#host.state.members("deno") : members, isNanny);
+      return recipientsOf(op === "run" ? this.#host.state.workers.members("deno") : members, isNanny);
     }
     const chosen = (workers ?? []).map((name) => {
-      const address = this.#host.state.workerNamed(name);
+      const address = this.#host.state.workers.named(name);
       const found = members.find((member) => member.address === address);
       if (found === undefined) {
         throw Object.assign(new Error(`Unknown worker ${keyText(name)}`), { name: "ValueError" });
       }
       return found;
     });
-    const named = new Set(this.#host.state.hasWhat(hosts ?? []).keys());
+    const named = new Set(this.#host.state.workers.hasWhat(hosts ?? []).keys());
     return recipientsOf([...chosen, ...members.filter(({ address }) => named.has(address))], isNanny);
   }
 
@@ -127,7 +127,7 @@ function hasOperation(op: string): boolean {
 }
 
 function recipientsOf(
-  members: ReturnType<SchedulerState["members"]>,
+  members: ReturnType<SchedulerView["workers"]["members"]>,
   isNanny: boolean,
 ): Recipient[] {
   return members.flatMap(({ address, nanny }) => {

@@ -25,8 +25,7 @@ import { Shuffles } from "../extensions/shuffles/shuffles.ts";
 import { Introspection } from "../extensions/introspection/introspection.ts";
 import { MemoryManager, type MemoryManagerOptions } from "../extensions/memory_manager/memory_manager.ts";
 import type { Extension } from "../state/model/extension.ts";
-import type { SchedulerStateOptions } from "../state/model/scheduler_machine.ts";
-import { SchedulerState } from "../state/scheduler_state.ts";
+import { SchedulerState, type SchedulerStateOptions } from "../state/scheduler_state.ts";
 
 /** Dask's default thresholds for `rebalance`. */
 const REBALANCE: RebalanceLimits = { senderMin: 0.3, recipientMax: 0.6, gap: 0.1, measure: "optimistic" };

@@ -241,7 +241,7 @@ export class Driver {
     const stimuli = seconds < CLOCK_JUMP_SECONDS
       ? given
       : [{ op: "clock-ahead", seconds } as const, ...given];
-    recorder?.record(stimuli, now, state);
+    recorder?.record(stimuli, now, state.view);
     return state.handle(stimuli, now);
   }
 

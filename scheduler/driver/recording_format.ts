@@ -5,7 +5,7 @@
  */
 
 import { type BytesCodec, fromTagged, toTagged } from "../../protocol/values/tagged_json.ts";
-import type { SchedulerStateOptions } from "../state/model/scheduler_machine.ts";
+import type { SchedulerStateOptions } from "../state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../state/model/stimulus.ts";
 
 /** Version of the format. */

@@ -9,12 +9,12 @@ import {
 } from "../../protocol/messages/requests/actors.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /** What the relay needs from its scheduler. */
 interface RelayHost {
   readonly pool: Pick<ConnectionPool, "call">;
-  readonly state: Pick<SchedulerState, "holdersOf">;
+  readonly state: SchedulerView;
 }
 
 /** Yields the parts of the worker's reply. Reads the next part only after the previous one was forwarded. */
@@ -24,7 +24,7 @@ export async function* relayCalls(
   signal: AbortSignal,
 ): AsyncGenerator<ActorReplies> {
   // Relay only to a worker that holds the actor, so that a client can't make the scheduler dial any address.
-  if (!state.holdersOf(request.actor).includes(worker)) {
+  if (!state.tasks.holdersOf(request.actor).includes(worker)) {
     return yield { replies: [{ status: "lost" }], hasMore: false };
   }
   const over = new AbortController();

@@ -106,7 +106,7 @@ export class FanOutRequests {
    * @param packages Packages to report in addition to the default ones.
    */
   async #versions(packages: readonly string[], signal: AbortSignal): Promise<unknown> {
-    const [known] = this.#host.state.versionsOf("python");
+    const [known] = this.#host.state.workers.versionsOf("python");
     const first = this.broadcast.python(false).slice(0, 1);
     const replies = packages.length === 0
       ? {}

@@ -13,7 +13,7 @@ import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
 import type { NewRuns } from "../extensions/diagnostics/task_stream.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import { progressFor, runsFor } from "../driver/read_only_redaction.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /** Minimum milliseconds between two messages of a feed. */
 const PAUSE_MIN = 10;
@@ -23,7 +23,7 @@ const SHARE_MAX = 0.1;
 /** What a feed needs from its scheduler. */
 export interface FeedHost {
   /** The state machine, for reading only. */
-  readonly state: SchedulerState;
+  readonly state: SchedulerView;
   /** Source of time and timers. */
   readonly clock: Clock;
   /** Sends a request to an extension of the state machine. */
@@ -117,8 +117,8 @@ async function eventsSince(host: FeedHost, comm: Comm, signal: AbortSignal): Pro
 }
 
 /** Returns task counts by prefix, in total and by state, and the bytes of results (`progress_stream.py`). */
-function counts(state: SchedulerState): unknown {
-  const names = Object.entries(state.prefixStates());
+function counts(state: SchedulerView): unknown {
+  const names = Object.entries(state.tasks.prefixStates());
   const numbers = (count: (states: Readonly<Record<string, number>>) => number) => {
     return Object.fromEntries(
       names.map(([name, states]) => [name, count(states)]).filter(([, some]) => some !== 0),
@@ -130,6 +130,6 @@ function counts(state: SchedulerState): unknown {
   return {
     all: numbers((states) => Object.values(states).reduce((sum, count) => sum + count, 0)),
     ...Object.fromEntries(byState),
-    nbytes: state.prefixBytes(),
+    nbytes: state.tasks.prefixBytes(),
   };
 }

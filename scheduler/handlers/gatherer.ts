@@ -13,8 +13,8 @@ import type { FieldsOf } from "../../protocol/messages/types/operation_table.ts"
 import type { GatherReply, GetData } from "../../protocol/messages/requests/data_transfer.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { SecurityError } from "../../security/material/errors.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { DialLimits } from "../../comm/rpc/pooled_requests.ts";
+import type { WorkerQueries } from "../state/views/worker_queries.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -37,8 +37,8 @@ const KEYS_LOGGED = 10;
 export interface GatherHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
-  /** The state machine, which tracks the keys that each worker was told to free. */
-  readonly state: Pick<SchedulerState, "freesOf" | "willFree" | "isAbsent" | "whyExpired">;
+  /** What the state machine knows about workers, such as the keys that each was told to free. */
+  readonly workers: Pick<WorkerQueries, "freesOf" | "willFree" | "isAbsent" | "whyExpired">;
   /** Returns the addresses of the workers that hold each key now; an empty list for an unknown key. */
   holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
   /** Called when a worker is missing keys that it should hold. */
@@ -79,13 +79,13 @@ export class Gatherer {
   ): Promise<GatherReply> {
     let wasReached = true;
     const reasons: Record<Address, string> = {};
-    const { state } = this.#host;
+    const { workers } = this.#host;
     /** Number of `free-keys` commands that each worker had been sent when it was asked. */
     const frees = new Map<Address, number>();
     const { data, missing } = await gatherFromWorkers(keys, {
       holders: (wanted) => this.#host.holders(wanted),
       ask: async (worker, wanted, given) => {
-        frees.set(worker, state.freesOf(worker));
+        frees.set(worker, workers.freesOf(worker));
         const got = await this.#ask(worker, {
           keys: wanted,
           who: null,
@@ -93,13 +93,13 @@ export class Gatherer {
         }, given);
         if (got !== undefined) return got;
         wasReached = false;
-        const reason = state.whyExpired(worker);
+        const reason = workers.whyExpired(worker);
         if (reason !== undefined) reasons[worker] = reason;
         return undefined;
       },
       onLacking: (worker, lacking) => {
         // Ignore keys that were freed meanwhile: they may have been scattered again after this reply.
-        const lost = lacking.filter((key) => !state.willFree(worker, key, frees.get(worker) ?? 0));
+        const lost = lacking.filter((key) => !workers.willFree(worker, key, frees.get(worker) ?? 0));
         if (lost.length > 0) this.#host.onLacking(worker, lost);
       },
     }, signal);
@@ -115,8 +115,8 @@ export class Gatherer {
   }
 
   #hasAbsentHolder(keys: readonly Key[]): boolean {
-    const { state } = this.#host;
-    return this.#host.holders(keys).values().some((holders) => holders.some((one) => state.isAbsent(one)));
+    const { workers } = this.#host;
+    return this.#host.holders(keys).values().some((holders) => holders.some((one) => workers.isAbsent(one)));
   }
 
   async #ask(
@@ -140,7 +140,7 @@ export class Gatherer {
       return got;
     } catch (error) {
       if (signal.aborted || !UNREACHABLE.some((kind) => error instanceof kind)) throw error;
-      const expired = this.#host.state.whyExpired(worker); // Deno's TLS does not tell why it refuses a certificate
+      const expired = this.#host.workers.whyExpired(worker); // Deno's TLS does not tell why it refuses a certificate
       if (!this.#unreachable.has(worker)) {
         logger.warning(`Cannot gather from ${worker}: ${expired ?? messageOf(error)}`);
       }

@@ -43,7 +43,7 @@ function make(script: Readonly<Record<string, Answer[]>>, holders: readonly Addr
   };
   const orders = { count: 0 };
   const gatherer = new Gatherer({
-    state: {
+    workers: {
       isAbsent: () => false,
       whyExpired: () => undefined,
       freesOf: () => orders.count,

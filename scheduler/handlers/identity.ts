@@ -6,7 +6,7 @@ import type {
   SecurityFacts,
   WorkerIdentity,
 } from "../../protocol/messages/types/cluster_info.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import type { WorkerDescription } from "../state/model/worker_state.ts";
 
 /** The parts of a scheduler's identity that its state machine does not hold. */
@@ -27,27 +27,27 @@ export interface SchedulerInfo {
 
 /** Returns the answer to `identity`. `nWorkers`: maximum number of workers in it; -1 for all. */
 export function schedulerIdentity(
-  state: SchedulerState,
+  state: SchedulerView,
   facts: SchedulerInfo,
   nWorkers: number,
 ): SchedulerIdentity {
   const workers: Record<string, WorkerIdentity> = {};
-  for (const worker of state.describeWorkers(nWorkers < 0 ? Infinity : nWorkers)) {
+  for (const worker of state.workers.describe(nWorkers < 0 ? Infinity : nWorkers)) {
     workers[worker.address] = workerIdentity(worker);
   }
-  const { stranded } = state;
+  const waiting = state.tasks.unrunnable;
   return {
     type: "Scheduler",
     id: facts.id,
     address: facts.address,
     services: facts.services,
     started: facts.started,
-    n_workers: state.workerCount,
-    total_threads: state.totalNthreads,
-    total_memory: state.totalMemory,
+    n_workers: state.workers.count,
+    total_threads: state.workers.totalNthreads,
+    total_memory: state.workers.totalMemory,
     workers,
     ...facts.dashboardLink !== undefined && { dashboard_link: facts.dashboardLink },
-    ...stranded.length > 0 && { waiting: stranded },
+    ...waiting.length > 0 && { waiting },
     ...facts.security !== undefined && { security: facts.security },
   };
 }

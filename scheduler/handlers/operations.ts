@@ -54,16 +54,16 @@ import type { ScatterRelay } from "./scatter_relay.ts";
 import type { PluginRegistry } from "../streams/worker_plugin_registry.ts";
 import { endInputs } from "./shuffle_barrier.ts";
 import type { Streams } from "../streams/streams.ts";
-import { checkRetireOptions } from "../state/features/retirement/retirements.ts";
-import type { RetireOptions } from "../state/model/retirement.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import { checkRetireOptions } from "../state/features/retirement/workers_to_close.ts";
+import type { RetireOptions } from "../state/model/stimulus.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import type { WorkerDescription } from "../state/model/worker_state.ts";
 import { SHARED_REQUESTS } from "../../protocol/messages/types/journal.ts";
 
 /** What the handlers need from their scheduler. */
 export interface OperationHost {
   /** The state machine; handlers only read it. */
-  readonly state: SchedulerState;
+  readonly state: SchedulerView;
   /** Runs the state machine. */
   readonly driver: Driver;
   /** Registered peers. */
@@ -116,25 +116,25 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     echo: ({ data }) => data,
     links: () => host.links(),
     dashboard: ({ target }, comm, signal) => host.dashboard(target, comm.tls, signal),
-    ncores: ({ workers }) => Object.fromEntries(state.ncores(workers)),
+    ncores: ({ workers }) => Object.fromEntries(state.workers.ncores(workers)),
     who_has: ({ keys }, comm) => {
       if (keys === null) {
         checkMayList(comm, "who_has", host.countRefusal);
-        return new Entries(state.allHolders());
+        return new Entries(state.tasks.allHolders());
       }
       const found: Record<Key, readonly Address[]> = Object.create(null);
       for (let i = 0; i < keys.length; i++) { // `??=` skips keys that the request repeats
         const key = keys[i] as Key;
-        found[key] ??= state.holdersOf(key);
+        found[key] ??= state.tasks.holdersOf(key);
       }
       return found;
     },
-    has_what: ({ workers }) => Object.fromEntries(state.hasWhat(workers)),
+    has_what: ({ workers }) => Object.fromEntries(state.workers.hasWhat(workers)),
     processing: ({ workers }, comm) => {
       checkWorkers(comm, workers, state);
-      return Object.fromEntries(state.processing(workers));
+      return Object.fromEntries(state.workers.processing(workers));
     },
-    get_task_prefix_states: () => state.prefixStates(),
+    get_task_prefix_states: () => state.tasks.prefixStates(),
     gather: ({ keys }, comm, signal) => host.gatherer.gather(keys, serializersFor(comm), signal),
     scatter: async (request, _comm, signal) => {
       const { journalRefusal: refusal } = state;
@@ -187,7 +187,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
         keys,
         stimulus_id: `add-keys-${host.clock.time()}`,
       }]);
-      return state.hasWorker(worker) ? "OK" : "not found";
+      return state.workers.has(worker) ? "OK" : "not found";
     },
     dump_state: ({ exclude }, _comm, signal) => observers.describe(exclude, signal),
     feed: (request, comm, signal) => observers.feed(request, comm, signal),
@@ -311,7 +311,7 @@ function workerScopedHandlers(
 /** Checks that a peer with the worker role is running the task that its request names. */
 function checkRuns(host: OperationHost, comm: Comm, op: string, key: Key): void {
   if (comm.tls?.peer.grant?.role !== "worker") return;
-  const worker = host.state.runnerOf(key);
+  const worker = host.state.tasks.runnerOf(key);
   if (worker === undefined) throw new MessageError(`Cannot handle "${op}": task "${key}" is not running`);
   speaksFor(host, comm, op, worker);
 }
@@ -319,8 +319,8 @@ function checkRuns(host: OperationHost, comm: Comm, op: string, key: Key): void 
 /** Throws unless the peer of `comm` may act on behalf of the worker at `address`. */
 function speaksFor(host: OperationHost, comm: Comm, op: string, address: Address): void {
   const { state, peers } = host;
-  const owner = state.isAbsent(address)
-    ? { identity: state.ownerOf(address) }
+  const owner = state.workers.isAbsent(address)
+    ? { identity: state.workers.ownerOf(address) }
     : peers.workers.get(address)?.comm.tls?.peer;
   checkSpeaksFor(comm, op, address, owner, host.countRefusal);
 }
@@ -338,7 +338,7 @@ async function serveNanny(comm: Comm, plugins: PluginRegistry): Promise<void> {
 }
 
 function updateData(host: OperationHost, message: UpdateData): null {
-  if (!host.state.hasClient(message.client)) {
+  if (!host.state.clients.has(message.client)) {
     throw new MessageError(
       `Cannot store scattered values for client "${message.client}": it is not connected`,
     );
@@ -377,7 +377,7 @@ async function retireWorkers(
   const options = retireOptions(request);
   checkRetireOptions(options);
   if (comm.tls?.peer.grant?.role === "worker") {
-    for (const address of host.state.workersToRetire(options)) {
+    for (const address of host.state.workers.toRetire(options)) {
       speaksFor(host, comm, "retire_workers", address);
     }
   }

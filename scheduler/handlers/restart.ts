@@ -18,7 +18,7 @@ import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { PeerLiveness } from "../streams/peer_liveness.ts";
 import type { Peers } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -34,7 +34,7 @@ export interface RestartHost {
   /** Connections to nannies. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** The state machine, for reading only. */
-  readonly state: SchedulerState;
+  readonly state: SchedulerView;
   /** Runs the state machine. */
   readonly driver: Driver;
   /** Registered peers. */
@@ -86,7 +86,7 @@ export async function restart(
   }
   throw new TimeoutError(
     `Waited for ${count} workers to reconnect after restarting; but after ${timeout} s, only ` +
-      `${host.state.workerCount} have returned${closedWorkersNote(closed)}`,
+      `${host.state.workers.count} have returned${closedWorkersNote(closed)}`,
   );
 }
 
@@ -112,7 +112,7 @@ function startRestart(
 ): { readonly count: number; readonly nannies: Promise<unknown>; readonly closed: readonly string[] } {
   const nannies: Promise<void>[] = [];
   const closed: string[] = [];
-  const workers = host.state.members();
+  const workers = host.state.workers.members();
   logger.info(`Restarting ${workers.length} workers and releasing all keys`);
   host.driver.handle([{ op: "cancel-all", stimulusId }]);
   const removal = { op: "remove-worker", expected: true, announce: false, stimulusId } as const;
@@ -178,7 +178,7 @@ export async function restartWorkers(
   { pool, state, driver, clock, peers, watch }: RestartHost,
 ): Promise<ByWorker<string>> {
   const stimulusId = `restart-workers-${clock.time()}`;
-  const members = state.members();
+  const members = state.workers.members();
   const chosen = workers === null
     ? members
     : members.filter(({ address, name }) => workers.includes(address) || workers.includes(name));
@@ -224,7 +224,7 @@ export async function restartWorkers(
     );
   }
   // A restarted worker may have another address. As in Dask, match it by its nanny, or else by its name.
-  const present = new Set(state.members().map(({ nanny, name }) => nanny ?? name));
+  const present = new Set(state.workers.members().map(({ nanny, name }) => nanny ?? name));
   for (const { address, nanny, name } of chosen) {
     if (byWorker[address] === "OK" && !present.has(nanny ?? name)) byWorker[address] = "timed out";
   }

@@ -33,7 +33,7 @@ function host(delay: number) {
   const worker = { address: WORKER, name: "w", nanny: NANNY };
   const made = {
     clock,
-    state: { members: () => [worker], workerCount: 1 },
+    state: { workers: { members: () => [worker], count: 1 } },
     peers: { orderRestart: () => undefined },
     watch: { leaveToNanny: (_worker: Address, restarted: Promise<void>) => restarted },
     driver: {
@@ -104,7 +104,7 @@ Deno.test("restartWorkers reports which workers did not return in time", async (
   };
   const slow = {
     ...scheduler,
-    state: { members: () => members },
+    state: { workers: { members: () => members } },
     peers: { orderRestart: () => Promise.resolve() },
     driver: { handle: () => {}, waitForWorkers },
   } as unknown as RestartHost;
@@ -133,9 +133,9 @@ Deno.test("restart does not announce each removed worker to the remaining ones",
   const { state } = fixture;
   const driver = { handle: (stimuli: SchedulerStimulus[]) => state.handle(stimuli, fixture.now) };
   const peers = { orderRestart: () => Promise.resolve() };
-  const scheduler = { ...host(0).scheduler, state, driver, peers } as unknown as RestartHost;
+  const scheduler = { ...host(0).scheduler, state: state.view, driver, peers } as unknown as RestartHost;
   await restart({ op: "restart", timeout: 10, wait_for_workers: false }, signal, scheduler);
-  assertEquals([state.workerCount, fixture.flush()], [0, ["alice restart", "bob restart"]]);
+  assertEquals([state.view.workers.count, fixture.flush()], [0, ["alice restart", "bob restart"]]);
 });
 
 Deno.test("restart names the workers that were closed for lack of a nanny", async () => {
@@ -144,7 +144,7 @@ Deno.test("restart names the workers that were closed for lack of a nanny", asyn
   const workers = Array.from({ length: 11 }, (_, i) => ({ address: WORKER, name: `w${i}`, nanny: null }));
   const lossy = {
     ...scheduler,
-    state: { members: () => workers, workerCount: 0 },
+    state: { workers: { members: () => workers, count: 0 } },
     driver: { handle: () => {}, waitForWorkers: () => Promise.resolve(null) },
   } as unknown as RestartHost;
   const { message } = await assertRejects(

@@ -30,7 +30,7 @@ import {
 import type { Peers } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import { BroadcastTree, type Source } from "./broadcast_tree.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /**
  * Maximum number of attempts to store values on a worker. An attempt fails if a `free-keys` command that was
@@ -68,7 +68,7 @@ export interface ScatterHost {
   /** Aborted when the scheduler closes. */
   readonly closing: AbortSignal;
   /** The state machine, for reading only. */
-  readonly state: SchedulerState;
+  readonly state: SchedulerView;
   /** Runs the state machine. */
   readonly driver: Driver;
   /** Registered workers and clients. */
@@ -109,7 +109,7 @@ export class ScatterRelay {
     const keys = Object.keys(data) as Key[];
     // If the client already holds one of these keys, wait briefly. Its release of that key may still be on
     // the way, and would free the new value if it arrived later.
-    if (peers.isPythonClient(client) && keys.some((key) => state.isWanted(key, client))) {
+    if (peers.isPythonClient(client) && keys.some((key) => state.clients.isWanted(key, client))) {
       await clock.sleep(RELEASES_MS, signal);
     }
     const isAnywhere = typescript && workers === null && broadcast === false;
@@ -176,7 +176,7 @@ export class ScatterRelay {
   }
 
   #isHeld(key: Key): boolean {
-    return this.#host.state.holdersOf(key).length > 0;
+    return this.#host.state.tasks.holdersOf(key).length > 0;
   }
 
   /** Reuses the values that workers already hold, and stores only the others. */
@@ -202,10 +202,10 @@ export class ScatterRelay {
     const values = Object.values(data);
     const isSameForAll = values.length === 1 || copies === running.length;
     if (!isSameForAll || !isRelayedByWorkers(copies, sum(values, ({ nbytes }) => nbytes))) return give;
-    const python = new Set(this.#host.state.members("python").map(({ address }) => address));
+    const python = new Set(this.#host.state.workers.members("python").map(({ address }) => address));
     const sources = new BroadcastTree();
     const fetch = async (worker: Address, source: Source) => {
-      if (source === null || !this.#host.state.acceptsScatteredValues(source)) return false;
+      if (source === null || !this.#host.state.workers.acceptsScatteredValues(source)) return false;
       const hasFetched = await this.#fetch(worker, data, source, atEnd);
       if (!hasFetched) sources.giveUp();
       return hasFetched;
@@ -253,14 +253,16 @@ export class ScatterRelay {
     let isAnyLost = false;
     for (const [key, taken] of holders) {
       if (taken.size === 0) continue;
-      for (const [worker, frees] of taken) if (state.willFree(worker, key, frees)) taken.delete(worker);
-      isAnyLost ||= !taken.keys().some((worker) => state.acceptsScatteredValues(worker));
+      for (const [worker, frees] of taken) {
+        if (state.workers.willFree(worker, key, frees)) taken.delete(worker);
+      }
+      isAnyLost ||= !taken.keys().some((worker) => state.workers.acceptsScatteredValues(worker));
     }
     return isAnyLost;
   }
 
   #checkClient(client: ClientId): void {
-    if (this.#host.state.hasClient(client)) return;
+    if (this.#host.state.clients.has(client)) return;
     throw new MessageError(`Cannot store scattered values for client "${client}": it is not connected`);
   }
 
@@ -285,17 +287,18 @@ export class ScatterRelay {
     const room = roomRequest(values);
     for (let tries = 1; tries <= TRIES; tries++) {
       await this.#awaitPendingFrees(worker, values, tries > 1, signal);
-      if (!state.acceptsScatteredValues(worker)) return false; // dialling a departed worker would take long
-      if (room !== undefined && state.members("deno").some(({ address }) => address === worker)) {
+      // Dialling a departed worker would take long.
+      if (!state.workers.acceptsScatteredValues(worker)) return false;
+      if (room !== undefined && state.workers.members("deno").some(({ address }) => address === worker)) {
         await pool.call(worker, WORKER_OPERATIONS.update_data, room, signal, dial);
       }
-      const before = state.freesOf(worker);
+      const before = state.workers.freesOf(worker);
       const taken = await fetch?.()
         ? undefined
         : await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal, dial);
       const number = taken?.frees ?? before;
       onTaken(number);
-      if (!Object.keys(values).some((key) => state.willFree(worker, key as Key, number))) return true;
+      if (!Object.keys(values).some((key) => state.workers.willFree(worker, key as Key, number))) return true;
     }
     return false;
   }
@@ -313,7 +316,7 @@ export class ScatterRelay {
   ): Promise<void> {
     const { driver, state, peers } = this.#host;
     const keys = Object.keys(values) as Key[];
-    if (!keys.some((key) => state.wasToldToFree(worker, key))) return;
+    if (!keys.some((key) => state.workers.wasToldToFree(worker, key))) return;
     const isPython = peers.hurry(worker);
     if (isPython) await driver.waitUntilFreed(worker, keys, signal);
     else if (isAgain) await this.#catchUp(worker, signal);
@@ -326,10 +329,10 @@ export class ScatterRelay {
    */
   async #catchUp(worker: Address, signal: AbortSignal): Promise<void> {
     const { pool, state, clock } = this.#host;
-    const sentFrees = state.freesOf(worker);
+    const sentFrees = state.workers.freesOf(worker);
     for (
       let pause = PAUSE_MS.first;
-      pause <= PAUSE_MS.last && state.acceptsScatteredValues(worker);
+      pause <= PAUSE_MS.last && state.workers.acceptsScatteredValues(worker);
       pause *= 2
     ) {
       const { frees = sentFrees } = await pool.call(

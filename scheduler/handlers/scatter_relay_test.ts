@@ -26,12 +26,13 @@ async function asked(
       },
     },
     state: {
-      hasClient: () => true,
-      acceptsScatteredValues: () => !(leaves && operations.includes("wait")),
-      freesOf: () => 3,
-      isWanted: () => isWanted,
-      wasToldToFree: () => wasFreed,
-      willFree: (_worker: Address, _key: Key, frees: number) => wasFreed && frees < 3,
+      clients: { has: () => true, isWanted: () => isWanted },
+      workers: {
+        acceptsScatteredValues: () => !(leaves && operations.includes("wait")),
+        freesOf: () => 3,
+        wasToldToFree: () => wasFreed,
+        willFree: (_worker: Address, _key: Key, frees: number) => wasFreed && frees < 3,
+      },
     },
     driver: {
       waitForWorkers: () => Promise.resolve([WORKER]),
@@ -93,11 +94,13 @@ Deno.test("ScatterRelay resends a value that was freed while another worker was 
       },
     },
     state: {
-      hasClient: () => true,
-      acceptsScatteredValues: () => true,
-      freesOf: () => 0,
-      wasToldToFree: (worker: Address) => worker === WORKER && orders > 0,
-      willFree: (worker: Address, _key: Key, frees: number) => worker === WORKER && orders > frees,
+      clients: { has: () => true },
+      workers: {
+        acceptsScatteredValues: () => true,
+        freesOf: () => 0,
+        wasToldToFree: (worker: Address) => worker === WORKER && orders > 0,
+        willFree: (worker: Address, _key: Key, frees: number) => worker === WORKER && orders > frees,
+      },
     },
     driver: {
       waitForWorkers: () => Promise.resolve([WORKER, slow]),
@@ -132,12 +135,14 @@ class TwoWorkers {
         },
       },
       state: {
-        hasClient: () => true,
-        acceptsScatteredValues: (worker: Address) => !this.gone.has(worker),
-        freesOf: () => this.freed.length,
-        wasToldToFree: () => false,
-        willFree: (worker: Address, key: Key, frees: number) =>
-          worker === WORKER && this.freed.includes(key, frees),
+        clients: { has: () => true },
+        workers: {
+          acceptsScatteredValues: (worker: Address) => !this.gone.has(worker),
+          freesOf: () => this.freed.length,
+          wasToldToFree: () => false,
+          willFree: (worker: Address, key: Key, frees: number) =>
+            worker === WORKER && this.freed.includes(key, frees),
+        },
       },
       driver: {
         waitForWorkers: () => Promise.resolve([WORKER, OTHER]),
@@ -223,12 +228,14 @@ async function slowBroadcast() {
       timer: (_: number, end: () => void) => (timers.add(end), () => timers.delete(end)),
     },
     state: {
-      members: () => workers.map((address) => ({ address })),
-      hasClient: () => true,
-      acceptsScatteredValues: () => true,
-      freesOf: () => 0,
-      wasToldToFree: () => false,
-      willFree: () => false,
+      clients: { has: () => true },
+      workers: {
+        members: () => workers.map((address) => ({ address })),
+        acceptsScatteredValues: () => true,
+        freesOf: () => 0,
+        wasToldToFree: () => false,
+        willFree: () => false,
+      },
     },
     driver: {
       waitForWorkers: () => Promise.resolve(workers),

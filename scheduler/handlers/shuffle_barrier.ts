@@ -3,7 +3,7 @@
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Address, RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import type { Broadcast } from "../driver/broadcast.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /**
  * Number of attempts to notify the workers before giving up. The count restarts when any worker acknowledges.
@@ -19,7 +19,7 @@ export interface ShuffleHost {
   /** Sends requests to workers. */
   readonly broadcast: Broadcast;
   /** The state machine, for reading only. */
-  readonly state: SchedulerState;
+  readonly state: SchedulerView;
   /** Source of time and timers. */
   readonly clock: Clock;
 }
@@ -40,7 +40,7 @@ export async function endInputs(
     const answers = await broadcast.askAll({ op: "shuffle_inputs_done", ...run }, left, "return", signal);
     const failed = left.filter(({ worker }) => answers[worker] !== null);
     if (failed.length < left.length) tries = INPUTS_TRIES;
-    const known = new Set(state.members("python").map(({ address }) => address));
+    const known = new Set(state.workers.members("python").map(({ address }) => address));
     // Ignore workers that left: the shuffle restarts in that case.
     const [first] = left = failed.filter(({ worker }) => known.has(worker));
     if (first === undefined) return;

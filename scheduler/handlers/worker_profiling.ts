@@ -9,7 +9,7 @@ import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { Broadcast, Recipient } from "../driver/broadcast.ts";
 import { checkTasks } from "../python/peer_adapter.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /** What {@linkcode Measurements} need from their scheduler. */
 export interface MeasurementHost {
@@ -18,7 +18,7 @@ export interface MeasurementHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** The state machine, for reading only. */
-  readonly state: SchedulerState;
+  readonly state: SchedulerView;
 }
 
 /** Handles `call_stack`, `profile` and `benchmark_hardware`. */
@@ -51,7 +51,9 @@ export class Measurements {
    */
   async callStack(keys: readonly Key[] | null, signal: AbortSignal): Promise<ByWorker> {
     const supporting = new Set(this.#supporting("call_stack").map(({ worker }) => worker));
-    const running = [...this.#host.state.runningFor(keys)].filter(([address]) => supporting.has(address));
+    const running = [...this.#host.state.tasks.runningFor(keys)].filter(([address]) =>
+      supporting.has(address)
+    );
     const stacks = await Promise.all(running.map(([address, own]) => {
       return this.#host.pool.call(address, untyped("call_stack"), { keys: own }, signal);
     }));

@@ -12,7 +12,7 @@ function measurementsOf(key: Key, answer: unknown): Measurements {
     {
       broadcast: { recipients: () => [{ worker: ADDRESS, address: ADDRESS }] },
       pool: { call: () => Promise.resolve(answer) },
-      state: { runningFor: () => [[ADDRESS, [key]]] },
+      state: { tasks: { runningFor: () => [[ADDRESS, [key]]] } },
     } as unknown as MeasurementHost,
   );
 }

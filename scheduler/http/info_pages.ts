@@ -20,7 +20,7 @@ import { type ClientAccess, includes } from "../../protocol/messages/types/acces
 import { keysFromUserInput, keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import type { TaskDescription, TaskRef } from "../state/views/task_info.ts";
 import type { TaskFailure } from "../state/model/task_details.ts";
 
@@ -35,10 +35,7 @@ export interface InfoScheduler {
   /** Source of time and timers. */
   readonly clock: Clock;
   /** The state machine, for reading only. */
-  readonly state: Pick<
-    SchedulerState,
-    "describeTask" | "latestFailures" | "processing" | "hasWhat" | "hasWorker"
-  >;
+  readonly state: SchedulerView;
   /** Answer to `identity`, with at most `nWorkers` workers; -1 for all. */
   identity(nWorkers?: number): SchedulerIdentity;
   /** Sends a request to an extension of the state machine. */
@@ -58,7 +55,7 @@ export function infoRoutes(scheduler: InfoScheduler): Routes {
   const ofWorker =
     (answer: (worker: Address, signal: AbortSignal) => Promise<Response>): Route["answer"] =>
     ({ part }, signal) => {
-      return state.hasWorker(part as Address) ? answer(part as Address, signal) : missing(`worker ${part}`);
+      return state.workers.has(part as Address) ? answer(part as Address, signal) : missing(`worker ${part}`);
     };
   return {
     ...STYLE_ROUTE,
@@ -162,9 +159,9 @@ function workerPage({ state, identity, clock }: InfoScheduler, address: Address)
 <p>${link("Call stacks", `${ROOT}info/call-stacks/`, address)}</p>
 ${resources.length > 0 ? markup`<h2>Resources</h2>${table(["Name", "Amount"], resources)}` : ""}
 <h2>Processing</h2>
-${keys(state.processing([address]))}
+${keys(state.workers.processing([address]))}
 <h2>In memory</h2>
-${keys(state.hasWhat([address]))}`,
+${keys(state.workers.hasWhat([address]))}`,
   ));
 }
 
@@ -182,8 +179,8 @@ async function taskPage(
     { op: "get_story", keys_or_stimuli: keys },
     signal,
   ) as readonly StoryRow[];
-  const key = keys.find((key) => scheduler.state.describeTask(key) !== undefined) ?? part as Key;
-  const facts = scheduler.state.describeTask(key);
+  const key = keys.find((key) => scheduler.state.tasks.describe(key) !== undefined) ?? part as Key;
+  const facts = scheduler.state.tasks.describe(key);
   if (facts === undefined && story.length === 0) return missing(`task ${part}`);
   const [why] = await scheduler.request({ op: "explain", keys: [key] }, signal) as readonly TaskExplanation[];
   const times = story.slice(-ROWS).map(([, from, to, , cause, time]) => {
@@ -235,7 +232,7 @@ function failureText({ exception, culprit, worker }: TaskFailure): Content {
 }
 
 function exceptionsPage({ state }: InfoScheduler): Response {
-  const failed = state.latestFailures().map(failureText);
+  const failed = state.tasks.latestFailures().map(failureText);
   return htmlPage("Exceptions", ROOT, failed.length === 0 ? markup`<p>No task has failed.</p>` : failed);
 }
 

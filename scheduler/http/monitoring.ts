@@ -11,7 +11,7 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { ttlCached } from "../../internal/async/ttl_cache.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { type MetricsHost, metricsOf, wantedWorkers } from "./prometheus.ts";
-import type { RetireOptions } from "../state/model/retirement.ts";
+import type { RetireOptions } from "../state/model/stimulus.ts";
 
 /** Milliseconds for which counts and metrics are cached, because collecting them scans every task. */
 const CACHE_MS = 1000;
@@ -102,10 +102,10 @@ async function counts(scheduler: MonitoredScheduler, signal: AbortSignal): Promi
   const { state } = scheduler;
   const { workers, total_threads } = scheduler.identity();
   const all = Object.values(workers);
-  const { tasks, workers: loads, ...tally } = state.tally();
+  const { tasks, workers: loads, ...tally } = state.monitoringCounts();
   return {
     bytes: tally.heldBytes,
-    clients: state.clientCount,
+    clients: state.clients.count,
     cores: total_threads,
     erred: tasks.erred,
     hosts: new Set(all.map(({ host }) => host)).size,

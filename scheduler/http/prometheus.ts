@@ -11,17 +11,14 @@ import type { SemaphoreStats } from "../extensions/coordination/semaphores.ts";
 import type { RunTotal } from "../extensions/diagnostics/run_totals.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import { COST_MULTIPLIERS, type MoveTotals } from "../state/features/stealing/stealing_costs.ts";
 import type { MonitoringCounts } from "../state/views/monitoring_counts.ts";
 
 /** What collecting metrics needs from the scheduler. */
 export interface MetricsHost {
   /** The state machine, for reading only. */
-  readonly state: Pick<
-    SchedulerState,
-    "tally" | "prefixStates" | "clientCount" | "isIdle" | "transitionCount" | "isJournalWritable"
-  >;
+  readonly state: SchedulerView;
   /** Counts of clients and workers that connected and left. */
   readonly connectionCounters: ConnectionCounters;
   /** Measures the event-loop delay. */
@@ -205,9 +202,9 @@ export async function metricsOf(
     runTotals,
     semaphores: await scheduler.request({ op: "semaphore_facts" }, signal) as readonly SemaphoreStats[],
     identity: scheduler.identity(),
-    tally: state.tally(),
-    prefixStates: state.prefixStates(),
-    clientCount: state.clientCount,
+    tally: state.monitoringCounts(),
+    prefixStates: state.tasks.prefixStates(),
+    clientCount: state.clients.count,
     isJournalWritable: state.isJournalWritable,
     wantedWorkers: await wantedWorkers(scheduler, signal),
   });

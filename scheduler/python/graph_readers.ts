@@ -1,14 +1,53 @@
 /**
- * Lets other workers read a graph whose modules the first worker lacks. In a cluster with several kinds of
- * workers, a module may be installed only where its tasks run.
+ * Chooses the Python workers that read graphs. If the first worker lacks a graph's modules, others try: in a
+ * cluster with several kinds of workers, a module may be installed only where its tasks run.
  */
 
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { FailedGraph, PickledGraph, PythonGraph } from "../../protocol/messages/types/python_graph.ts";
 import type { GraphQueueHost } from "./graph_queue.ts";
+import type { WorkerQueries } from "../state/views/worker_queries.ts";
 
 /** Maximum number of workers that try one graph. Each starts a process for that, which delays the error. */
 const READERS_MAX = 4;
+
+/**
+ * Returns the least busy Python worker that is not among `tried`. Running workers with a recent heartbeat are
+ * preferred. Next come running workers whose heartbeat is late (a task may be holding Python's GIL), and last
+ * paused or retiring workers. Only the first four candidates are compared, because each worker that is chosen
+ * to turn a graph into tasks starts an extra process for that.
+ */
+export function firstReader(
+  workers: WorkerQueries,
+  tried: ReadonlySet<Address>,
+  now: number,
+): Address | undefined {
+  const left = workers.ofRuntime("python").filter(({ address }) => !tried.has(address));
+  const running = left.filter(({ status }) => status === "running");
+  const onTime = running.filter((ws) => !workers.isLate(ws, now));
+  const candidates = ([onTime, running].find(({ length }) => length > 0) ?? left).slice(0, 4);
+  return candidates.sort((left, right) => left.busy - right.busy)[0]?.address;
+}
+
+/**
+ * Returns the Python worker that is most likely to have a module that the workers in `tried` lack: one that
+ * the graph's tasks are restricted to (`names`), else one with other resources, else one on another host.
+ */
+export function otherReader(
+  workers: WorkerQueries,
+  tried: ReadonlySet<Address>,
+  names: readonly string[],
+): Address | undefined {
+  const all = workers.ofRuntime("python");
+  const failed = all.filter(({ address }) => tried.has(address));
+  const left = all.filter(({ address }) => !tried.has(address));
+  const named = workers.among(names);
+  const kindOf = (resources: object) => Object.keys(resources).sort().join();
+  const found = left.find((ws) => named.has(ws)) ??
+    left.find((ws) => failed.every(({ resources }) => kindOf(resources) !== kindOf(ws.resources))) ??
+    left.find((ws) => failed.every(({ host }) => host !== ws.host)) ?? left[0];
+  return found?.address;
+}
 
 /** What {@linkcode withOtherReaders} needs from its scheduler. */
 export interface Readers extends Pick<GraphQueueHost, "materialise"> {

@@ -12,7 +12,7 @@ import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_in
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { RequestError } from "../state/model/extension_requests.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 type Peer = Pick<Comm, "peerInfo">;
 
@@ -69,7 +69,7 @@ export function reportForPython(report: ClientReport): ClientReport {
 export function identityFor(
   { peerInfo }: Peer,
   identity: SchedulerIdentity,
-  state: Pick<SchedulerState, "isNumbered">,
+  state: SchedulerView,
 ): SchedulerIdentity {
   return isPython(peerInfo) ? identityForPython(identity, state) : identity;
 }
@@ -80,11 +80,11 @@ export function identityFor(
  */
 export function identityForPython(
   identity: SchedulerIdentity,
-  state: Pick<SchedulerState, "isNumbered">,
+  state: SchedulerView,
 ): SchedulerIdentity {
   const workers = Object.entries(identity.workers).map(([address, worker]) => {
     const name: unknown = Number(worker.name);
-    return [address, state.isNumbered(address as Address) ? { ...worker, id: name, name } : worker];
+    return [address, state.workers.isNumbered(address as Address) ? { ...worker, id: name, name } : worker];
   });
   return {
     ...identity,
@@ -100,9 +100,9 @@ export function identityForPython(
 export function checkTasks(
   { peerInfo }: Peer,
   keys: readonly Key[] | null,
-  state: Pick<SchedulerState, "hasTask">,
+  state: SchedulerView,
 ): void {
-  const unknown = isPython(peerInfo) ? keys?.find((key) => !state.hasTask(key)) : undefined;
+  const unknown = isPython(peerInfo) ? keys?.find((key) => !state.tasks.has(key)) : undefined;
   if (unknown !== undefined) throw new RequestError("KeyError", keyText(unknown));
 }
 
@@ -110,8 +110,8 @@ export function checkTasks(
 export function checkWorkers(
   { peerInfo }: Peer,
   names: readonly string[] | null,
-  state: Pick<SchedulerState, "isNamed">,
+  state: SchedulerView,
 ): void {
-  const unknown = isPython(peerInfo) ? names?.find((name) => !state.isNamed(name)) : undefined;
+  const unknown = isPython(peerInfo) ? names?.find((name) => !state.workers.isNamed(name)) : undefined;
   if (unknown !== undefined) throw new RequestError("KeyError", keyText(unknown));
 }

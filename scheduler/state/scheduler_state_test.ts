@@ -187,8 +187,8 @@ Deno.test("SchedulerState fetches again for a worker that dropped a replica it w
   assertEquals(fixture.state.workers.get(B)?.networkBytes, 0);
   fixture.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: "s" });
   assertEquals(fixture.state.workers.get(B)?.networkBytes, 8);
-  assertEquals([...fixture.state.whoHas(keys("x", "y"))], [["x" as Key, [A]], ["y" as Key, []]]);
-  assertEquals(new Map(fixture.state.hasWhat()), new Map([[A, keys("x")], [B, []]]));
+  assertEquals([...fixture.state.view.tasks.whoHas(keys("x", "y"))], [["x" as Key, [A]], ["y" as Key, []]]);
+  assertEquals(new Map(fixture.state.view.workers.hasWhat()), new Map([[A, keys("x")], [B, []]]));
 });
 
 Deno.test("SchedulerState frees the keys of a stimulus in one message, and those of the next in another", () => {
@@ -221,13 +221,13 @@ Deno.test("SchedulerState answers heartbeats, and learns the bandwidth from them
 
 Deno.test("SchedulerState.isIdle tells whether anything waits or runs", () => {
   const fixture = new SchedulerFixture();
-  const idle = [fixture.state.isIdle];
+  const idle = [fixture.state.view.tasks.isIdle];
   fixture.client(ALICE, updateGraph([["x"]]));
-  idle.push(fixture.state.isIdle);
+  idle.push(fixture.state.view.tasks.isIdle);
   fixture.addWorker(A);
-  idle.push(fixture.state.isIdle);
+  idle.push(fixture.state.view.tasks.isIdle);
   fixture.finish("x");
-  idle.push(fixture.state.isIdle);
+  idle.push(fixture.state.view.tasks.isIdle);
   assertEquals(idle, [true, false, false, true]);
 });
 
@@ -236,16 +236,22 @@ Deno.test("SchedulerState.story tells what happened to a task, and by which stim
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]]));
   fixture.finish("x");
-  const steps = fixture.state.story("x").map((step) => `${step.start} ${step.finish} ${step.stimulusId}`);
-  const graph = fixture.state.story()[0]?.stimulusId;
+  const steps = fixture.state.view.tasks.story("x").map((step) =>
+    `${step.start} ${step.finish} ${step.stimulusId}`
+  );
+  const graph = fixture.state.view.tasks.story()[0]?.stimulusId;
   assertEquals(steps, [
     `released waiting ${graph}`,
     `waiting processing ${graph}`,
     "processing memory done-x",
   ]);
   fixture.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
-  assertEquals(fixture.state.story().map((step) => step.finish), ["processing", "memory", "forgotten"]);
-  assertEquals(fixture.state.story("done-x").length, 1);
+  assertEquals(fixture.state.view.tasks.story().map((step) => step.finish), [
+    "processing",
+    "memory",
+    "forgotten",
+  ]);
+  assertEquals(fixture.state.view.tasks.story("done-x").length, 1);
 });
 
 Deno.test("SchedulerState fails with the story of a task when there are too many transitions", () => {

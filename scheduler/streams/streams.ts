@@ -33,14 +33,14 @@ import { extraFieldsFor, runtimeOfPeer } from "../python/peer_adapter.ts";
 import { mismatchedVersions, tooOld } from "../python/versions.ts";
 import { locationOf, type WorkerMachines } from "./worker_machines.ts";
 import type { PluginBytes } from "./worker_plugin_registry.ts";
-import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import { logInvalidMessage } from "./unknown_message_log.ts";
 import { isPython } from "../../comm/core/handshake.ts";
 
 /** What streams need from their scheduler. */
 export interface StreamsHost extends InboxHost {
   /** The state machine, for reading only. */
-  readonly state: SchedulerState;
+  readonly state: SchedulerView;
   /** Detects peers that vanish without closing their connection. */
   readonly watch: PeerLiveness;
   /** The machines that the workers run on. */
@@ -192,7 +192,7 @@ export class Streams {
   ): void {
     const { peers, watch, state, id, verifiesContact } = this.#host;
     peers.clients.set(client, peer);
-    const warning = mismatchedVersions(versions, "Client", state.versionsOf("python"));
+    const warning = mismatchedVersions(versions, "Client", state.workers.versionsOf("python"));
     const start = { op: "stream-start", warning, error: "" } as const;
     const journal = peer.isJournaled && { journal: true };
     const more = { id, relays: verifiesContact, ...terms, ...journal, ...watch.addClient(client, peer) };
@@ -215,7 +215,7 @@ export class Streams {
     peers.clients.delete(client);
     const delivered = driver.isStopped
       ? undefined
-      : graphs.whenDeliveredIfNeeded(client, state.hasSharedPromises(client));
+      : graphs.whenDeliveredIfNeeded(client, state.clients.hasSharedPromises(client));
     if (delivered === undefined) return await this.#releaseClient(client, comm, saidGoodbye);
     const removed = delivered.then(async () => {
       await this.#releaseClient(client, comm, saidGoodbye);
@@ -228,7 +228,7 @@ export class Streams {
   async #releaseClient(client: ClientId, comm: Comm, saidGoodbye: boolean): Promise<void> {
     const { graphs, driver, state } = this.#host;
     graphs.forget(client);
-    const wanted = () => driver.isStopped ? [] : state.wantedBy(client, PART_SIZE);
+    const wanted = () => driver.isStopped ? [] : state.clients.wantedBy(client, PART_SIZE);
     for (let keys = wanted(); keys.length === PART_SIZE; keys = wanted()) {
       driver.onClientMessages(client, [{ op: "client-releases-keys", keys }]);
       await comm.pause();
@@ -310,9 +310,9 @@ export class Streams {
       {
         status: "OK",
         time: clock.time(),
-        "heartbeat-interval": state.heartbeatInterval,
+        "heartbeat-interval": state.workers.heartbeatInterval,
         "worker-plugins": this.#host.workerPlugins(runtime),
-        warning: mismatchedVersions(versions, id, state.versionsOf("python")),
+        warning: mismatchedVersions(versions, id, state.workers.versionsOf("python")),
         ...this.#survivesRestart(peer.comm) && { journal: true, rejoined: rejoin === true },
       } satisfies RegisterWorkerReply,
     );
@@ -333,8 +333,8 @@ export class Streams {
     const { verifiesContact, state, commOptions, platform } = this.#host;
     if (!verifiesContact || address.startsWith("inproc:")) return undefined;
     // At a known address, a worker is refused or rejoins, unless it is new and replaces an absent one.
-    const replaces = registration.rejoin !== true && state.isAbsent(address);
-    if (state.hasWorker(address) && !replaces) return undefined;
+    const replaces = registration.rejoin !== true && state.workers.isAbsent(address);
+    if (state.workers.has(address) && !replaces) return undefined;
     return await contactFailure(address, registration, comm.tls?.peer, commOptions, platform, closed, signal);
   }
 

@@ -127,7 +127,7 @@ test("The dashboard shows the scheduler's state", async (t) => {
   await assertRejects(() => refused.result());
 
   await t.step("progress bars", async () => {
-    const { tasks } = state.snapshot();
+    const { tasks } = state.view.snapshot();
     const byName = Map.groupBy(tasks, ({ key }) => key.split("-")[0] ?? "");
     const expected = [...byName.values()].map((all) =>
       `${all.filter((task) => task.state === "memory").length} of ${all.length}`
@@ -175,7 +175,7 @@ test("The dashboard shows the scheduler's state", async (t) => {
     assertEquals(listed.sort(), [...doubled, sum].map(({ key }) => key).sort());
   });
   await t.step("memory and per-worker tasks, shown on hover", async () => {
-    const { workers } = state.snapshot();
+    const { workers } = state.view.snapshot();
     const [first] = workers;
     await shows(page, "#figures section:nth-child(4) span", ["of 2.0 GiB"]);
     await page.locator("#memory .u-over").hover({ position: { x: 20, y: 20 } });
@@ -185,7 +185,7 @@ test("The dashboard shows the scheduler's state", async (t) => {
   });
   await t.step("worker table", async () => {
     await page.getByRole("link", { name: "Workers" }).click();
-    const { workers } = state.snapshot();
+    const { workers } = state.view.snapshot();
     await shows(page, "#workers tbody td:nth-child(1)", workers.map(({ name }) => name).sort());
     const results = new Map(workers.map(({ name, hasWhat }) => [name, String(hasWhat.length)]));
     await shows(page, "#workers tbody td:nth-child(8)", [
@@ -208,7 +208,7 @@ test("The dashboard shows the scheduler's state", async (t) => {
   });
   await t.step("task graph", async () => {
     await page.getByRole("link", { name: "Graph" }).click();
-    await page.getByText(`${state.snapshot().tasks.length} tasks. Filled: done`).waitFor();
+    await page.getByText(`${state.view.snapshot().tasks.length} tasks. Filled: done`).waitFor();
   });
   await t.step("log and events", async () => {
     await page.getByRole("link", { name: "Log" }).click();

@@ -2,8 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { type StoryEntry, TRANSITION } from "../../runtime/machine/story.ts";
 import type { TransitionTable } from "../../runtime/machine/transition_table.ts";
 import type { Extension } from "../../scheduler/state/model/extension.ts";
-import type { SchedulerStateOptions } from "../../scheduler/state/model/scheduler_machine.ts";
-import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";
+import type { SchedulerState, SchedulerStateOptions } from "../../scheduler/state/scheduler_state.ts";
 import { STATE_NAMES } from "../../scheduler/state/model/task_state.ts";
 import { TRANSITIONS } from "../../scheduler/state/transitions/transitions.ts";
 import { Parts } from "../support/simulation/setting.ts";
@@ -63,7 +62,7 @@ async function stepsOfSimulations(): Promise<{ scheduler: Steps; workers: Steps 
   for (let seed = 1; seed <= SEEDS; seed++) {
     const parts = new KeptMachines();
     transitions += (await runSimulation({ seed, parts })).transitions;
-    scheduler.add(parts.scheduler?.story() ?? []);
+    scheduler.add(parts.scheduler?.view.tasks.story() ?? []);
     for (const worker of parts.workers) workers.add(worker.story());
   }
   assert(transitions > 100 * SEEDS, `Only ${transitions} transitions: the runs do little`);

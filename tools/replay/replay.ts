@@ -4,9 +4,8 @@ import { VERSION } from "../../internal/versions.ts";
 import { encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { DIGEST_EVERY, digestOf } from "../../scheduler/driver/stimulus_recorder.ts";
 import { decodeEntry } from "../../scheduler/driver/recording_format.ts";
-import type { SchedulerStateOptions } from "../../scheduler/state/model/scheduler_machine.ts";
+import type { SchedulerState, SchedulerStateOptions } from "../../scheduler/state/scheduler_state.ts";
 import { standardState } from "../../scheduler/driver/create_state_machine.ts";
-import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 
 /** Counts of a replay. */
 export interface ReplayReport {
@@ -111,7 +110,7 @@ class Run {
     }
     if (this.#state === undefined) throw new SyntaxError("The header line of the recording is missing");
     if ("digest" in entry) {
-      if (digestOf(this.#state.snapshot()) !== entry.digest) {
+      if (digestOf(this.#state.view.snapshot()) !== entry.digest) {
         throw new Error("The state differs from the recorded digest");
       }
       this.#digests++;
@@ -127,6 +126,10 @@ class Run {
   end(): ReplayReport {
     if (this.#state === undefined) throw new SyntaxError("The recording is empty");
     this.#state.validateState();
-    return { stimuli: this.#stimuli, digests: this.#digests, transitions: this.#state.transitionCount };
+    return {
+      stimuli: this.#stimuli,
+      digests: this.#digests,
+      transitions: this.#state.view.tasks.transitionCount,
+    };
   }
 }

@@ -1,5 +1,4 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import fc from "fast-check";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { Folder } from "../../tests/support/files/files.ts";
 import { captureLog } from "../../tests/support/logs.ts";
@@ -26,9 +25,13 @@ import { replay, ReplayError } from "./replay.ts";
 import type { Effects } from "../../scheduler/state/model/effects.ts";
 import type { Extension } from "../../scheduler/state/model/extension.ts";
 import { decodeEntry, encodeEntry } from "../../scheduler/driver/recording_format.ts";
-import type { SchedulerStateOptions } from "../../scheduler/state/model/scheduler_machine.ts";
-import { machineOf, SchedulerState } from "../../scheduler/state/scheduler_state.ts";
+import {
+  machineOf,
+  SchedulerState,
+  type SchedulerStateOptions,
+} from "../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../scheduler/state/model/stimulus.ts";
+import fc from "fast-check";
 
 /** The stimuli that a state machine handled, and a dump of its state after every hundredth stimulus. */
 class Recording {
@@ -43,12 +46,14 @@ class Recording {
     const handle = state.handle.bind(state);
     let count = 0;
     state.handle = (stimuli, now) => {
-      recorder.record(stimuli, now, state);
+      recorder.record(stimuli, now, state.view);
       const effects = handle(stimuli, now);
       const before = count;
       count += stimuli.length;
       if (Math.floor(before / DIGEST_EVERY) < Math.floor(count / DIGEST_EVERY)) {
-        this.dumps.push(`${dumpMachine(machineOf(state))}\n${dumpMachine({ story: state.story() })}`);
+        this.dumps.push(
+          `${dumpMachine(machineOf(state))}\n${dumpMachine({ story: state.view.tasks.story() })}`,
+        );
       }
       return effects;
     };
@@ -231,8 +236,8 @@ Deno.test("Recorder stops the recording, not the scheduler, if a stimulus cannot
   endless.self = endless;
   setLogLevel("distributed.scheduler", "info"); // simulations of this file are quiet
   const log = captureLog(() => {
-    recorder.record([endless as unknown as SchedulerStimulus], 1, state);
-    recorder.record([{ op: "tick" }], 2, state);
+    recorder.record([endless as unknown as SchedulerStimulus], 1, state.view);
+    recorder.record([{ op: "tick" }], 2, state.view);
   });
   assertEquals([lines.length, log.length], [1, 1]);
   assert(log[0]?.includes("Stopped recording scheduler events"), log[0]);
@@ -254,7 +259,7 @@ Deno.test("Recorder and replay handle integers from workers that exceed the safe
   const stimuli: SchedulerStimulus[] = [{ op: "add-worker", ask: 0, worker }];
   while (stimuli.length <= DIGEST_EVERY) stimuli.push({ op: "tick" });
   for (const stimulus of stimuli) {
-    recorder.record([stimulus], 1, state);
+    recorder.record([stimulus], 1, state.view);
     state.handle([stimulus], 1);
   }
   assertEquals((await replay(lines)).digests, 1);

@@ -30,7 +30,7 @@ export class FireAndForget implements Extension {
 
   /** Warns a client whose tasks were refused, because nobody looks at their Futures. */
   #warnIfRefused(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
-    const ofUnknown = m.journal?.refusal ?? m.taskMemory.lastRefusal(cs);
+    const ofUnknown = m.journal?.refusal ?? m.features.taskMemory.lastRefusal(cs);
     const refusal = keys.values()
       .map((key) => cs.refusedKeys.get(key) ?? (m.tasks.has(key) ? undefined : ofUnknown))
       .find((reason) => reason !== undefined);
@@ -47,7 +47,7 @@ export class FireAndForget implements Extension {
       const ts = m.tasks.get(key);
       if (ts === undefined || hasEnded(ts) || this.#tasks.has(ts)) return false;
       this.#tasks.add(ts);
-      m.watch(ts);
+      m.extensions.watch(ts);
       return true;
     });
     holdAs(m, FIRE_AND_FORGET, running);
@@ -62,7 +62,7 @@ export class FireAndForget implements Extension {
   /** Releases a fire-and-forget task once it is done. */
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
     if (!hasEnded(ts) || !this.#tasks.delete(ts)) return;
-    m.unwatch(ts);
+    m.extensions.unwatch(ts);
     m.journal?.record("fire-and-forget", [ts.key], null);
     const cs = m.clients.get(FIRE_AND_FORGET);
     if (cs !== undefined) releaseKeys(m, cs, [ts.key]);

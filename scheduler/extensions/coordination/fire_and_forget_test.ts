@@ -27,7 +27,7 @@ Deno.test("Fire-and-forget tasks are kept until they finish or fail", () => {
   assertEquals([fixture.wanters("a"), fixture.wanters("b")], [["fire-and-forget"], ["fire-and-forget"]]);
   const messages = [taskFinished("a", runOf(fixture, "a")), taskErred("b", runOf(fixture, "b"))];
   fixture.handle({ op: "worker-messages", worker: A, messages });
-  assertEquals([fixture.machine.tasks.size, fixture.machine.watched.size], [0, 0]);
+  assertEquals([fixture.machine.tasks.size, fixture.machine.extensions.watched.size], [0, 0]);
 });
 
 Deno.test("Fire-and-forget outlives the client, and keeps no finished or unknown task", () => {
@@ -40,5 +40,5 @@ Deno.test("Fire-and-forget outlives the client, and keeps no finished or unknown
   fixture.handle({ op: "remove-worker", worker: A, expected: false, stimulusId: "lost" });
   assertEquals(fixture.wanters("runs"), ["fire-and-forget"]);
   fixture.handle({ op: "cancel-all", stimulusId: "restart" });
-  assertEquals([fixture.machine.tasks.size, fixture.machine.watched.size], [0, 0]);
+  assertEquals([fixture.machine.tasks.size, fixture.machine.extensions.watched.size], [0, 0]);
 });

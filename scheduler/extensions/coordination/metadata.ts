@@ -81,7 +81,7 @@ export class Metadata implements Extension {
   /** Deletes the metadata stored under a task's key when the task is forgotten. */
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
     if (ts.state !== State.FORGOTTEN || !this.#tasks.delete(ts)) return;
-    m.unwatch(ts);
+    m.extensions.unwatch(ts);
     this.#root.items.delete(ts.key);
     this.#record(m, ts.key);
   }
@@ -106,7 +106,7 @@ export class Metadata implements Extension {
     const ts = m.tasks.get(key);
     if (ts === undefined || this.#tasks.has(ts)) return;
     this.#tasks.add(ts);
-    m.watch(ts);
+    m.extensions.watch(ts);
   }
 }
 

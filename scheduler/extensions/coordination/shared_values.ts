@@ -49,7 +49,7 @@ export class Arrivals {
     const waiting = this.#waiting.get(key);
     if (waiting === undefined) this.#waiting.set(key, new Map([[ask, go]]));
     else waiting.set(ask, go);
-    m.awaitedKeys.add(key);
+    m.extensions.awaitedKeys.add(key);
     return wait(m, ask, seconds, () => {
       this.#forget(m, key, ask);
       throw new RequestError("TimeoutError", `Task ${shown(key)} unknown to scheduler.`);
@@ -71,6 +71,6 @@ export class Arrivals {
     waiting?.delete(ask);
     if (waiting?.size !== 0) return;
     this.#waiting.delete(key);
-    m.awaitedKeys.delete(key);
+    m.extensions.awaitedKeys.delete(key);
   }
 }

@@ -76,7 +76,7 @@ Deno.test("Variables waits for a task whose graph comes later", () => {
   assertEquals(fixture.wanters("x"), [ALICE, "variable-v"]);
   fixture.say(ALICE, { op: "variable_delete", name });
   assertEquals(fixture.wanters("x"), [ALICE]);
-  assertEquals(fixture.machine.awaitedKeys.size, 0);
+  assertEquals(fixture.machine.extensions.awaitedKeys.size, 0);
 });
 
 Deno.test("Queues returns items in order, and blocks get when empty and put when full", () => {
@@ -348,7 +348,7 @@ Deno.test("Metadata under a task's key is deleted with the task", () => {
   assertEquals(fixture.answer("get_metadata", { keys: ["x-1"] }), { a: 2 });
   fixture.say(ALICE, { op: "client-releases-keys", keys: ["x-1"], client: ALICE });
   assertEquals(fixture.answer("get_metadata", { keys: ["x-1"] }), "KeyError: x-1");
-  assertEquals(fixture.machine.watched.size, 0);
+  assertEquals(fixture.machine.extensions.watched.size, 0);
 });
 
 Deno.test("Datasets answers a request, however many flush ids have overtaken it", () => {
@@ -558,5 +558,5 @@ Deno.test("A client with the name of a variable's pseudo-client is not waited fo
   fixture.say(ALICE, { op: "variable_delete", name });
   fixture.handle({ op: "client-away", client: reader }, { op: "client-away", client: namesake });
   fixture.pass(2);
-  assertEquals(fixture.machine.away.size, 0);
+  assertEquals(fixture.machine.features.disconnectedClients.size, 0);
 });

@@ -153,7 +153,7 @@ Deno.test("Progress counts tasks until all are done", () => {
   assertEquals(read(late), [2, 1, null]);
   finish(fixture, "y-2");
   assertEquals([read(plain), read(late)], [[3, 0, "finished"], [2, 0, "finished"]]);
-  assertEquals(fixture.machine.watched.size, 0);
+  assertEquals(fixture.machine.extensions.watched.size, 0);
   fixture.askItself({ op: "progress_end", id: plain ?? -1 });
   assertEquals(fixture.askItself({ op: "progress_read", id: plain ?? -1 }), `KeyError: ${plain}`);
 });
@@ -194,14 +194,17 @@ Deno.test("Progress ends with the first task that fails, or is cancelled", () =>
   const { status, key, exception } = read(z);
   assertEquals([status, key, exception], ["error", "z", null]);
   assertEquals(read(begin("y")).status, "error", "it had failed before");
-  assertEquals(fixture.machine.watched.size, 0);
+  assertEquals(fixture.machine.extensions.watched.size, 0);
 });
 
 Deno.test("SchedulerState.dump has the fields and descriptions of Dask's", () => {
   const fixture = new ExtensionFixture();
   submit(fixture, ["x-1"], ["y", ["x-1"], "g"]);
   finish(fixture, "x-1");
-  const dump = fixture.state.dump(["metrics"]) as Record<string, Record<string, Record<string, unknown>>>;
+  const dump = fixture.state.view.dump(["metrics"]) as Record<
+    string,
+    Record<string, Record<string, unknown>>
+  >;
   const { tasks, workers, task_groups: groups, clients } = dump;
   assertEquals(tasks?.["x-1"]?.["state"], "memory");
   assertEquals(tasks?.["y"]?.["dependencies"], ["<TaskState 'x-1' memory>"]);
@@ -212,7 +215,7 @@ Deno.test("SchedulerState.dump has the fields and descriptions of Dask's", () =>
   assertEquals([workers?.[B]?.["has_what"], workers?.[B]?.["metrics"]], [[], undefined]);
   assertEquals(Object.keys(groups ?? {}).length, 2);
   assertEquals(clients?.[ALICE]?.["wants_what"], ["<TaskState 'x-1' memory>", "<TaskState 'y' processing>"]);
-  assertEquals(Object.keys(fixture.state.dump(["tasks", "workers", "transition_log"])), [
+  assertEquals(Object.keys(fixture.state.view.dump(["tasks", "workers", "transition_log"])), [
     "transition_counter",
     "task_groups",
     "clients",

@@ -128,7 +128,7 @@ function begin(m: SchedulerMachine, tasks: readonly TaskState[], request: BeginP
   // only later, when it was recomputed.
   const first = [...open.failed].find((ts) => found.has(ts));
   if (first !== undefined) { for (const ts of failed) if (found.has(ts)) left.add(ts); }
-  const groups = new Map(Array.from(found, (ts) => [ts, groupOf(ts, by)]));
+  const groups = new Map(Array.from(found, (ts) => [ts, groupOf(m, ts, by)]));
   const all: Record<string, number> = Object.create(null);
   const remaining: Record<string, number> = Object.create(null);
   for (const [ts, group] of groups) {
@@ -150,7 +150,7 @@ function begin(m: SchedulerMachine, tasks: readonly TaskState[], request: BeginP
     waiter: null,
   };
   for (const ts of found) {
-    m.watch(ts);
+    m.extensions.watch(ts);
     countFailures(watch, ts);
   }
   if (first !== undefined) { for (const ts of toTheEnd ? open.failed : [first]) note(m, watch, ts); }
@@ -217,7 +217,7 @@ function end(m: SchedulerMachine, watch: Watch, how: End): void {
   if (watch.end !== null) return;
   watch.end = how;
   if (watch.waiter !== null) resumeRequest(m, watch.waiter, () => null);
-  for (const ts of watch.groups.keys()) m.unwatch(ts);
+  for (const ts of watch.groups.keys()) m.extensions.unwatch(ts);
 }
 
 function reportOf({ by, groups, left, all, remaining, failureCount, errors, end }: Watch): ProgressReport {
@@ -231,10 +231,10 @@ function reportOf({ by, groups, left, all, remaining, failureCount, errors, end 
 }
 
 /** Returns a task's group name. For a span, that is a tuple key of the span's name and id. */
-function groupOf(ts: TaskState, by: Grouping | null): string {
+function groupOf(m: SchedulerMachine, ts: TaskState, by: Grouping | null): string {
   if (by === null) return "";
   if (by === "prefix") return ts.group.function === null ? ts.group.name : taskName(ts.key);
-  const { span } = ts.group;
+  const span = m.spans.ofGroup(ts.group);
   const name = span?.name.join(", ") ?? "default";
   return keyFromWire([name, span?.id ?? "default"]) ?? name;
 }

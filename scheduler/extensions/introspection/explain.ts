@@ -108,10 +108,10 @@ function reasonFor(m: SchedulerMachine, ts: TaskState): string {
 }
 
 function heldBackReason(m: SchedulerMachine, ts: TaskState): string {
-  if (m.suspended.has(ts)) return "only disconnected clients need it; it starts if one of them reconnects";
-  const limiter = m.limiters.of(ts);
-  if (m.pauses.has(ts) || limiter === undefined) return "it failed, and is waiting out its retry delay";
-  const { concurrency, rates, holders, waiting } = limiter;
+  const cause = m.features.holdBack.causeOf(ts) ?? "retry-delay";
+  if (cause === "suspended") return "only disconnected clients need it; it starts if one of them reconnects";
+  if (cause === "retry-delay") return "it failed, and is waiting out its retry delay";
+  const { concurrency, rates, holders, waiting } = cause;
   const limit = ts.limit?.name === undefined ? "its limit" : `its limit "${ts.limit.name}"`;
   const allowed = holders.size >= concurrency
     ? `${count(concurrency, "task")} at once`

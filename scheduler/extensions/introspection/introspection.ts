@@ -15,7 +15,7 @@ import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { scheduleUnrunnable } from "../../state/handlers/worker_membership.ts";
 import { totalOccupancy, updateOverclaimed } from "../../state/placement/worker_load.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { workersToClose } from "../../state/features/retirement/retirements.ts";
+import { workersToClose } from "../../state/features/retirement/workers_to_close.ts";
 import { State } from "../../state/model/task_state.ts";
 import { explain } from "./explain.ts";
 import { unfinishedTasks } from "./unfinished_tasks.ts";
@@ -80,7 +80,7 @@ export class Introspection implements Extension {
       if (!isNative(spec)) return spec;
       throw new RequestError("ValueError", `Task ${keyText(key)} is not a Python task`);
     },
-    check_idle: (m) => m.isIdle ? m.idleSince ?? m.now : null,
+    check_idle: (m) => m.isIdle ? m.features.idleTimeout.since ?? m.now : null,
     set_restrictions: (m, { worker: byKey }) => {
       for (const [key, names] of byKey) {
         const ts = m.tasks.get(key);
@@ -131,11 +131,11 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   const isFull = limit > 0 && sum(workers, ({ nbytes }) => nbytes) > MEMORY_SHARE * limit;
   const wanted = Math.max(
     // Ask for one more worker if graphs are waiting for a Python worker.
-    m.stranded.graphs.size > 0 ? workers.length + 1 : 0,
+    m.promised.graphs.size > 0 ? workers.length + 1 : 0,
     isFull ? 2 * workers.length : 0,
     // A pending scatter needs a worker. Ask for only one worker, however many the request waits for.
     // Otherwise a read-only client could scale up the cluster by waiting for workers.
-    m.waits.values().some(({ among }) => among === null) ? 1 : 0,
+    m.features.workerWaits.isAnyWorkerAwaited ? 1 : 0,
     workers.length === 0 && waiting > 0 ? Math.max(byWork, 1) : byWork,
   );
   // Also keep the workers that can't be closed, such as one that is materializing a graph.

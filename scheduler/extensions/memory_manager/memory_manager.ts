@@ -8,9 +8,8 @@ import type { Extension, RequestHandlers } from "../../state/model/extension.ts"
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { memoryUsed } from "../../state/model/worker_memory.ts";
 import { dropReplicas, removeReplica } from "../../state/dispatch/worker_accounting.ts";
-import { drainWorker, stays } from "../../state/features/retirement/retirements.ts";
+import { stays, type WorkerState } from "../../state/model/worker_state.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Policies of the manager. */
 export interface MemoryPolicies {
@@ -67,7 +66,7 @@ export class MemoryManager implements Extension {
 
   #applyPolicies(m: SchedulerMachine): void {
     if (this.#policies.reducesReplicas) dropCopies(m);
-    for (const ws of this.#workersToDrain(m)) drainWorker(m, ws, m.stimulusId);
+    for (const ws of this.#workersToDrain(m)) m.features.retirements.drain(ws, m.stimulusId);
   }
 
   /** Schedules a run if there is something to do. */

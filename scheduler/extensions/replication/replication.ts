@@ -13,9 +13,8 @@ import { Receivers } from "../../state/replicas/receivers.ts";
 import { Renewal } from "../../state/replicas/replica_retry_schedule.ts";
 import { dropReplicas } from "../../state/dispatch/worker_accounting.ts";
 import { LATER, RequestError } from "../../state/model/extension_requests.ts";
-import { stays } from "../../state/features/retirement/retirements.ts";
+import { stays, type WorkerState } from "../../state/model/worker_state.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
 import { loseCopy } from "../../state/handlers/worker_stimuli.ts";
 import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 
@@ -288,9 +287,13 @@ function whyStuck(
   refused: ReadonlySet<WorkerState> | undefined,
 ): string | undefined {
   if (refused === undefined) return undefined;
-  for (const ws of receivers) if (!refused.has(ws) || m.reach.canHave(ws, ts)) return undefined;
+  for (const ws of receivers) {
+    if (!refused.has(ws) || m.features.reachability.canHave(ws, ts)) return undefined;
+  }
   const [[receiver], [holder]] = [receivers, ts.whoHas];
-  return receiver === undefined || holder === undefined ? undefined : m.reach.failure(receiver, holder);
+  return receiver === undefined || holder === undefined
+    ? undefined
+    : m.features.reachability.failure(receiver, holder);
 }
 
 function failure(keys: readonly Key[]): CopyReply {

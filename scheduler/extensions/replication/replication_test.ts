@@ -237,7 +237,7 @@ Deno.test("MemoryManager moves all results off a worker that is to be drained, a
   assertEquals(fixture.commands.slice(-2), [`${A} worker-status-change `, `${B} acquire-replicas x`]);
   fetched(fixture, "x");
   fixture.pass(2);
-  assertEquals(fixture.machine.retirements.size, 0);
+  assertEquals([...fixture.machine.features.retirements].length, 0);
   const graph = updateGraph(["a", "b", "c"].map((key) => [key]));
   fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
   assertEquals(fixture.machine.workers.get(A)?.processing.size, 0);

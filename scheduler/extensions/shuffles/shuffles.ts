@@ -13,12 +13,12 @@ import { NO_STATE } from "../../../runtime/machine/recommendations.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
-import type { Check, Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { Check } from "../../state/model/feature_hooks.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { stays } from "../../state/features/retirement/retirements.ts";
+import { stays, type WorkerState } from "../../state/model/worker_state.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
 import { type Distribution, inconsistent, pickleRun } from "./pickled_replies.ts";
 import { poolOf } from "../../state/model/task_classification.ts";
 import { possibleWorkers } from "../../state/placement/constraints.ts";
@@ -130,7 +130,7 @@ export class Shuffles implements Extension {
   validate(m: SchedulerMachine, check: Check): void {
     const barriers = Array.from(this.#runs.values(), ({ barrier }) => barrier);
     check(
-      barriers.every((ts) => m.watched.has(ts) && m.tasks.get(ts.key) === ts),
+      barriers.every((ts) => m.extensions.watched.has(ts) && m.tasks.get(ts.key) === ts),
       "the barrier task of a running shuffle is unknown or not watched",
     );
     for (const ts of this.#originals.keys()) {
@@ -180,7 +180,7 @@ export class Shuffles implements Extension {
     // out which worker has their data, and are rescheduled there.
     for (const ts of barrier.dependents) ts.isQueueable = false;
     this.#runs.set(id, run);
-    m.watch(barrier);
+    m.extensions.watch(barrier);
     return run;
   }
 
@@ -200,7 +200,7 @@ export class Shuffles implements Extension {
   #end(m: SchedulerMachine, run: Run, message: string): void {
     const { id: shuffle_id, runId: run_id, barrier } = run;
     this.#runs.delete(shuffle_id);
-    m.unwatch(barrier);
+    m.extensions.unwatch(barrier);
     for (const ws of run.participants) {
       if (m.workers.get(ws.address) !== ws) continue;
       m.outbox.sendToWorker(ws, { op: "shuffle-fail", shuffle_id, run_id, message });

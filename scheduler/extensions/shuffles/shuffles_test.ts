@@ -102,7 +102,7 @@ Deno.test("Shuffles gives all workers of a run the same list, and its outputs to
   assertEquals(fixture.commandsOf("shuffle-fail"), []);
   fixture.finish("out-2");
   assertEquals(fixture.commandsOf("shuffle-fail").sort(), [P, Q], "its data can go");
-  assertEquals(fixture.machine.watched.size, 0);
+  assertEquals(fixture.machine.extensions.watched.size, 0);
 });
 
 Deno.test("Shuffles restarts when a worker of a run is lost, or an input is from an earlier run", () => {

@@ -47,7 +47,7 @@ export function sendFollowers(m: SchedulerMachine): void {
 function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   const { busy, nthreads, urgencyCounts } = ws;
   if (busy > nthreads && urgencyCounts.countUpTo(ts.urgency, nthreads + 1) > nthreads) return;
-  if (!m.reach.isFullyConnected(m.now)) return;
+  if (!m.features.reachability.isFullyConnected(m.now)) return;
   let last = ts;
   // No task follows one that is recomputed, because it would start before the result has been compared.
   for (let i = 0; i < SHORT_FACTOR * m.followersMax && last.checksum === null; i++) {
@@ -69,7 +69,7 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
 function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ts.state !== State.WAITING || ts.waitingOn.size !== 1) return false;
   if (!mayRun(m, ts, ws) || mustNotBeBatched(ts)) return false;
-  if (!isUnconstrained(ts) || m.mayBeHeldBack(ts)) return false;
+  if (!isUnconstrained(ts) || m.features.holdBack.mayStop(ts)) return false;
   if (ts.dependencies.size === 1) return true;
   return ts.dependencies.size <= INPUTS_MAX && ts.unreachableHolders === null &&
     fetchTime(m, ts, ws) <= FETCH_SECONDS_MAX;

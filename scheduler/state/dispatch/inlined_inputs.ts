@@ -39,9 +39,9 @@ export function noteSmallResult(m: SchedulerMachine, ts: TaskState, frame: Uint8
   assert(ts.smallResult === null, "A task still has the small result of an earlier run");
   if (frame === undefined || frame.length > HEAD_BYTES + INLINE_BYTES) return;
   if (ts.checksum === null && (frame.length > RESULT_BYTES_MAX || m.manyInputs === Infinity)) return;
-  if (!m.taskMemory.hasRoom(ts, frame.length)) return;
+  if (!m.features.taskMemory.hasRoom(ts, frame.length)) return;
   ts.smallResult = isMarked(frame) ? bytesToString(frame) : frameToString(frame) ?? null;
-  m.taskMemory.recount(ts);
+  m.features.taskMemory.recount(ts);
 }
 
 /** Returns the scheduler's copy of a result, if it is plain data and small enough for inlining. */

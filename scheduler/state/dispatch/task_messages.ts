@@ -13,7 +13,6 @@ import { Random, seedOf } from "../../../internal/random.ts";
 import { inlineInputs, mayBeInlined } from "./inlined_inputs.ts";
 import type { ClientState } from "../model/client_state.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { spanOfTask } from "../model/spans.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -55,7 +54,7 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
     resource_restrictions: ts.resources,
     actor: ts.isActor,
     annotations: ts.annotations,
-    span_id: spanOfTask(m, ts)?.id ?? null,
+    span_id: m.spans.of(ts)?.id ?? null,
     inputs: needed.length === 0 ? NO_INPUTS : inputsFor(m, ts, needed, ws),
     inline_result: ts.whoWants.size > 0 || mayBeInlined(m, ts),
     program: ts.submitter === null ? undefined : programOf(ts.submitter),
@@ -81,13 +80,17 @@ function inputsFor(
   needed: readonly TaskState[],
   ws: WorkerState,
 ): Input[] {
-  const isFullyConnected = m.reach.isFullyConnected(m.now);
+  const isFullyConnected = m.features.reachability.isFullyConnected(m.now);
   return needed.map((dts) => {
     if (dts.whoHas.size > SPARE_HOLDERS && dts.whoHas.has(ws)) {
       return [dts.key, dts.nbytes, spare(m, dts, ws)];
     }
     if (dts.whoHas.size > 0) {
-      return [dts.key, dts.nbytes, isFullyConnected ? holders(dts) : m.reach.holders(ws, dts)];
+      return [
+        dts.key,
+        dts.nbytes,
+        isFullyConnected ? holders(dts) : m.features.reachability.holders(ws, dts),
+      ];
     }
     assert(ts.processingOn === null, "An assigned task has an input that is not in memory");
     return [dts.key, dts.nbytes, ws.addresses]; // the input is being computed on this worker
@@ -98,7 +101,7 @@ function inputsFor(
 function spare(m: SchedulerMachine, { whoHas }: TaskState, ws: WorkerState): Address[] { // hot: per task
   const addresses: Address[] = [];
   for (const holder of whoHas) {
-    if (m.reach.failure(ws, holder) === undefined) addresses.push(holder.address);
+    if (m.features.reachability.failure(ws, holder) === undefined) addresses.push(holder.address);
     if (addresses.length === SPARE_HOLDERS) break;
   }
   return addresses;

@@ -50,20 +50,7 @@ export function removeReplica(m: SchedulerMachine, ts: TaskState, ws: WorkerStat
 export function isToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ws.needsWhat.has(ts)) return true;
   for (const { dependencies } of ws.fetchingFollowers) if (dependencies.has(ts)) return true;
-  if (m.retirements.size > 0) {
-    for (const holder of ts.whoHas) if (m.retirements.get(holder)?.asked.receiverOf(ts) === ws) return true;
-  }
-  return m.extensions.isToFetch(ts, ws);
-}
-
-/**
- * Records that a worker has fetched a replica, so that it no longer counts as incoming from retiring workers.
- */
-export function noteTakenOver(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
-  for (const holder of ts.whoHas) {
-    const asked = m.retirements.get(holder)?.asked;
-    if (asked?.receiverOf(ts) === ws) asked.delete(ts);
-  }
+  return m.features.retirements.isToFetch(ts, ws) || m.extensions.isToFetch(ts, ws);
 }
 
 /** Tells all holders to free a result. The replicas count as gone immediately. */

@@ -62,12 +62,12 @@ Deno.test("Work counts for its worker and its pool while a thread is busy with i
   assertEquals(busy(), [["y", 2]]);
   const ws = fixture.state.workers.get(B);
   assertEquals(Array.from(ws?.prefixCounts ?? [], ([, count]) => count), [2]);
-  assertEquals(fixture.state.totalOccupancy, 2 * 0.5 + 100 / machine.bandwidth);
+  assertEquals(fixture.state.view.workers.totalOccupancy, 2 * 0.5 + 100 / machine.bandwidth);
   fixture.finish("y", 8, 3);
   assertEquals(Array.from(ws?.prefixCounts ?? [], ([, count]) => count), [1]);
-  assertEquals(fixture.state.totalOccupancy, 3 + 100 / machine.bandwidth);
+  assertEquals(fixture.state.view.workers.totalOccupancy, 3 + 100 / machine.bandwidth);
   fixture.removeWorker(B);
-  assertEquals(fixture.state.totalOccupancy, 0);
+  assertEquals(fixture.state.view.workers.totalOccupancy, 0);
   assertEquals(busy(), []);
 });
 

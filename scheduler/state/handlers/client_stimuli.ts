@@ -12,12 +12,11 @@ import { wantTask } from "./graph.ts";
 import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import { noteSeen } from "../model/exposure.ts";
-import { runTransitions } from "../transitions/transitions.ts";
-import { allowChange, stopAsking } from "../features/changed_results/changed_results.ts";
+import { noteSeen } from "../transitions/lost_results.ts";
 import type { AddClient, ClientMessage, Retry } from "../model/stimulus.ts";
 
 const UNKNOWN_KEY = "unknown key";
+const RESTARTED = "the cluster was restarted";
 
 /** Registers a client, unless its name is taken. */
 export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
@@ -29,7 +28,7 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
   const cs = new ClientState(client, m.now, session);
   cs.mayOnlyLook = mayOnlyLook;
   const parent = task === undefined ? undefined : m.tasks.get(task);
-  if (parent !== undefined) m.turns.giveLead(cs, parent);
+  if (parent !== undefined) m.features.fairShare.giveLead(cs, parent);
   m.clients.set(client, cs);
   m.journal?.clientChanged(cs);
   m.answer(ask, { op: "add-client" });
@@ -50,14 +49,10 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
   const cs = m.clients.get(id);
   if (cs === undefined) return;
   assert(!cs.hasLeft, "A removed client is still registered");
-  assert(
-    m.away.has(cs) === (cs.reconnectDeadline !== null),
-    "A leaving client's `reconnectDeadline` disagrees with the set of disconnected clients",
-  );
   m.clients.delete(id);
   m.journal?.clientChanged(cs);
-  m.away.delete(cs);
-  m.stranded.graphs.delete(cs);
+  m.features.disconnectedClients.forget(cs);
+  m.promised.graphs.delete(cs);
   if (!cs.isHolder) {
     m.emit({ event: "client-removed", client: id });
     m.extensions.logEvent(m, topicsOf(cs), { action: "remove-client", client: id });
@@ -69,7 +64,7 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
   cs.saidGoodbye = saidGoodbye;
   if (cs.isHolder) return;
   return () => {
-    stopAsking(m, cs, runTransitions);
+    m.features.changedResults.clientLeft(cs);
     m.extensions.clientLeft(m, cs);
   };
 }
@@ -128,10 +123,10 @@ function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState, isUnre
   assert(cs.wantsWhat.delete(ts), "A client releases a task that it does not want");
   assert(ts.removeWanter(cs), "A released task does not list the client in `whoWants`");
   m.journal?.taskChanged(ts);
-  m.suspended.touch(ts);
+  m.features.holdBack.demandChanged(ts);
   if (ts.whoWants.size > 0) return;
   if (ts.dependents.size === 0) {
-    if (ts.state < State.MEMORY) m.turns.gaveUp(cs, ts);
+    if (ts.state < State.MEMORY) m.features.fairShare.gaveUp(cs, ts);
     m.recommendations.add(ts, State.FORGOTTEN);
   } else if (ts.state !== State.ERRED && ts.waiters.size === 0) m.recommendations.add(ts, State.RELEASED);
 }
@@ -223,6 +218,27 @@ export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: Cancel
 }
 
 /**
+ * Releases all keys that clients want, and notifies the clients: the first half of a restart
+ * (`distributed/scheduler.py`, `restart`).
+ */
+export function cancelAll(m: SchedulerMachine): Afterwards {
+  const wanted = new Map<ClientState, readonly Key[]>();
+  for (const cs of m.clients.values()) {
+    const keys = Array.from(cs.wantsWhat, (ts) => ts.key);
+    wanted.set(cs, keys);
+    releaseKeys(m, cs, keys);
+  }
+  m.extensions.logEvent(m, ["all"], { action: "restart" });
+  return () => {
+    for (const [cs, keys] of wanted) {
+      assert(cs.wantsWhat.size === 0, "A client still wants tasks after a restart");
+      for (const key of keys) m.outbox.cancelKey(cs, key, RESTARTED);
+      m.outbox.sendToClient(cs, { op: "restart" });
+    }
+  };
+}
+
+/**
  * Returns `tasks` and their transitive dependents, as the keys of a map. The value for each dependent is the
  * member of `tasks` that it depends on.
  */
@@ -244,7 +260,7 @@ export function retryKeys(m: SchedulerMachine, { ask, keys }: Retry): Afterwards
   const failed = new Set(keys.flatMap((key) => m.tasks.get(key) ?? []).filter(hasFailed));
   for (const ts of failed) { // also visits tasks added during the loop
     const causes = [...ts.dependencies].filter(hasFailed);
-    allowChange(m, ts);
+    m.features.changedResults.allowChange(ts);
     if (causes.length === 0) m.recommendations.add(ts, State.WAITING);
     for (const cause of causes) failed.add(cause);
   }

@@ -191,11 +191,11 @@ Deno.test("A client's message updates its last-seen time, and messages after clo
     client: ALICE,
     messages: [{ op: "heartbeat-client" }, { op: "close-client" }, updateGraph([["x"]])],
   }], 4000);
-  assertEquals([fixture.state.hasClient(ALICE), fixture.state.tasks.size], [false, 0]);
+  assertEquals([fixture.state.view.clients.has(ALICE), fixture.state.tasks.size], [false, 0]);
   fixture.state.handleClientMessage(BOB, { op: "close-stream" }, 4001);
-  assertEquals([fixture.state.hasClient(BOB), fixture.state.clients.get(BOB)?.lastSeen], [true, 4001]);
+  assertEquals([fixture.state.view.clients.has(BOB), fixture.state.clients.get(BOB)?.lastSeen], [true, 4001]);
   fixture.client(BOB, updateGraph([["y"]]));
-  assertEquals(fixture.state.story("y")[0]?.stimulusId.startsWith("update-graph-"), true);
+  assertEquals(fixture.state.view.tasks.story("y")[0]?.stimulusId.startsWith("update-graph-"), true);
 });
 
 Deno.test("A cancellation is acknowledged after all cancelled keys were reported", () => {
@@ -221,7 +221,7 @@ Deno.test("Cancellations in a row walk the dependents once, though another clien
     { op: "cancelled-keys", keys: keys(...names), reason: "enough", msg: "no more", own: true },
     { op: "heard", number: 50 },
   ]);
-  assertEquals(fixture.state.wantedBy(BOB, Infinity), keys(...names));
+  assertEquals(fixture.state.view.clients.wantedBy(BOB, Infinity), keys(...names));
 });
 
 Deno.test("Cancellations of one batch keep their own reasons, force, and place among other messages", () => {
@@ -242,5 +242,5 @@ Deno.test("Cancellations of one batch keep their own reasons, force, and place a
     ...["b", "c", "d", "a"].map((name) => `alice cancelled-keys ${name}: enough`),
     ...["d", "a"].map((name) => `bob cancelled-keys ${name}: enough`),
   ]);
-  assertEquals(fixture.state.wantedBy(ALICE, Infinity), keys("e"));
+  assertEquals(fixture.state.view.clients.wantedBy(ALICE, Infinity), keys("e"));
 });

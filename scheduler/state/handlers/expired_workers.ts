@@ -19,7 +19,7 @@ export function noteCertificate(
   { certificate }: WorkerStatusChange,
 ): void {
   if (certificate === undefined) return;
-  if (ws.isExpired && !certificate.expired) m.reach.forget(ws); // its transfers work again
+  if (ws.isExpired && !certificate.expired) m.features.reachability.forget(ws); // its transfers work again
   ws.certificateExpiry = certificate.expiry;
   ws.isExpired = certificate.expired;
 }

@@ -67,9 +67,9 @@ Deno.test("mustPause pauses a Python worker whose certificate has expired, whate
       [{ op: "heartbeat", ask: seconds, worker: A, metrics: METRICS, executing: {} }],
       fixture.now,
     );
-    return fixture.state.describeWorkers().next().value?.status;
+    return fixture.state.view.workers.describe().next().value?.status;
   };
   assertEquals([statusAfter(5), statusAfter(6)], ["running", "paused"]);
   fixture.worker(A, status("running"));
-  assertEquals(fixture.state.describeWorkers().next().value?.status, "paused");
+  assertEquals(fixture.state.view.workers.describe().next().value?.status, "paused");
 });

@@ -15,23 +15,19 @@ import {
   type TaskRow,
   type UpdateGraph,
 } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import { EMPTY, type Key } from "../../../protocol/messages/types/field_validators.ts";
+import { EMPTY, type FunctionHash, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../../protocol/messages/types/run_spec.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { warnOfIgnoredOptions } from "./ignored_options.ts";
-import { withoutConflicts } from "./key_conflicts.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { GraphRow, orderRows } from "./graph_order.ts";
-import { joinSpans } from "../model/spans.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
-import { TaskDetails } from "../model/task_details.ts";
-import type { Admission } from "../features/task_memory/task_memory.ts";
+import { limitSpecOf, TaskDetails } from "../model/task_details.ts";
+import type { Admission, Place } from "../model/feature_hooks.ts";
 import { bytesOfArguments, State, type TaskState, withDependents } from "../model/task_state.ts";
-import type { Place } from "../features/fair_share/fair_share.ts";
 import { discardResult, stopDeferring } from "../transitions/lost_results.ts";
-import { warnOfConcurrency } from "./concurrency_warning.ts";
-import { limitSpecOf } from "../features/limits/limiters.ts";
+import { keyInUse } from "../../../protocol/messages/types/keys.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
 const NAMES_SENT = 100;
@@ -60,7 +56,7 @@ export function wantTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): v
   cs.wantsWhat.add(ts);
   m.journal?.taskChanged(ts);
   m.promised.release(ts.key, cs); // or the client would want the task again when a waiting graph arrives
-  m.suspended.touch(ts);
+  m.features.holdBack.demandChanged(ts);
   if (ts.isDeferred && !cs.reportsReads) stopDeferring(m, ts);
 }
 
@@ -69,7 +65,7 @@ export function addTasks(m: SchedulerMachine, cs: ClientState, graph: UpdateGrap
   m.extensions.graphArrived(m, cs, graph);
   const message = withoutConflicts(m, cs, graph);
   const tasks = takesResults(message) ? addLinked(m, cs, message) : addIndependent(m, cs, message);
-  m.taskMemory.add(tasks.created);
+  m.features.taskMemory.add(tasks.created);
   if (tasks.known.length > 0) {
     beginGeneration(m, message.fifo_timeout);
     warnOfIgnoredOptions(m, cs, message, tasks.known);
@@ -83,6 +79,48 @@ export function addTasks(m: SchedulerMachine, cs: ClientState, graph: UpdateGrap
 }
 
 /**
+ * Returns a graph without the calls whose user-chosen key belongs to a different task, and without their
+ * dependents, and reports those as cancelled. Dask keeps the first task, and gives its result to both
+ * callers; Python clients keep that rule. A client itself compares the calls under the keys that it holds
+ * (`client/submit/shared_tasks.ts`).
+ */
+// hot: per batch
+function withoutConflicts(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): UpdateGraph {
+  const { annotations, variants = [] } = message;
+  if (cs.refusedKeys.size === 0 && !annotations.named && !variants.some(({ named }) => named)) return message;
+  const groups = message.groups.map((group) => {
+    const isNamed = (variants[group.variant ?? -1] ?? annotations).named === true;
+    const tasks = group.tasks.filter((row) => {
+      const reason = refusalOfInput(cs, row) ??
+        (isNamed ? conflictOf(m, cs, group.function, row) : undefined);
+      if (reason === undefined) cs.refusedKeys.delete(row[0]);
+      else {
+        cs.refusedKeys.set(row[0], reason);
+        m.outbox.cancelKey(cs, row[0], reason);
+      }
+      return reason === undefined;
+    });
+    return { ...group, tasks };
+  });
+  return { ...message, groups };
+}
+
+function refusalOfInput({ refusedKeys }: ClientState, [, , references]: TaskRow): string | undefined {
+  const refused = references.find(([key]) => refusedKeys.has(key));
+  return refused && refusedKeys.get(refused[0]);
+}
+
+function conflictOf(
+  m: SchedulerMachine,
+  cs: ClientState,
+  hash: FunctionHash,
+  row: TaskRow,
+): string | undefined {
+  const ts = m.tasks.get(row[0]);
+  return ts === undefined || cs.wantsWhat.has(ts) || ts.isDefinedAs(hash, row) ? undefined : keyInUse(ts.key);
+}
+
+/**
  * Creates the tasks of a graph without dependencies, such as those of a `map`. They need no linking, and keep
  * the order of the message.
  */
@@ -91,7 +129,7 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
   const { sequence } = m;
   // Created only when needed, so that a graph without new tasks does not advance `m.generation` here.
   let factory: TaskFactory | undefined;
-  const admit = m.taskMemory.admission(cs);
+  const admit = m.features.taskMemory.admission(cs);
   for (const group of message.groups) {
     const refusal = m.journal?.refusal ?? m.extensions.refusal(group.function);
     for (const row of group.tasks) { // hot: per task
@@ -114,13 +152,13 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
 }
 
 function rowBytes(m: SchedulerMachine, row: TaskRow): number { // hot: per task
-  return m.taskMemory.estimate(row[0], bytesOfArguments(row[1]), row[2].length);
+  return m.features.taskMemory.estimate(row[0], bytesOfArguments(row[1]), row[2].length);
 }
 
 function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
   const known: TaskState[] = [];
   const byKey = new KeyTable<Key, GraphRow>(taskCount(message));
-  const ordered = collectRows(m, message, m.taskMemory.admission(cs), known, byKey);
+  const ordered = collectRows(m, message, m.features.taskMemory.admission(cs), known, byKey);
   if (linkRows(m, cs, ordered, byKey)) {
     orderRows(ordered);
   } else {
@@ -179,7 +217,7 @@ function linkRows(
 
 /** Returns the reason for refusing a task whose input the scheduler does not know. */
 export function reasonOfUnknownInput(m: SchedulerMachine, cs: ClientState): string {
-  const refusal = m.taskMemory.lastRefusal(cs);
+  const refusal = m.features.taskMemory.lastRefusal(cs);
   return refusal === undefined ? "lost dependencies" : `lost dependencies, probably because ${refusal}`;
 }
 
@@ -214,10 +252,14 @@ class TaskFactory {
     const { annotations, variants, fifo_timeout: timeout } = message;
     const { priority } = annotations;
     // Avoid negative zero, which V8 stores as a heap number.
-    const urgency = priority === undefined ? m.turns.urgencyOf(cs) : priority === 0 ? 0 : -priority;
+    const urgency = priority === undefined
+      ? m.features.fairShare.urgencyOf(cs)
+      : priority === 0
+      ? 0
+      : -priority;
     const generation = beginGeneration(m, timeout);
     this.#m = m;
-    this.#place = m.turns.place(cs, urgency, { generation, isJoined: false });
+    this.#place = m.features.fairShare.place(cs, urgency, { generation, isJoined: false });
     this.#details = detailsOf(cs, annotations);
     this.#variants = variants?.map((variant) => detailsOf(cs, variant));
   }
@@ -243,7 +285,7 @@ class TaskFactory {
   end(created: readonly TaskState[]): void {
     this.#place.occupy(this.#count);
     const mayHaveSpans = this.#variants !== undefined || this.#details.annotations["span"] !== undefined;
-    if (mayHaveSpans) joinSpans(this.#m, created, []);
+    if (mayHaveSpans) this.#m.spans.join(created, [], this.#m.now);
   }
 }
 
@@ -343,4 +385,22 @@ export function startTasks(m: SchedulerMachine, cs: ClientState, { created, know
   for (const ts of known) if (ts.state === State.RELEASED && ts.whoWants.size > 0) wanted.push(ts);
   m.recommendAll(wanted, State.WAITING);
   for (const ts of known) reportTask(m, ts, cs);
+}
+
+/**
+ * Warns a client whose `concurrency` is more than the cluster can run at once. The job is then slower than
+ * its author expects, and nothing else shows why. Warns once, and only if there are more tasks than slots.
+ */
+function warnOfConcurrency(m: SchedulerMachine, cs: ClientState, graph: UpdateGraph): void {
+  const { annotations, variants } = graph; // hot: per batch
+  const concurrency = (annotations.limit ?? variants?.find(({ limit }) => limit)?.limit)?.concurrency;
+  if (concurrency === undefined || cs.isWarnedOfConcurrency) return;
+  const slots = m.pool("deno").nthreads;
+  if (slots === 0 || concurrency <= slots || cs.wantsWhat.size <= slots) return;
+  cs.isWarnedOfConcurrency = true;
+  const text =
+    `"concurrency" is ${concurrency}, but the workers run at most ${slots} at once. For tasks that ` +
+    "mostly wait, raise tasksPerThread: an option of Client.connect and LocalCluster.start, and the " +
+    "worker's flag --tasks-per-thread";
+  m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [m.now, text] });
 }

@@ -49,7 +49,7 @@ Deno.test("SchedulerState keeps the annotations of tasks, and passes them to wor
   assertEquals(commands.flatMap((command) => command.op === "compute-task" ? [command.annotations] : []), [
     expected,
   ]);
-  assertEquals(fixture.state.snapshot().tasks.map(({ annotations }) => annotations), [expected]);
+  assertEquals(fixture.state.view.snapshot().tasks.map(({ annotations }) => annotations), [expected]);
 });
 
 Deno.test("SchedulerState refuses tasks that depend on themselves", () => {

@@ -14,10 +14,30 @@ import type { ClientState } from "../model/client_state.ts";
 import { settlePromises } from "./client_stimuli.ts";
 import { beginGeneration, reasonOfUnknownInput, startTasks, wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { joinSpans } from "../model/spans.ts";
 import { TaskDetails } from "../model/task_details.ts";
 import { bytesOfArguments, type TaskState } from "../model/task_state.ts";
-import type { Place } from "../features/fair_share/fair_share.ts";
+import type { Place } from "../model/feature_hooks.ts";
+import type { GraphsWait } from "../model/stimulus.ts";
+
+/** Records how many of a client's graphs are waiting for a Python worker, and their keys. */
+export function noteGraphs(m: SchedulerMachine, stimulus: GraphsWait): void {
+  const { client, count, keys = [], cancelled = [] } = stimulus;
+  const cs = m.clients.get(client);
+  if (cs === undefined) return;
+  for (const key of cancelled) m.promised.cancel(key, cs);
+  for (const key of keys) {
+    if (m.tasks.has(key)) continue;
+    m.promised.add(key, cs);
+    m.extensions.noteKey(key);
+  }
+  if (count === 0) {
+    m.promised.graphs.delete(cs);
+  } else {
+    assert(count > 0, "The number of waiting graphs is negative");
+    m.promised.graphs.set(cs, count);
+    m.features.stallWarnings.scheduleCheck();
+  }
+}
 
 /** Registers the tasks that the client asked for, and their dependencies. */
 export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: PythonGraph): void {
@@ -52,8 +72,8 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
   for (const ts of created) {
     for (const key of rowOf(rows, ts.key).dependencies) ts.addDependency(taskOf(m, key));
   }
-  m.taskMemory.add(created);
-  joinSpans(m, created, graph.collections ?? []);
+  m.features.taskMemory.add(created);
+  m.spans.join(created, graph.collections ?? [], m.now);
   for (const key of new StringSet(graph.keys)) {
     const ts = taskOf(m, key);
     wantTask(m, cs, ts);
@@ -139,7 +159,7 @@ function admittedKeys(
   for (const key of found) {
     if (m.tasks.has(key)) continue;
     const { task, buffers = [], dependencies } = rowOf(rows, key);
-    bytes += m.taskMemory.estimate(
+    bytes += m.features.taskMemory.estimate(
       key,
       bytesOfArguments(task instanceof Uint8Array ? task : task[1]),
       dependencies.length,
@@ -147,7 +167,7 @@ function admittedKeys(
     for (const buffer of buffers) shared.add(buffer);
   }
   for (const { byteLength } of shared) bytes += byteLength;
-  return (bytes > 0 && m.taskMemory.admission(cs)(bytes)) || found;
+  return (bytes > 0 && m.features.taskMemory.admission(cs)(bytes)) || found;
 }
 
 /**
@@ -203,7 +223,7 @@ function placesOf(
   return (urgency) => {
     let place = places.get(urgency);
     if (place === undefined) {
-      places.set(urgency, place = m.turns.place(cs, urgency, { generation, isJoined: true }));
+      places.set(urgency, place = m.features.fairShare.place(cs, urgency, { generation, isJoined: true }));
       place.occupy(count);
     }
     return place;

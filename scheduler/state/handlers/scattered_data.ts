@@ -9,7 +9,6 @@ import type { UpdateData } from "../../../protocol/messages/types/update_data.ts
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { wantTask } from "./graph.ts";
-import { isDrained } from "../features/retirement/drained_workers.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import {
   addReplica,
@@ -41,13 +40,13 @@ export function updateData(
   cs: ClientState,
   { who_has, nbytes, frees = {} }: UpdateData,
 ): void {
-  const admit = m.taskMemory.admission(cs);
+  const admit = m.features.taskMemory.admission(cs);
   for (const name in who_has) {
     const key = name as Key;
     const workers = holdersOf(m, key, who_has[key] ?? [], frees);
     const known = m.tasks.get(key);
     const obstacle = workers.length === 0 ? NO_HOLDER : m.journal?.refusal;
-    const refusal = known === undefined ? obstacle ?? admit(m.taskMemory.estimate(key, 0, 0)) : "";
+    const refusal = known === undefined ? obstacle ?? admit(m.features.taskMemory.estimate(key, 0, 0)) : "";
     if (refusal !== "") {
       for (const ws of workers) freeValue(m, key, ws);
       m.outbox.cancelKey(cs, key, refusal);
@@ -120,8 +119,9 @@ function holdersOf(
     if (ws === undefined) continue;
     const orders = frees[address];
     if (orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders)) continue;
-    if (!isDrained(m, ws) && (orders === undefined || !mayHaveFreed(ws, orders))) found.push(ws);
-    // The worker is not counted as a holder, but may still have the value, so tell it to free the value.
+    if (!m.features.retirements.isDrained(ws) && (orders === undefined || !mayHaveFreed(ws, orders))) {
+      found.push(ws);
+    } // The worker is not counted as a holder, but may still have the value, so tell it to free the value.
     else if (isStray(m, ws, key)) freeValue(m, key, ws);
   }
   return found;
@@ -130,7 +130,7 @@ function holdersOf(
 /** Creates the task record of a scattered value, without holders. */
 function newData(m: SchedulerMachine, key: Key, details: TaskDetails): TaskState {
   const ts = m.addTask(key, null, m.groups.ofName(key), [0, m.generation, 0], details);
-  m.taskMemory.add([ts]);
+  m.features.taskMemory.add([ts]);
   assert(ts.pool === null, "A scattered value must not have a worker pool");
   ts.setState(State.MEMORY);
   if (m.validate) m.touched.add(ts);

@@ -30,7 +30,7 @@ Deno.test("updateData registers a value as a task in memory, and notifies the cl
   assertEquals(s.client(ALICE, given("x", [A])), ["alice key-in-memory x"]);
   assertEquals([s.stateOf("x"), s.state.workers.get(A)?.nbytes], ["memory", 100]);
   assertEquals(s.client(BOB, given("x", [B], BOB)), ["alice key-in-memory x", "bob key-in-memory x"]);
-  assertEquals([...s.state.whoHas(keys("x")).values()], [[A, B]]);
+  assertEquals([...s.state.view.tasks.whoHas(keys("x")).values()], [[A, B]]);
 });
 
 Deno.test("updateData: tasks run on a value, which is freed when nobody needs it", () => {
@@ -182,7 +182,7 @@ Deno.test("updateData refuses a value that is freed because its worker was still
 
 Deno.test("A worker's report of fetching a value is ignored while a free order for it is pending", () => {
   const s = started();
-  const holders = () => s.state.whoHas(keys("x")).get("x" as Key);
+  const holders = () => s.state.view.tasks.whoHas(keys("x")).get("x" as Key);
   const fetched = (id: string) => s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: id });
   const freed = () => {
     const id = s.state.workers.get(B)?.freeing.get("x" as Key)?.unconfirmed.at(-1) ?? "";
@@ -214,7 +214,7 @@ Deno.test("A worker with a doubtful replica is asked for its count of free order
   assert(asked?.op === "steal-request");
   s.worker(B, { ...asked, op: "steal-response", state: null }); // the last order found nothing to free
   s.worker(B, fetched);
-  assertEquals(s.state.whoHas(keys("x")).get("x" as Key), [A, B]);
+  assertEquals(s.state.view.tasks.whoHas(keys("x")).get("x" as Key), [A, B]);
 });
 
 Deno.test("A worker loses a computed result when it confirms a free order from when the key was unknown", () => {
@@ -226,7 +226,7 @@ Deno.test("A worker loses a computed result when it confirms a free order from w
   s.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
   s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "before the order" });
   s.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: order });
-  assertEquals(s.state.whoHas(keys("x")).get("x" as Key), [A]);
+  assertEquals(s.state.view.tasks.whoHas(keys("x")).get("x" as Key), [A]);
 });
 
 Deno.test("checkData has a worker free unregistered values, and registers none of them", () => {
@@ -238,7 +238,7 @@ Deno.test("checkData has a worker free unregistered values, and registers none o
     s.worker(A, { op: "check-data", keys: keys("own", "other", "task", "x"), stimulus_id: "c" });
   assertEquals(check(), [`${A} free-keys other x`]);
   assertEquals(check(), [], "it was told already");
-  assertEquals([...s.state.whoHas(keys("own", "other")).values()], [[A], [B]]);
+  assertEquals([...s.state.view.tasks.whoHas(keys("own", "other")).values()], [[A], [B]]);
 });
 
 Deno.test("updateData refuses a value that was freed as unregistered, however late it is registered", () => {
@@ -251,7 +251,10 @@ Deno.test("updateData refuses a value that was freed as unregistered, however la
   s.now += FREED_SECONDS + 1;
   s.worker(A, { op: "check-data", keys: [], stimulus_id: "c" });
   assertEquals(s.state.workers.get(A)?.freeing.size, 0);
-  assertEquals([s.state.willFree(A, "x" as Key, 0), s.state.wasToldToFree(A, "x" as Key)], [true, false]);
+  assertEquals([
+    s.state.view.workers.willFree(A, "x" as Key, 0),
+    s.state.view.workers.wasToldToFree(A, "x" as Key),
+  ], [true, false]);
   assertEquals([give(0)[0], s.stateOf("x")], [`${A} free-keys x`, "unknown"]);
   assertEquals(give(2), ["alice key-in-memory x"]);
 });
@@ -305,11 +308,11 @@ Deno.test("A free order that a Python worker has processed is not awaited, thoug
 
 Deno.test("A Python worker does not count as a holder of a value until it has dropped its earlier replica", () => {
   const s = heldByPython();
-  const holders = () => s.state.whoHas(keys("x")).get("x" as Key);
+  const holders = () => s.state.view.tasks.whoHas(keys("x")).get("x" as Key);
   const [order] = s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "late" });
   assertEquals(order, `${B} remove-replicas x`);
   s.client(ALICE, given("x", [B]));
-  assertEquals([holders(), s.state.wasToldToFree(B, "x" as Key)], [[A], true]);
+  assertEquals([holders(), s.state.view.workers.wasToldToFree(B, "x" as Key)], [[A], true]);
   s.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: "late" });
   s.client(ALICE, given("x", [B]));
   assertEquals(holders(), [A, B]);
@@ -318,7 +321,7 @@ Deno.test("A Python worker does not count as a holder of a value until it has dr
 Deno.test("A Python worker's report of a fetch before a free order is ignored, and the order is not repeated", () => {
   for (const tasks of [[], ["y"]]) {
     const s = heldByPython();
-    const holders = () => s.state.whoHas(keys("x")).get("x" as Key);
+    const holders = () => s.state.view.tasks.whoHas(keys("x")).get("x" as Key);
     s.client(ALICE, given("x", [B]));
     s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
     const [order = ""] = s.state.workers.get(B)?.freeing.get("x" as Key)?.unconfirmed ?? [];
@@ -347,7 +350,7 @@ Deno.test("A Python worker that receives a value while it fetches it is not told
       const s = heldByPython();
       assertEquals(s.worker(B, { op: "add-keys", keys: keys(key), stimulus_id: id }), []);
       s.client(ALICE, given(key, [B]));
-      assertEquals(s.state.whoHas(keys(key)).get(key as Key)?.includes(B), true);
+      assertEquals(s.state.view.tasks.whoHas(keys(key)).get(key as Key)?.includes(B), true);
     }
   }
   const fetched = { op: "add-keys", keys: keys("unknown"), stimulus_id: "gather-dep-success-1.5" } as const;

@@ -10,14 +10,12 @@ import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/m
 import { NO_DIGESTS } from "../../../protocol/messages/types/performance_metrics.ts";
 import { MARK } from "../../../protocol/msgpack/canonical_keys.ts";
 import { handOverInlined } from "../dispatch/inlined_inputs.ts";
-import { noteInterrupted } from "../features/stalls/stall_causes.ts";
 import { KilledWorker } from "../model/errors.ts";
 import { EVENT_KEYS_MAX } from "../model/extension.ts";
 import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { checkIdleSaturated } from "../placement/worker_load.ts";
 import { removeReplica } from "../dispatch/worker_accounting.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import { EXAMINED_MAX } from "../features/stalls/unrunnable_tasks.ts";
 import { transition } from "../transitions/transitions.ts";
 import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
 import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
@@ -31,6 +29,9 @@ import { haveSameConstraints, isPossibleWorker, mustRunAlone } from "../placemen
 const BANDWIDTH_MIN = 1;
 const BANDWIDTH_MAX = 1e15;
 
+/** Number of heartbeat intervals without a message after which a worker counts as late. */
+const LATE_HEARTBEATS = 1.5;
+
 /** Registers a worker, unless its address or name is taken. */
 export function addWorker(m: SchedulerMachine, { ask, worker }: AddWorker): void {
   const refusal = refusalOf(m, worker);
@@ -41,9 +42,9 @@ export function addWorker(m: SchedulerMachine, { ask, worker }: AddWorker): void
   m.emit({ event: "worker-added", worker: ws.address, name: ws.name });
   m.extensions.logEvent(m, [ws.address], { action: "add-worker" });
   m.extensions.logEvent(m, ["all"], { action: "add-worker", worker: ws.address });
-  if (ws.status === "paused") m.stranded.hasChanged = true;
+  if (ws.status === "paused") m.features.stallWarnings.scheduleCheck();
   if (ws.status !== "running") return;
-  m.hasNewRunningWorker = true;
+  m.features.workerWaits.workerStarted();
   ws.pool.running.add(ws);
   checkIdleSaturated(m, ws);
   scheduleUnrunnable(m, ws);
@@ -154,8 +155,7 @@ export function removeWorker(
     assert(ws.networkBytes === 0, "A removed worker still has bytes to fetch");
     // Classify the lost results only now, because the transitions have shown which ones can be recomputed.
     sortLosses(unique, loss);
-    noteInterrupted(m, ws, processing.filter(({ key }) => Object.hasOwn(ws.executing, key)));
-    noteInterrupted(m, ws, unique.slice(0, EXAMINED_MAX));
+    m.features.stallWarnings.workerLeft(ws, processing, unique);
     m.extensions.logEvent(m, [ws.address, "all"], {
       "action": "remove-worker",
       "worker": ws.address,
@@ -210,12 +210,12 @@ function unregister(m: SchedulerMachine, ws: WorkerState): void {
   ws.pool.running.delete(ws);
   ws.pool.remove(ws);
   checkIdleSaturated(m, ws);
-  if (ws.pool.workers.length === 0 && ws.pool.queued.size > 0) m.stranded.hasChanged = true;
+  if (ws.pool.workers.length === 0 && ws.pool.queued.size > 0) m.features.stallWarnings.scheduleCheck();
   assert(!ws.pool.idle.has(ws), "A removed worker is still in the idle set");
   assert(!ws.pool.saturated.has(ws), "A removed worker is still in the saturated set");
   assert(!ws.pool.notFull.has(ws), "A removed worker is still in the `notFull` set");
   assert(!ws.pool.crowded.has(ws), "A removed worker is still in the crowded set");
-  m.reach.forget(ws);
+  m.features.reachability.forget(ws);
   m.extensions.workerLeft(m, ws);
 }
 
@@ -254,10 +254,15 @@ export function heartbeatWorker(
     const ts = m.tasks.get(key as Key);
     if (typeof seconds !== "number" || ts?.processingOn !== ws) continue;
     ts.group.prefix.addExecTime(seconds);
-    m.limiters.noteStart(ts, m.now - Math.max(seconds, 0));
+    m.features.holdBack.taskStarted(ts, m.now - Math.max(seconds, 0));
   }
   m.extensions.workerReported(m, ws, digests, executing);
   return { status: "OK", time: m.now, "heartbeat-interval": heartbeatInterval(m.workers.size) };
+}
+
+/** Whether a worker's next heartbeat is overdue. */
+export function isLate(m: SchedulerMachine, { lastSeen }: WorkerState, now: number): boolean {
+  return now - lastSeen > LATE_HEARTBEATS * heartbeatInterval(m.workers.size);
 }
 
 /**

@@ -190,12 +190,12 @@ Deno.test("Heartbeats update a worker's last-seen time, and the run times of its
   assertEquals(reply, { status: "OK", time: 7000, "heartbeat-interval": 0.5 });
   const ws = fixture.state.workers.get(A);
   assertEquals([ws?.lastSeen, ws?.metrics], [7000, METRICS]);
-  assertEquals(fixture.state.totalOccupancy, 0.5, "nothing is known of x");
+  assertEquals(fixture.state.view.workers.totalOccupancy, 0.5, "nothing is known of x");
   fixture.addWorker(B);
   fixture.state.heartbeat(B, METRICS, { x: 900 }, 7001);
-  assertEquals(fixture.state.totalOccupancy, 0.5, "x does not run there");
+  assertEquals(fixture.state.view.workers.totalOccupancy, 0.5, "x does not run there");
   fixture.state.heartbeat(A, METRICS, { x: 2 }, 7001);
-  assertEquals(fixture.state.totalOccupancy, 4);
+  assertEquals(fixture.state.view.workers.totalOccupancy, 4);
 });
 
 Deno.test("A worker that joins gets the waiting tasks that it may run, the most urgent first", () => {
@@ -207,7 +207,7 @@ Deno.test("A worker that joins gets the waiting tasks that it may run, the most 
   fixture.client(ALICE, updateGraph([["loose"]], { ...only("sea"), allow_other_workers: true }));
   const states = () => ["late", "urgent", "other", "loose"].map((key) => fixture.stateOf(key));
   assertEquals(states(), ["no-worker", "no-worker", "no-worker", "no-worker"]);
-  assertEquals(fixture.state.queuedCount, 4);
+  assertEquals(fixture.state.view.tasks.queuedCount, 4);
   fixture.addWorker(B, 1, "running", "bee");
   const sent = fixture.flush().filter((line) => line.includes("compute-task"));
   assertEquals(sent, [`${B} compute-task urgent`, `${B} compute-task late`, `${B} compute-task loose`]);
@@ -218,9 +218,9 @@ Deno.test("A status change to a worker's current status has no effect", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]], { workers: ["nobody"] }));
-  const transitions = fixture.state.transitionCount;
+  const transitions = fixture.state.view.tasks.transitionCount;
   assertEquals(fixture.worker(A, status("running")), []);
-  assertEquals(fixture.state.transitionCount, transitions);
+  assertEquals(fixture.state.view.tasks.transitionCount, transitions);
   fixture.worker(A, status("paused"));
   const [pool] = fixture.state.machine.pools;
   assertEquals([pool?.running.size, pool?.idle.size, fixture.state.workers.get(A)?.status], [0, 0, "paused"]);
@@ -237,7 +237,7 @@ Deno.test("A client's name is taken while it is connected, and its tasks are for
   fixture.client(ALICE, updateGraph([["x"], ["shared"]]));
   fixture.client(BOB, { op: "client-desires-keys", keys: keys("shared") });
   fixture.state.removeClient(ALICE, 2000);
-  assertEquals(fixture.state.hasClient(ALICE), false);
+  assertEquals(fixture.state.view.clients.has(ALICE), false);
   assertEquals([fixture.stateOf("x"), fixture.stateOf("shared")], ["unknown", "processing"]);
   assertEquals(fixture.state.takeEvents().map(({ event }) => event), ["worker-added", "client-removed"]);
   fixture.state.removeClient(ALICE, 2001);

@@ -5,15 +5,9 @@
  * nothing, and the worker is told to drop the result.
  */
 
-import {
-  type Address,
-  isRecord,
-  type Key,
-  type WorkerStatus,
-} from "../../../protocol/messages/types/field_validators.ts";
+import { isRecord, type Key, type WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";
 import type {
   AboutKeys,
-  FetchFailed,
   LogEvent,
   LongRunning,
   ReleaseWorkerData,
@@ -21,15 +15,9 @@ import type {
   StealResponse,
   TaskErred,
   TaskFinished,
-  WorkerStreamMessage,
 } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import { assert, unreachable } from "../../../internal/assert.ts";
-import { noteCertificate } from "./expired_workers.ts";
+import { assert } from "../../../internal/assert.ts";
 import { canInlineInputs, isBeforeHandOver } from "../dispatch/inlined_inputs.ts";
-import { checkData } from "./scattered_data.ts";
-import { canComputeAgain, computeAgain } from "../features/reachability/unreachable_inputs.ts";
-import { hasChanged, reviewChange } from "../features/changed_results/changed_results.ts";
-import { finishRun, noteRunStart } from "./finished_runs.ts";
 import { computeSkippedInputs } from "./skipped_inputs.ts";
 import { TaskTooLarge } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
@@ -42,73 +30,22 @@ import {
   addToLongRunning,
   dropReplicas,
   exitProcessing,
-  freeValue,
   isConfirmed,
   isFreeing,
   isToFetch,
   noteProgress,
-  noteTakenOver,
   removeReplica,
 } from "../dispatch/worker_accounting.ts";
 import { takeBack, takeBackFollowers } from "../dispatch/chain_pipelining.ts";
-import { holders } from "../dispatch/task_messages.ts";
-import { mayRetry } from "../features/retries/retries.ts";
 import type { Unsendable } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { transition } from "../transitions/transitions.ts";
 import { place } from "../transitions/assign_and_finish.ts";
-import { heartbeatInterval, scheduleUnrunnable } from "./worker_membership.ts";
+import { scheduleUnrunnable } from "./worker_membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Number of heartbeat intervals without a message after which a worker counts as late. */
-const LATE_HEARTBEATS = 1.5;
-
-/** Handles a message from a registered worker. */
-export function handleWorker(m: SchedulerMachine, ws: WorkerState, message: WorkerStreamMessage): void {
-  assert(!ws.hasLeft, "Received a message from a removed worker");
-  switch (message.op) {
-    case "task-finished":
-      return taskFinished(m, ws, message);
-    case "task-erred":
-      return taskErred(m, ws, message);
-    case "add-keys":
-      return addKeys(m, ws, message);
-    case "check-data":
-      return checkData(m, ws, message.keys);
-    case "release-worker-data":
-      return releaseWorkerData(m, ws, message);
-    case "reschedule":
-      return reschedule(m, ws, message);
-    case "steal-response":
-      return stealResponse(m, ws, message);
-    case "long-running":
-      return longRunning(m, ws, message);
-    case "request-refresh-who-has":
-      return refreshWhoHas(m, ws, message.keys, false);
-    case "fetch-failed":
-      return fetchFailed(m, ws, message);
-    case "worker-status-change":
-      noteCertificate(m, ws, message);
-      return handleStatusReport(
-        m,
-        ws,
-        ws.isExpired && message.status === "running" ? "paused" : message.status,
-      );
-    case "worker-threads":
-      ws.pool.setThreads(ws, Math.min(message.nthreads, ws.info.nthreads));
-      if (ws.nthreads === 0) m.stranded.hasChanged = true;
-      return checkIdleSaturated(m, ws);
-    case "log-event":
-      return logEvent(m, ws, message);
-    case "keep-alive":
-    case "close-stream":
-      return;
-    default:
-      return unreachable(message);
-  }
-}
-
-function logEvent(m: SchedulerMachine, ws: WorkerState, { topic, msg }: LogEvent): void {
+/** Passes a worker's event on to the subscribers of its topics. */
+export function logEvent(m: SchedulerMachine, ws: WorkerState, { topic, msg }: LogEvent): void {
   const isOwn = topic.length === 1 && topic[0] === ws.address;
   m.extensions.logEvent(m, topic, isOwn ? msg : withWorker(msg, ws));
 }
@@ -118,7 +55,8 @@ function withWorker(msg: unknown, { address }: WorkerState): unknown {
   return isRecord(msg) ? { ...msg, worker: address } : msg;
 }
 
-function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinished): void {
+/** Handles a worker's report that a task has finished. */
+export function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinished): void {
   m.replicasChanged = true;
   const ts = m.find(message.key, ws.processing.first);
   if (
@@ -137,8 +75,8 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     if (ts.processingOn === ws) m.recommendations.add(ts, State.RELEASED);
     else m.outbox.freeKey(ws, message.key, m.stimulusId);
   } else if (ts.processingOn === ws) {
-    if (hasChanged(ts, message)) reviewChange(m, ts, message);
-    else finishRun(m, ts, ws, message);
+    const isIntercepted = ts.checksum !== null && m.features.changedResults.intercepts(ts, message);
+    if (!isIntercepted) finishRun(m, ts, ws, message);
   } else if (ts.state !== State.WAITING && !ts.whoHas.has(ws)) {
     // Tell the worker to free the stray result. A task in the state `waiting` is skipped, because `free-keys`
     // was already sent when that task was released.
@@ -146,7 +84,27 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
   }
 }
 
-function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): void {
+/** Takes the result of a task's current run, unless it would be lost with its drained worker. */
+// hot: per task
+export function finishRun(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskFinished): void {
+  if (m.features.retirements.mustRunElsewhere(ts, ws)) return m.recommendations.add(ts, State.RELEASED);
+  if (ts.limit !== null) noteRunStart(m, ts, message);
+  transition(m, ts, State.MEMORY, message);
+  m.extensions.taskRan(m, ts, ws, message);
+}
+
+/** Tells a task's limit when the run that has just ended started. No two clocks are compared. */
+function noteRunStart(
+  m: SchedulerMachine,
+  ts: TaskState,
+  { startstops }: TaskFinished | TaskErred,
+): void {
+  const run = startstops.findLast(({ action }) => action === "compute");
+  if (run !== undefined) m.features.holdBack.taskStarted(ts, m.now - Math.max(run.stop - run.start, 0));
+}
+
+/** Handles a worker's report that a task has failed. */
+export function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): void {
   const ts = m.tasks.get(message.key);
   const wasFetched = message.run_id === FETCHED_RUN_ID && ts?.state === State.MEMORY && !ts.whoHas.has(ws);
   if (wasFetched) return inputUnreadable(m, ts, ws, message);
@@ -178,7 +136,7 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
   assert(ts.processingOn === ws, "A task failed on a worker that it is not assigned to");
   ts.failures++;
   if (ts.limit !== null) noteRunStart(m, ts, message);
-  if (mayRetry(m, ts, message)) {
+  if (m.features.retries.mayRetry(ts, message)) {
     transition(m, ts, State.WAITING);
     m.extensions.taskRetried(m, ts, ws, message);
   } else {
@@ -210,7 +168,8 @@ export function refuseTask(m: SchedulerMachine, { worker, key, runId, reason }: 
   m.recommendations.add(ts, State.ERRED);
 }
 
-function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: AboutKeys): void {
+/** Handles a worker's report that it holds further results. */
+export function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: AboutKeys): void {
   const redundant: Key[] = [];
   m.replicasChanged = true;
   for (const key of keys) {
@@ -235,7 +194,7 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     if (isHeld && !mayBeGone && isToFetch(m, ts, ws)) {
       addReplica(m, ts, ws);
       ws.fetchedBytes += ts.size;
-      if (m.retirements.size > 0) noteTakenOver(m, ts, ws);
+      m.features.retirements.fetched(ts, ws);
       m.extensions.fetched(m, ts, ws);
     } else if (!isGivenInFlight(ws, stimulus_id)) redundant.push(key);
   }
@@ -253,7 +212,7 @@ function isGivenInFlight(ws: WorkerState, stimulusId: string): boolean {
 }
 
 /** Handles a worker's report that it dropped a result. */
-function releaseWorkerData(
+export function releaseWorkerData(
   m: SchedulerMachine,
   ws: WorkerState,
   { key, stimulus_id }: ReleaseWorkerData,
@@ -293,7 +252,7 @@ function needAgain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
 }
 
 /** Handles a task that a worker gives back: it asked for that, was stolen, or lacks skipped inputs. */
-function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): void {
+export function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): void {
   const ts = m.tasks.get(message.key);
   if (ts?.sentAheadTo === ws) return takeBack(m, ts);
   if (ts === undefined || ts.processingOn !== ws) return;
@@ -306,8 +265,7 @@ function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): 
   }
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
-  // A task keeps its permit as it moves, so it must not have used that yet.
-  const mayMove = isRecalled && !m.suspended.has(ts) && m.limiters.of(ts)?.isRestored(ts) !== true;
+  const mayMove = isRecalled && m.features.holdBack.mayMove(ts);
   const other = mayMove ? decideOtherWorker(m, ts, ws) : null;
   if (other === null) {
     m.recommendations.add(ts, State.RELEASED);
@@ -325,7 +283,8 @@ const NOT_STARTED: readonly (string | null)[] = ["waiting", "ready", "constraine
 /** Task states which mean that the worker does not have the task. */
 const UNKNOWN: readonly (string | null)[] = ["released", null];
 
-function stealResponse(
+/** Handles a Python worker's answer to a `steal-request`. */
+export function stealResponse(
   m: SchedulerMachine,
   ws: WorkerState,
   { key, state, stimulus_id }: StealResponse,
@@ -336,13 +295,14 @@ function stealResponse(
   assert(ts.processingOn === ws, "A recalled task is not assigned to the worker that was asked for it");
   if (UNKNOWN.includes(state)) m.recommendations.add(ts, State.RELEASED);
   if (!NOT_STARTED.includes(state)) {
-    ws.addRecalled(ts, { to: null, scan: m.stealing.scans });
+    ws.addRecalled(ts, null);
     return;
   }
   reschedule(m, ws, { op: "reschedule", key, run_id: ts.runId, stimulus_id });
 }
 
-function longRunning(m: SchedulerMachine, ws: WorkerState, message: LongRunning): void {
+/** Handles a task that has seceded. */
+export function longRunning(m: SchedulerMachine, ws: WorkerState, message: LongRunning): void {
   const ts = m.tasks.get(message.key);
   if (ts === undefined || ts.processingOn !== ws || ts.runId !== message.run_id) return;
   assert(ts.state === State.PROCESSING, "A seceding task is not in the state `processing`");
@@ -351,101 +311,11 @@ function longRunning(m: SchedulerMachine, ws: WorkerState, message: LongRunning)
   addToLongRunning(m, ts, ws);
 }
 
-/** Whether a worker's next heartbeat is overdue. */
-export function isLate(m: SchedulerMachine, { lastSeen }: WorkerState, now: number): boolean {
-  return now - lastSeen > LATE_HEARTBEATS * heartbeatInterval(m.workers.size);
-}
-
-/**
- * Handles a worker's report that it can't fetch results from a peer. The report counts only for results that
- * the worker was told to fetch, so that one worker can't mark all others as unreachable.
- */
-function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reason }: FetchFailed): void {
-  const holder = m.workers.get(worker);
-  const missing: Key[] = [];
-  for (const key of keys) {
-    const ts = m.tasks.get(key);
-    if (ts === undefined) continue;
-    if (isToFetch(m, ts, ws)) missing.push(key);
-    // Cancel an obsolete replica request, which would be retried forever. Skip scattered values: a client may
-    // be sending one right now.
-    else if (ts.state === State.MEMORY && !ts.isData && !ts.whoHas.has(ws)) {
-      m.outbox.freeKey(ws, key, m.stimulusId);
-    }
-  }
-  if (missing.length === 0) return;
-  // If the holder's heartbeat is overdue, or it has not rejoined after a restart, the holder is probably busy
-  // or dead, so don't record a network fault. The fetching worker will report the failure again later.
-  if (holder !== undefined && (holder.backlog !== null || isLate(m, holder, m.now))) return;
-  const isHolder = holder !== undefined && missing.some((key) => m.tasks.get(key)?.whoHas.has(holder));
-  if (isHolder && holder !== ws && m.reach.add(ws, holder, reason, m.now)) {
-    m.emit({ event: "worker-unreachable", worker: holder.address, reason });
-  }
-  for (const key of missing) {
-    const ts = m.tasks.get(key);
-    if (ts !== undefined) m.extensions.notFetched(ts, ws);
-  }
-  m.replicasChanged = true;
-  refreshWhoHas(m, ws, missing, true);
-}
-
-/**
- * Sends a worker the current holders of results. If it can reach no holder of a result, its tasks that need
- * the result are taken back.
- *
- * @param hasGivenUp Whether the worker has failed to fetch these specific results. If false, the worker may
- * keep trying to fetch a replica that it was asked to take, even from a holder that is recorded as
- * unreachable. That record may have been caused by a different result.
- */
-function refreshWhoHas(
-  m: SchedulerMachine,
-  ws: WorkerState,
-  keys: readonly Key[],
-  hasGivenUp: boolean,
-): void {
-  const whoHas: Record<string, readonly Address[]> = Object.create(null);
-  const isFullyConnected = m.reach.isFullyConnected(m.now);
-  let known = false;
-  for (const key of keys) {
-    const ts = m.tasks.get(key);
-    if (ts === undefined) {
-      // Use `freeValue`, which records the order: the key may be a scattered value that a client sends again.
-      freeValue(m, key, ws);
-      continue;
-    }
-    const isCutOff = !isFullyConnected && ts.whoHas.size > 0 && !m.reach.canHave(ws, ts);
-    if (isCutOff && (hasGivenUp || !m.extensions.isToFetch(ts, ws))) {
-      moveDependents(m, ts, ws);
-    } else {
-      whoHas[key] = isFullyConnected || isCutOff ? holders(ts) : m.reach.holders(ws, ts);
-      known = true;
-    }
-  }
-  if (known) m.outbox.sendToWorker(ws, { op: "refresh-who-has", who_has: whoHas, stimulus_id: m.stimulusId });
-}
-
-/** Moves the tasks that need a result off a worker that can't fetch it, and cancels that worker's fetch. */
-function moveDependents(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
-  assert(!ts.whoHas.has(ws), "A result counts as unreachable for a worker that holds it");
-  for (const dts of ts.waiters) {
-    if (dts.processingOn === ws) m.recommendations.add(dts, State.RELEASED);
-    else if (dts.sentAheadTo === ws) takeBack(m, dts);
-  }
-  m.outbox.freeKey(ws, ts.key, m.stimulusId);
-  const isLeaving = [...ts.whoHas].every((holder) => m.retirements.has(holder));
-  if (!isLeaving || [...ws.pool.running].some((other) => m.reach.canHave(other, ts))) return;
-  if (canComputeAgain(m, ts, ws)) computeAgain(m, ts);
-}
-
-/**
- * Handles a worker's status report. A draining worker reports "running" or "paused" only if it has not yet
- * received the retirement notice. Such a status is only remembered, because the worker must not get tasks,
- * and its replicas must not count as safe.
- */
-function handleStatusReport(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus): void {
-  const retirement = m.retirements.get(ws);
-  if (retirement === undefined || (status !== "running" && status !== "paused")) changeStatus(m, ws, status);
-  else retirement.previous = status;
+/** Handles a worker's report of how many of its threads cancelled tasks leave free. */
+export function changeThreads(m: SchedulerMachine, ws: WorkerState, nthreads: number): void {
+  ws.pool.setThreads(ws, Math.min(nthreads, ws.info.nthreads));
+  if (ws.nthreads === 0) m.features.stallWarnings.scheduleCheck();
+  checkIdleSaturated(m, ws);
 }
 
 /**
@@ -458,7 +328,10 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     (ws.status === "running") === ws.pool.running.has(ws),
     "A worker's status disagrees with its pool's running set",
   );
-  assert(status !== "running" || !m.retirements.has(ws), "A worker resumed while it is being drained");
+  assert(
+    status !== "running" || !m.features.retirements.has(ws),
+    "A worker resumed while it is being drained",
+  );
   m.extensions.logEvent(m, [ws.address], {
     "action": "worker-status-change",
     "prev-status": ws.status,
@@ -466,7 +339,7 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     "stimulus_id": m.stimulusId,
   });
   ws.status = status;
-  if (status === "paused") m.stranded.hasChanged = true;
+  if (status === "paused") m.features.stallWarnings.scheduleCheck();
   ws.pool.resourceWorkersCache = null;
   m.replicasChanged = true;
   if (status !== "running") {
@@ -474,7 +347,7 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     checkIdleSaturated(m, ws);
     return;
   }
-  m.hasNewRunningWorker = true;
+  m.features.workerWaits.workerStarted();
   ws.pool.running.add(ws);
   checkIdleSaturated(m, ws);
   scheduleUnrunnable(m, ws);

@@ -52,7 +52,7 @@ Deno.test("An unassigned worker does not become a holder by reporting a result t
   assertEquals(fixture.worker(A, taskFinished("x", runId)), [], "it says so again");
   assertEquals(fixture.worker(B, taskFinished("x", runId)), [`${B} free-keys x`]);
   assertEquals(fixture.worker(B, taskFinished("x", runId + 7)), [`${B} free-keys x`]);
-  assertEquals(fixture.state.whoHas(keys("x")).get("x" as Key), [A]);
+  assertEquals(fixture.state.view.tasks.whoHas(keys("x")).get("x" as Key), [A]);
 });
 
 Deno.test("A result of a task that is not running is dropped", () => {
@@ -134,7 +134,7 @@ Deno.test("add-keys registers replicas that a task needs and that are in memory,
   assertEquals(commands(fixture, B), [
     { op: "remove-replicas", keys: keys("y", "no"), stimulus_id: "copied" },
   ]);
-  assertEquals(fixture.state.hasWhat([B]).get(B), keys("x"));
+  assertEquals(fixture.state.view.workers.hasWhat([B]).get(B), keys("x"));
   assertEquals(fixture.state.workers.get(B)?.nbytes, 100);
   fixture.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "again" });
   assertEquals(fixture.state.workers.get(B)?.nbytes, 100);
@@ -171,10 +171,10 @@ Deno.test("A task that secedes makes room for another once, and its duration is 
     stimulus_id: "s",
   });
   const { runId } = task(fixture, "x");
-  const occupied = fixture.state.totalOccupancy;
+  const occupied = fixture.state.view.workers.totalOccupancy;
   for (const wrong of [left("x", runId + 1, 1), left("no", 1, 1)]) fixture.worker(A, wrong);
   fixture.worker(B, left("x", runId, 1));
-  assertEquals([ws.longRunning.size, ws.busy, fixture.state.totalOccupancy], [
+  assertEquals([ws.longRunning.size, ws.busy, fixture.state.view.workers.totalOccupancy], [
     0,
     ws.processing.size,
     occupied,
@@ -210,7 +210,7 @@ Deno.test("A message's stimulus id is its own if that is a short string, else it
     const fixture = started([["x"]]);
     const message = { op: "reschedule", key: "x" as Key, stimulus_id } as unknown as WorkerStreamMessage;
     fixture.worker(A, message);
-    return fixture.state.story("x").at(-1)?.stimulusId;
+    return fixture.state.view.tasks.story("x").at(-1)?.stimulusId;
   });
   assertEquals(causes, ["s".repeat(256), "reschedule", "reschedule"]);
 });
@@ -222,7 +222,7 @@ Deno.test("A worker that lacks results is logged, and no longer counts as their 
   fixture.state.takeEvents();
   fixture.state.handle([{ op: "lacking", worker: A, keys: keys("x", "no") }], fixture.now++);
   assertEquals(fixture.state.takeEvents(), [{ event: "worker-lacking", worker: A, count: 2 }]);
-  assertEquals(fixture.state.whoHas(keys("x")).get("x" as Key), [B]);
+  assertEquals(fixture.state.view.tasks.whoHas(keys("x")).get("x" as Key), [B]);
   fixture.removeWorker(A);
   fixture.state.takeEvents();
   fixture.state.handle([{ op: "lacking", worker: A, keys: keys("x") }], fixture.now++);

@@ -4,7 +4,7 @@
  * constructor, and never register themselves.
  */
 
-import { assert } from "../../../internal/assert.ts";
+import { assert, assertTask } from "../../../internal/assert.ts";
 import type {
   ClientReleasesFunctions,
   FireAndForget,
@@ -14,13 +14,15 @@ import type { FunctionHash, Key } from "../../../protocol/messages/types/field_v
 import type { CoordinationMessage } from "../../../protocol/messages/requests/coordination.ts";
 import type { Digests } from "../../../protocol/messages/types/performance_metrics.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { ClientState } from "./client_state.ts";
 import type { SchedulerMachine } from "./scheduler_machine.ts";
 import { type ExtensionRequest, LATER, RequestError } from "./extension_requests.ts";
 import type { TaskGroup } from "./task_group.ts";
-import type { TaskState } from "./task_state.ts";
+import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 import type { StoredFacts } from "./journal_facts.ts";
+import type { Check } from "./feature_hooks.ts";
 
 /** Maximum number of keys listed in an event. Events are kept even after their tasks are forgotten. */
 export const EVENT_KEYS_MAX = 1000;
@@ -49,9 +51,6 @@ export type RequestHandlers = {
   ) => unknown;
 };
 
-/** Throws if `condition` is false; `what` names the broken invariant. */
-export type Check = (condition: boolean, what: string) => void;
-
 /** An extension. All hooks are called while a stimulus is handled, and may send messages. */
 export interface Extension {
   /** Handlers of clients' messages, by operation. */
@@ -70,7 +69,7 @@ export interface Extension {
   fetched?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;
   /** A worker tried to fetch a result from one of its holders, and gave up. */
   notFetched?(ts: TaskState, ws: WorkerState): void;
-  /** Tasks were created or promised for keys in {@linkcode SchedulerMachine.awaitedKeys}. */
+  /** Tasks were created or promised for keys in {@linkcode Extensions.awaitedKeys}. */
   keysAppeared?(m: SchedulerMachine, keys: readonly Key[]): void;
   /** Time at which `tick` is due, in seconds since the epoch; `Infinity` if no tick is needed. */
   readonly deadline?: number;
@@ -93,7 +92,7 @@ export interface Extension {
   taskRan?(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskFinished | TaskErred): void;
   /** A run of a task failed on a worker, and the task will be retried. */
   taskRetried?(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void;
-  /** A task in {@linkcode SchedulerMachine.watched} changed its state. */
+  /** A task that was passed to {@linkcode Extensions.watch} changed its state. */
   taskChanged?(m: SchedulerMachine, ts: TaskState): void;
   /** The last task of a group was forgotten. */
   groupEnded?(m: SchedulerMachine, group: TaskGroup): void;
@@ -118,6 +117,11 @@ export interface Extension {
 
 /** The extensions of a machine, called in the order in which they were given. */
 export class Extensions {
+  /** Unknown keys for which extensions wait. */
+  readonly awaitedKeys: Set<Key> = new StringSet();
+  /** Awaited keys that became known during the current stimulus. */
+  #appearedKeys: Key[] = [];
+  readonly #watched = new Map<TaskState, number>();
   readonly #all: readonly Extension[];
   /** For each frequently called hook, the extensions that implement it. */
   readonly #copying: readonly Extension[];
@@ -149,6 +153,25 @@ export class Extensions {
     this.#timed = having("deadline");
     this.#arriving = having("graphArrived");
     this.#ending = having("groupEnded");
+  }
+
+  /** The tasks whose state changes are reported, each with its number of watchers. */
+  get watched(): ReadonlyMap<TaskState, number> {
+    return this.#watched;
+  }
+
+  /** Starts reporting a task's state changes to the extensions. */
+  watch(ts: TaskState): void {
+    assertTask(ts.state !== State.FORGOTTEN, ts, "is watched after it was forgotten");
+    this.#watched.set(ts, (this.#watched.get(ts) ?? 0) + 1);
+  }
+
+  /** Undoes one call of {@linkcode watch}. */
+  unwatch(ts: TaskState): void {
+    const count = this.#watched.get(ts);
+    assertTask(count !== undefined, ts, "cannot be unwatched, because it is not being watched");
+    if (count > 1) this.#watched.set(ts, count - 1);
+    else this.#watched.delete(ts);
   }
 
   /** Passes a client's message to the extension that handles it. */
@@ -206,8 +229,20 @@ export class Extensions {
     for (const extension of this.#all) extension.notFetched?.(ts, ws);
   }
 
-  keysAppeared(m: SchedulerMachine, keys: readonly Key[]): void {
-    assert(keys.length > 0, "`keysAppeared` was called without keys");
+  /** Records that a task was created or promised for a key. */
+  noteKey(key: Key): void { // hot: per task
+    if (this.awaitedKeys.size > 0 && this.awaitedKeys.delete(key)) this.#appearedKeys.push(key);
+  }
+
+  /** Whether {@linkcode Extensions.keysAppeared} has something to report. */
+  get hasAppearedKeys(): boolean { // hot: per task
+    return this.#appearedKeys.length > 0;
+  }
+
+  /** Reports the awaited keys that have become known. */
+  keysAppeared(m: SchedulerMachine): void {
+    const keys = this.#appearedKeys;
+    this.#appearedKeys = [];
     for (const extension of this.#all) extension.keysAppeared?.(m, keys);
   }
 
@@ -269,8 +304,8 @@ export class Extensions {
     for (const extension of this.#all) extension.taskRetried?.(m, ts, ws, message);
   }
 
-  taskChanged(m: SchedulerMachine, ts: TaskState): void {
-    assert(m.watched.has(ts), "`taskChanged` was called for a task that is not watched");
+  taskChanged(m: SchedulerMachine, ts: TaskState): void { // hot: per transition
+    if (this.#watched.size === 0 || !this.#watched.has(ts)) return;
     for (const extension of this.#all) extension.taskChanged?.(m, ts);
   }
 

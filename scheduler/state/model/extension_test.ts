@@ -9,8 +9,8 @@ import {
   updateGraph,
 } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { type Extension, type ExtensionHandlers, Extensions } from "./extension.ts";
-import type { SchedulerMachine, SchedulerStateOptions } from "./scheduler_machine.ts";
-import { machineOf, SchedulerState } from "../scheduler_state.ts";
+import type { SchedulerMachine } from "./scheduler_machine.ts";
+import { machineOf, SchedulerState, type SchedulerStateOptions } from "../scheduler_state.ts";
 import { State, type TaskState } from "./task_state.ts";
 
 /** Notes what it is told. */
@@ -147,11 +147,11 @@ Deno.test("An extension is told of the keys that it awaits, and of the tasks tha
     return watcher.taken();
   };
   watcher.taken();
-  m.awaitedKeys.add("x" as Key).add("z" as Key);
+  m.extensions.awaitedKeys.add("x" as Key).add("z" as Key);
   assertEquals(submit(2, "x", "y"), ["update-graph-1: x appeared"]);
-  assertEquals([...m.awaitedKeys], ["z" as Key]);
+  assertEquals([...m.extensions.awaitedKeys], ["z" as Key]);
   const [x, y] = m.tasks.values();
-  m.watch(x as TaskState);
+  m.extensions.watch(x as TaskState);
   for (const ts of [y, x]) {
     state.handle([
       { op: "worker-messages", worker: A, messages: [taskFinished(ts?.key ?? "", ts?.runId ?? 0)] },
@@ -170,14 +170,14 @@ Deno.test("An extension is told of failed runs, and of watched tasks until the l
   const [x] = m.tasks.values();
   if (x === undefined) throw new TypeError("there is a task");
   watcher.taken();
-  for (let i = 0; i < 2; i++) m.watch(x);
-  m.unwatch(x);
+  for (let i = 0; i < 2; i++) m.extensions.watch(x);
+  m.extensions.unwatch(x);
   state.handle([{ op: "worker-messages", worker: A, messages: [taskErred("x", x.runId)] }], 3);
   assertEquals(watcher.taken(), ["erred-x: x is erred", `x ran on ${A}: task-erred`]);
-  m.unwatch(x);
+  m.extensions.unwatch(x);
   state.handle([{ op: "retry", ask: 5, keys: [x.key] }], 4);
   assertEquals(watcher.taken(), []);
-  assertThrows(() => m.unwatch(x), AssertionError, "is not being watched");
+  assertThrows(() => m.extensions.unwatch(x), AssertionError, "is not being watched");
 });
 
 Deno.test("An extension is ticked at its deadline, which follows the clock when that is set back", () => {
@@ -257,7 +257,7 @@ Deno.test("A worker's replica is trusted if an extension told it to fetch that r
     keys: ["y" as Key],
     stimulus_id: "s",
   }]);
-  assertEquals(state.hasWhat([other]).get(other), ["x" as Key]);
+  assertEquals(state.view.workers.hasWhat([other]).get(other), ["x" as Key]);
 });
 
 Deno.test("Each extension handles its own operations, and transitions recommended in a tick are run", () => {

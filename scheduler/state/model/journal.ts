@@ -1,6 +1,6 @@
 /**
- * What handlers, transitions and extensions tell a scheduler's journal. `scheduler/state/features/journal/` implements
- * it. Without a journal, `SchedulerMachine.journal` is null.
+ * What handlers, transitions and extensions tell a scheduler's journal. `scheduler/state/features/journal/`
+ * implements it. Without a journal, `SchedulerMachine.journal` is null.
  */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -57,6 +57,4 @@ export interface Journal {
   holdCommands(): void;
   /** Starts the next commit without the usual delay, because a client may be waiting for it. */
   hurry(cs: ClientState): void;
-  /** Shifts the time of the next commit after the clock was set back by `seconds` (forward, if negative). */
-  setBack(seconds: number): void;
 }

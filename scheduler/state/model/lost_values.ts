@@ -5,16 +5,9 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskState } from "./task_state.ts";
-
-/** A scattered value that is gone. */
-export interface LostValue {
-  /** Key of the value. */
-  readonly key: Key;
-  /** The worker that held the last replica; null if the value was freed because nothing needed it. */
-  readonly worker: Address | null;
-}
+import type { LostValue } from "./task_details.ts";
 
 /** Maximum number of lost values that are remembered, to explain why tasks submitted later are refused. */
 const LOST_VALUES_MAX = 1000;

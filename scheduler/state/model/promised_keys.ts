@@ -16,6 +16,8 @@ interface Promised {
 
 /** The output keys of graphs that have no tasks yet, and who wants them. */
 export class PromisedKeys {
+  /** Number of waiting graphs, by client. */
+  readonly graphs: Map<ClientState, number> = new Map();
   readonly #byKey = new StringMap<Key, Promised>();
 
   /** Number of keys. */

@@ -23,7 +23,7 @@ function shared(): ExtensionFixture {
   assertEquals(fixture.answers.get(set), null);
   fixture.say(BOB, { op: "client-desires-keys", keys: ["x"], client: BOB });
   assertEquals(fixture.reports.get(BOB), undefined);
-  assert(fixture.state.hasSharedPromises(ALICE));
+  assert(fixture.state.view.clients.hasSharedPromises(ALICE));
   return fixture;
 }
 

@@ -1,47 +1,36 @@
-/** The data and options of the scheduler's state machine. All modules in `scheduler/state/` operate on it. */
+/** The data and options of the core of the scheduler's state machine. */
 
 import { assert, assertTask } from "../../../internal/assert.ts";
-import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { hasSameBytes } from "../../../internal/bytes.ts";
 import { Recommendations } from "../../../runtime/machine/recommendations.ts";
 import { Story } from "../../../runtime/machine/story.ts";
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
-import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { type ProgramId, programOf } from "../../../protocol/messages/types/programs.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../../protocol/messages/types/run_spec.ts";
-import { DisconnectedClients } from "./disconnected_clients.ts";
+import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Answer, SchedulerEvent } from "./effects.ts";
 import { type Extension, Extensions } from "./extension.ts";
 import { LostValues } from "./lost_values.ts";
-import { MoveTotals } from "../features/stealing/stealing_costs.ts";
 import { OpenRequests, type RequestError } from "./extension_requests.ts";
 import { OutboxBuilder } from "./outbox.ts";
-import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import { LatestFailures } from "./recent_failures.ts";
 import { Pool } from "./worker_pool.ts";
-import { StealingSchedule } from "../features/stealing/stealing_schedule.ts";
-import { Reachability } from "../features/reachability/reachability.ts";
-import type { Retirement, RetireRequest } from "./retirement.ts";
-import { RetryDelays } from "../features/retries/retries.ts";
-import type { Span } from "./spans.ts";
 import { PromisedKeys } from "./promised_keys.ts";
-import { StallWarnings } from "../features/stalls/unrunnable_tasks.ts";
 import type { ErrorPayload, TaskDetails } from "./task_details.ts";
 import { GROUP_RULES, type GroupRules, type TaskGroup } from "./task_group.ts";
 import { TaskGroups } from "./task_groups.ts";
-import { comparePriority, type Rank, State, STATE_NAMES, type StateName, TaskState } from "./task_state.ts";
-import { FairShare } from "../features/fair_share/fair_share.ts";
+import { comparePriority, type Rank, type State, STATE_NAMES, type StateName, TaskState } from "./task_state.ts";
 import { WorkerNames } from "./worker_names.ts";
 import type { WorkerState } from "./worker_state.ts";
-import { Limiters } from "../features/limits/limiters.ts";
-import { SuspendedTasks } from "../features/disconnected_clients/suspended_tasks.ts";
-import { TaskMemory } from "../features/task_memory/task_memory.ts";
 import type { Journal } from "./journal.ts";
+import { Spans } from "./spans.ts";
+import type { FeatureHooks } from "./feature_hooks.ts";
 
-/** Options; the names follow Dask's configuration. */
-export interface SchedulerStateOptions {
+/** Options of the core; the names follow Dask's configuration. */
+export interface MachineOptions {
   /** Whether each changed task is checked after each stimulus. Default: false. */
   readonly validate?: boolean;
   /**
@@ -86,19 +75,6 @@ export interface SchedulerStateOptions {
   readonly memoryMeasure?: MemoryMeasure;
   /** Seconds after which unmanaged memory counts as old rather than recent. Default: 30. */
   readonly recentToOldTime?: number;
-  /** Seconds without a message after which a worker is removed (`worker-ttl`). Default: never. */
-  readonly workerTtl?: number;
-  /**
-   * Seconds without a waiting or running task after which the scheduler shuts down (`idle-timeout`). Default:
-   * never.
-   */
-  readonly idleTimeout?: number;
-  /**
-   * Seconds that a client has to reconnect after a restart. Default: as long as after a broken connection.
-   */
-  readonly restoredClientTtl?: number;
-  /** Maximum number of disconnected clients per host that may wait to reconnect. Default: 4096. */
-  readonly awayPerHost?: number;
   /**
    * Maximum number of tasks of a chain that are sent to a worker before their input is ready; four times as
    * many if they are short (`chain_pipelining.ts`). Default: 0, as in Dask.
@@ -109,42 +85,8 @@ export interface SchedulerStateOptions {
    * Default: never, as in Dask.
    */
   readonly manyInputs?: number;
-  /** Bytes of the scheduler's memory that tasks may take (`task-memory`). Default: no limit. */
-  readonly taskMemory?: number;
   /** Encodes an error that the scheduler raises for a task. Default: its message. */
   readonly encodeError?: (error: Error) => ErrorPayload;
-}
-
-/** A request that waits for workers. */
-export interface Wait {
-  /** Number of running workers to wait for. */
-  readonly count: number;
-  /** Addresses, names or hosts of the workers that count; null for all. */
-  readonly among: ReadonlySet<string> | null;
-  /** Runtime of the workers that count; undefined for all. */
-  readonly runtime: Runtime | undefined;
-  /** Deadline, in seconds since the epoch; `Infinity` for none. */
-  deadline: number;
-}
-
-/** A request that waits until a worker has freed values. */
-export interface FreeWait {
-  /** Address of the worker. */
-  readonly worker: Address;
-  /** Keys of the values. */
-  readonly keys: readonly Key[];
-  /** Deadline, in seconds since the epoch. */
-  deadline: number;
-}
-
-/** A run whose result differs from the lost one; see `handlers/changed_results.ts`. */
-export interface ChangedRun {
-  /** The task. */
-  readonly ts: TaskState;
-  /** The worker's report. */
-  readonly finished: TaskFinished;
-  /** The keys of which each client has yet to say whether it has read them. */
-  readonly unanswered: Map<ClientState, Set<Key>>;
 }
 
 /** An optional callback to run after the transitions that a stimulus recommended. */
@@ -159,8 +101,12 @@ const TYPES_MAX = 1000;
 /** Shared empty list: most stimuli produce no answers and no events. */
 const NONE: readonly never[] = [];
 
-/** The scheduler's state. */
-export class SchedulerMachine {
+/**
+ * The tasks, workers and clients of a scheduler, and the stimulus that is being handled. State that one
+ * feature owns is in {@linkcode SchedulerMachine.features}. The core knows only their hooks, which is the
+ * default type.
+ */
+export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
   readonly validate: boolean;
   readonly workerSaturation: number;
   readonly workerQueueTime: number;
@@ -169,33 +115,27 @@ export class SchedulerMachine {
   readonly transitionCounterMax: number;
   readonly memoryMeasure: MemoryMeasure;
   readonly recentToOldTime: number;
-  readonly workerTtl: number;
-  readonly idleTimeout: number;
-  readonly restoredClientTtl: number | undefined;
-  readonly awayPerHost: number;
   readonly followersMax: number;
   readonly manyInputs: number;
   readonly encodeError: (error: Error) => ErrorPayload;
+
+  /** The built-in features. */
+  readonly features: Features;
+  /** Extensions of the machine. */
+  readonly extensions: Extensions;
+  /** Collects the facts that survive a restart; null without a journal. */
+  journal: Journal | null = null;
 
   /** All known tasks. */
   readonly tasks: KeyTable<Key, TaskState> = new KeyTable();
   /** Recently lost scattered values. */
   readonly lostValues: LostValues = new LostValues();
-  /** Which workers can't fetch from which others. */
-  readonly reach: Reachability = new Reachability();
   /** Registered workers. */
   readonly workers: Map<Address, WorkerState> = new StringMap();
   /** Registered clients. */
   readonly clients: Map<ClientId, ClientState> = new StringMap();
-  /** Disconnected clients that may still reconnect. */
-  readonly away: DisconnectedClients = new DisconnectedClients();
   /** Groups of tasks. */
   readonly groups: TaskGroups;
-  /** The memory that each program's tasks take. */
-  readonly taskMemory: TaskMemory;
-  /** Extensions of the machine. */
-  readonly extensions: Extensions;
-
   /** Workers by address, name and host, as used in restrictions. */
   readonly workersByName: WorkerNames = new WorkerNames();
   /** All pools that have had workers or tasks. */
@@ -212,8 +152,6 @@ export class SchedulerMachine {
   generation = 0;
   /** Time of the last change of `generation`. */
   generationTime: number = -Infinity;
-  /** Fair-share order of the tasks of different clients. */
-  readonly turns: FairShare = new FairShare(this);
   /**
    * Number of client message batches so far, used in stimulus ids. Formatting a timestamp instead would take
    * longer than handling most messages.
@@ -222,62 +160,24 @@ export class SchedulerMachine {
   /** Number of transitions so far. */
   transitionCounter = 0;
 
-  /** Workers that are being drained. */
-  readonly retirements: Map<WorkerState, Retirement> = new Map();
-  /** Requests that wait for workers to be retired, by `ask` id. */
-  readonly retireRequests: Map<number, RetireRequest> = new Map();
   /** Results that have, or recently had, more than one holder. */
   readonly copied: Set<TaskState> = new Set();
-  /** Whether replicas or workers have changed since the retirements were last checked. */
+  /** Whether replicas or workers have changed since the end of the last batch of stimuli. */
   replicasChanged = false;
-  /** Whether a worker has started running since `waits` was last checked. */
-  hasNewRunningWorker = false;
-  /** Requests that wait for running workers, by `ask` id. */
-  readonly waits: Map<number, Wait> = new Map();
-  /** Requests that wait until a worker has freed values, by `ask` id. */
-  readonly freeWaits: Map<number, FreeWait> = new Map();
   /** Requests that wait for an extension's answer, by `ask` id. */
   readonly requests: OpenRequests = new OpenRequests();
-  /** Tasks whose state changes are reported to extensions, each with its number of watchers. */
-  readonly watched: Map<TaskState, number> = new Map();
   /** Keys of Python graphs that have no tasks yet. */
   readonly promised: PromisedKeys = new PromisedKeys();
-  /** Unknown keys for which extensions wait. */
-  readonly awaitedKeys: Set<Key> = new StringSet();
-  /** Awaited keys that became known during the current stimulus. */
-  appearedKeys: Key[] = [];
-  /** Spans by their ids, the oldest first. */
-  readonly spans: Map<string, Span> = new StringMap();
+  /** Spans: the names under which user code has grouped tasks. */
+  readonly spans: Spans = new Spans();
   /** Number of tasks with a {@linkcode TaskState.sentAheadTo}. */
   followerCount = 0;
   /**
    * Tasks placed during the current stimulus whose dependent may be sent ahead; see `chain_pipelining.ts`.
    */
   placed: TaskState[] = [];
-  /** Runs that returned a changed result, and wait for the answers of clients, by run id. */
-  readonly changedRuns: Map<number, ChangedRun> = new Map();
   /** Tasks that may be waiting only for the scheduler's copies of results; see `lost_results.ts`. */
   readonly restoring: Set<TaskState> = new Set();
-  /** Failed tasks that are waiting out their retry delay. */
-  readonly pauses: RetryDelays = new RetryDelays();
-  /** Limits on the starts of tasks, with the tasks that wait for them. */
-  readonly limiters: Limiters = new Limiters(this);
-  /** Unfinished tasks that only disconnected clients need. */
-  readonly suspended: SuspendedTasks = new SuspendedTasks(this.away);
-  /** Collects the facts that survive a restart; null without a journal. */
-  journal: Journal | null = null;
-  /** Time at which the workers that a journal lists are removed, unless they have rejoined. */
-  rejoinDeadline = Infinity;
-  /** Tasks and graphs that make no progress. */
-  readonly stranded: StallWarnings = new StallWarnings();
-  /** Times of work-stealing scans. */
-  readonly stealing: StealingSchedule;
-  /** Time of the last check for silent workers; -1 if there was none. */
-  lastTtlCheck = -1;
-  /** Time since which no task has been waiting or running; null while there is work. */
-  idleSince: number | null = null;
-  /** Totals of the tasks that were recalled from workers by work stealing. */
-  readonly moves: MoveTotals = new MoveTotals();
 
   /** Recommended transitions. */
   readonly recommendations: Recommendations<State, TaskState> = new Recommendations();
@@ -297,33 +197,32 @@ export class SchedulerMachine {
   /** Id of the current stimulus. */
   stimulusId = "";
 
-  /** Makes an empty machine. */
-  constructor(options: SchedulerStateOptions, extensions: readonly Extension[]) {
+  /** @param makeFeatures Creates the features, which may keep the machine, but can't use it yet. */
+  constructor(
+    options: MachineOptions,
+    extensions: readonly Extension[],
+    makeFeatures: (m: SchedulerMachine<Features>) => Features,
+  ) {
     this.extensions = new Extensions(extensions);
     this.groups = new TaskGroups(options.defaultTaskDurations ?? {}, options.unknownTaskDuration, {
       ...GROUP_RULES,
       ...options.groupRules,
     });
-    this.taskMemory = new TaskMemory(this, options.taskMemory ?? Infinity);
     this.validate = options.validate ?? false;
     this.workerSaturation = options.workerSaturation ?? 1.1;
     this.workerQueueTime = Math.max(options.workerQueueTime ?? 0.1, 0);
     this.allowedFailures = options.allowedFailures ?? 3;
     this.stealingInterval = options.stealingInterval ?? 0.1;
-    this.stealing = new StealingSchedule(this.stealingInterval);
     this.transitionCounterMax = options.transitionCounterMax ?? 0;
     this.memoryMeasure = options.memoryMeasure ?? "optimistic";
     this.recentToOldTime = options.recentToOldTime ?? 30;
-    this.workerTtl = options.workerTtl ?? Infinity;
-    this.idleTimeout = options.idleTimeout ?? Infinity;
-    this.restoredClientTtl = options.restoredClientTtl;
-    this.awayPerHost = options.awayPerHost ?? 4096;
     this.bandwidth = options.bandwidth ?? 100e6;
     this.followersMax = options.followersMax ?? 0;
     this.manyInputs = options.manyInputs ?? Infinity;
     this.encodeError = options.encodeError ?? ((error) => error.message);
     this.failures = new LatestFailures(options.failuresKept ?? 100);
     this.story = new Story(STATE_NAMES, options.transitionLogLength ?? 16384);
+    this.features = makeFeatures(this);
   }
 
   #answers: (readonly [ask: number, answer: Answer])[] = [];
@@ -346,15 +245,11 @@ export class SchedulerMachine {
 
   /** Whether no task is waiting or running, and no graph is still being turned into tasks. */
   get isIdle(): boolean {
-    if (this.queuedCount > 0 || this.stranded.graphs.size > 0 || this.pauses.size > 0) return false;
-    if (this.suspended.size > 0 || this.limiters.hasWaiting) return false;
+    if (this.queuedCount > 0 || this.promised.graphs.size > 0 || !this.features.holdBack.isEmpty) {
+      return false;
+    }
     for (const ws of this.workers.values()) if (ws.processing.size > 0 || ws.isMakingGraphs) return false;
     return true;
-  }
-
-  /** Whether `transitions/hold_back.ts` may keep a task from starting. Such a task is never sent ahead. */
-  mayBeHeldBack(ts: TaskState): boolean { // hot: per task
-    return ts.limit !== null || (this.pauses.size > 0 && this.pauses.has(ts)) || this.suspended.has(ts);
   }
 
   /** Answers the stimulus with the id `ask`. */
@@ -377,20 +272,6 @@ export class SchedulerMachine {
     this.answer(ask, { op: "request", error: { name, message } });
   }
 
-  /** Starts reporting a task's state changes to extensions. */
-  watch(ts: TaskState): void {
-    assertTask(ts.state !== State.FORGOTTEN, ts, "is watched after it was forgotten");
-    this.watched.set(ts, (this.watched.get(ts) ?? 0) + 1);
-  }
-
-  /** Undoes one call of {@linkcode watch}. */
-  unwatch(ts: TaskState): void {
-    const count = this.watched.get(ts);
-    assertTask(count !== undefined, ts, "cannot be unwatched, because it is not being watched");
-    if (count > 1) this.watched.set(ts, count - 1);
-    else this.watched.delete(ts);
-  }
-
   /** Emits an event. */
   emit(event: SchedulerEvent): void {
     this.#events.push(event);
@@ -406,6 +287,25 @@ export class SchedulerMachine {
     if (answers !== NONE) this.#answers = [];
     if (events !== NONE) this.#events = [];
     return { answers, events };
+  }
+
+  /** Records the time of a call of `handle`. If the clock went backwards, shifts all stored times with it. */
+  noteTime(now: number): void { // hot: per batch
+    assert(Number.isFinite(now), "The current time is not a finite number");
+    const back = this.latest - now;
+    this.latest = now;
+    if (back > 0) this.setBack(back);
+    assert(this.generationTime <= now, "The time of the last graph is in the future");
+  }
+
+  /** Shifts all stored times after the clock was set back by `seconds` (forward, if negative). */
+  setBack(seconds: number): void {
+    assert(Number.isFinite(seconds), "The clock jump is not a finite number");
+    // Clamp to the current time, because rounding in the subtraction could give a time in the future.
+    this.generationTime = Math.min(this.generationTime - seconds, this.latest);
+    for (const ws of this.workers.values()) ws.setBack(seconds);
+    for (const cs of this.clients.values()) cs.lastSeen -= seconds;
+    this.features.setBack(seconds);
   }
 
   /** Sets the id and time of the stimulus that is about to be handled. */
@@ -469,7 +369,7 @@ export class SchedulerMachine {
     this.tasks.set(key, ts);
     assertTask(this.tasks.size > count, ts, "is created twice");
     this.journal?.taskAdded(ts, details);
-    if (this.awaitedKeys.size > 0 && this.awaitedKeys.delete(key)) this.appearedKeys.push(key);
+    this.extensions.noteKey(key);
     return ts;
   }
 

@@ -6,8 +6,9 @@
 import { assert } from "../../../internal/assert.ts";
 import { isName, isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { SchedulerMachine } from "./scheduler_machine.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { TaskState } from "./task_state.ts";
+import type { TaskGroup } from "./task_group.ts";
 
 /** Maximum number of spans to keep; Dask keeps all of them. */
 const SPANS_MAX = 1000;
@@ -68,52 +69,68 @@ export class Span implements SpanAnnotation {
   }
 }
 
-/**
- * Adds new tasks to the spans that their annotations name. As in Dask, all Python tasks of a group are in one
- * span.
- *
- * @param collections The client's descriptions of the collections that the tasks compute.
- */
-export function joinSpans(
-  m: SchedulerMachine,
-  tasks: readonly TaskState[],
-  collections: readonly unknown[],
-): void { // hot: per task
-  const described = new Set<Span>();
-  for (const ts of tasks) {
-    const annotation = ts.annotations["span"];
-    if (annotation === undefined || !isSpan(annotation)) continue;
-    const span = ts.group.function === null ? ts.group.span ??= spanOf(m, annotation) : spanOf(m, annotation);
-    if (span.id !== annotation.ids.at(-1)) {
-      ts.annotations = { ...ts.annotations, span: { name: span.name, ids: span.ids } };
+/** The latest spans. */
+export class Spans {
+  readonly #byId: Map<string, Span> = new StringMap();
+  /** As in Dask, all Python tasks of a group are in one span. Such a group is never used again once empty. */
+  readonly #byGroup = new WeakMap<TaskGroup, Span>();
+
+  /**
+   * Adds new tasks to the spans that their annotations name.
+   *
+   * @param collections The client's descriptions of the collections that the tasks compute.
+   */
+  join(tasks: readonly TaskState[], collections: readonly unknown[], now: number): void { // hot: per task
+    const described = new Set<Span>();
+    for (const ts of tasks) {
+      const annotation = ts.annotations["span"];
+      if (annotation === undefined || !isSpan(annotation)) continue;
+      const span = this.ofGroup(ts.group) ?? this.#open(annotation, now);
+      if (ts.group.function === null) this.#byGroup.set(ts.group, span);
+      if (span.id !== annotation.ids.at(-1)) {
+        ts.annotations = { ...ts.annotations, span: { name: span.name, ids: span.ids } };
+      }
+      if (described.has(span)) continue;
+      described.add(span);
+      const room = COLLECTIONS_MAX - span.collections.length;
+      for (const collection of collections.slice(0, room)) span.collections.push(collection);
+      assert(
+        span.collections.length <= COLLECTIONS_MAX,
+        "The number of a span's collections exceeds its limit",
+      );
     }
-    if (described.has(span)) continue;
-    described.add(span);
-    const room = COLLECTIONS_MAX - span.collections.length;
-    for (const collection of collections.slice(0, room)) span.collections.push(collection);
-    assert(
-      span.collections.length <= COLLECTIONS_MAX,
-      "The number of a span's collections exceeds its limit",
-    );
   }
-}
 
-/** Returns the span of a task. Native tasks are grouped by function, so one group can cover several spans. */
-export function spanOfTask(m: SchedulerMachine, ts: TaskState): Span | null { // hot: per task
-  if (m.spans.size === 0 || ts.group.function === null) return ts.group.span;
-  const annotation = ts.annotations["span"];
-  return isSpan(annotation) ? m.spans.get(annotation.ids.at(-1) as string) ?? null : null;
-}
+  /**
+   * Returns the span of a task. Native tasks are grouped by function, so one group can cover several spans.
+   */
+  of(ts: TaskState): Span | undefined { // hot: per task
+    if (this.#byId.size === 0) return undefined;
+    if (ts.group.function === null) return this.ofGroup(ts.group);
+    const annotation = ts.annotations["span"];
+    return isSpan(annotation) ? this.#byId.get(annotation.ids.at(-1) as string) : undefined;
+  }
 
-function spanOf(m: SchedulerMachine, annotation: SpanAnnotation): Span {
-  const id = annotation.ids.at(-1) as string;
-  let span = m.spans.get(id);
-  if (span !== undefined) return span;
-  m.spans.set(id, span = new Span(annotation, m.now));
-  const [oldest = id] = m.spans.keys();
-  if (m.spans.size > SPANS_MAX) m.spans.delete(oldest);
-  assert(m.spans.size <= SPANS_MAX, "The number of spans exceeds its limit");
-  return span;
+  /** Returns the span of a group of Python tasks. */
+  ofGroup(group: TaskGroup): Span | undefined {
+    return this.#byGroup.get(group);
+  }
+
+  /** The spans, oldest first. */
+  values(): MapIterator<Span> {
+    return this.#byId.values();
+  }
+
+  #open(annotation: SpanAnnotation, now: number): Span {
+    const id = annotation.ids.at(-1) as string;
+    let span = this.#byId.get(id);
+    if (span !== undefined) return span;
+    this.#byId.set(id, span = new Span(annotation, now));
+    const [oldest = id] = this.#byId.keys();
+    if (this.#byId.size > SPANS_MAX) this.#byId.delete(oldest);
+    assert(this.#byId.size <= SPANS_MAX, "The number of spans exceeds its limit");
+    return span;
+  }
 }
 
 function isSpan(value: unknown): value is SpanAnnotation {

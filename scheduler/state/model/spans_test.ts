@@ -4,6 +4,7 @@ import type { PythonGraph } from "../../../protocol/messages/types/python_graph.
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
+import type { TaskState } from "./task_state.ts";
 
 /** A graph of a Python client whose tasks have these annotations. */
 function graph(
@@ -28,6 +29,10 @@ function graph(
   };
 }
 
+function spanIdOf({ state }: SchedulerFixture, key: string): string | undefined {
+  return state.machine.spans.of(state.tasks.get(key as Key) as TaskState)?.id;
+}
+
 Deno.test("Tasks of a span send its id to workers, and the span records their results", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 2);
@@ -41,7 +46,7 @@ Deno.test("Tasks of a span send its id to workers, and the span records their re
   fixture.finish("x", 8, 0.5);
   fixture.state.handleClientMessage(ALICE, updateGraph([["y", [], "g"]]), 2001);
   assertEquals(told(), [["y", null]]);
-  assertEquals(fixture.state.snapshot().spans, [
+  assertEquals(fixture.state.view.snapshot().spans, [
     { ...span, enqueued: 2000, collections: [], results: 1, nbytes: 8, durations: { compute: 0.5 } },
   ]);
 });
@@ -53,12 +58,10 @@ Deno.test("All tasks of a group are in one span, which keeps the client's collec
   const [a, b] = [{ name: ["a"], ids: ["1"] }, { name: ["b"], ids: ["2"] }];
   const array = { type: "dask.array.core.Array" };
   submit(graph({ "x-1": a, "x-2": b, "y-1": a, "z-1": null, "w-1": { name: ["c"], ids: [] } }, [array]));
-  const spans = ["x-1", "x-2", "y-1", "z-1", "w-1"].map((key) =>
-    fixture.state.tasks.get(key as Key)?.group.span?.id
-  );
+  const spans = ["x-1", "x-2", "y-1", "z-1", "w-1"].map((key) => spanIdOf(fixture, key));
   assertEquals(spans, ["2", "2", "1", undefined, undefined]);
   assertEquals(fixture.state.tasks.get("x-1" as Key)?.annotations, { span: b });
-  assertEquals(fixture.state.snapshot().spans.map(({ name, collections }) => [name, collections]), [
+  assertEquals(fixture.state.view.snapshot().spans.map(({ name, collections }) => [name, collections]), [
     [["a"], [array]],
     [["b"], [array]],
   ]);
@@ -70,11 +73,11 @@ Deno.test("The oldest spans are forgotten, and a reset group has no span", () =>
     const own = { span: { name: ["s"], ids: [`${i}`] } };
     fixture.state.handleClientMessage(ALICE, updateGraph([[`x-${i}`, [], `f${i}`]], { own }), fixture.now++);
   }
-  const { spans } = fixture.state.snapshot();
+  const { spans } = fixture.state.view.snapshot();
   assertEquals([spans.length, spans[0]?.ids], [1000, ["1"]]);
   fixture.client(ALICE, { op: "client-releases-keys", keys: ["x-0" as Key] });
   fixture.client(ALICE, updateGraph([["x-0", [], "f0"]]));
-  assertEquals(fixture.state.tasks.get("x-0" as Key)?.group.span, null);
+  assertEquals(spanIdOf(fixture, "x-0"), undefined);
 });
 
 Deno.test("A malformed span annotation is ignored", () => {
@@ -83,7 +86,7 @@ Deno.test("A malformed span annotation is ignored", () => {
   const more = [{ name: ["a"], ids: ["1", "2"] }, { name: [], ids: [] }, { name: ["a"], ids: ["1"] }];
   const spans = [...odd, ...more].map((span, i) => {
     fixture.state.handleClientMessage(ALICE, graph({ [`t${i}-0`]: span }) as never, fixture.now++);
-    return fixture.state.tasks.get(`t${i}-0` as Key)?.group.span?.id;
+    return spanIdOf(fixture, `t${i}-0`);
   });
   assertEquals(spans, [...new Array(7).fill(undefined), "1"]);
 });
@@ -98,7 +101,7 @@ Deno.test("A span times only named actions, and at most a hundred distinct ones"
   const runId = fixture.state.tasks.get("x" as Key)?.runId ?? -1;
   const message = { ...taskFinished("x", runId), startstops: [odd, ...steps] };
   fixture.worker(A, message as unknown as WorkerStreamMessage);
-  const [known] = fixture.state.snapshot().spans;
+  const [known] = fixture.state.view.snapshot().spans;
   assertEquals(Object.keys(known?.durations ?? {}).length, 100);
 });
 
@@ -111,7 +114,7 @@ Deno.test("A span counts the tasks of all groups and graphs that name it", () =>
     fixture.client(ALICE, updateGraph([[name, [], name]], { own }));
     fixture.finish(name);
   }
-  assertEquals(fixture.state.snapshot().spans.map(({ enqueued, results }) => [enqueued, results]), [[
+  assertEquals(fixture.state.view.snapshot().spans.map(({ enqueued, results }) => [enqueued, results]), [[
     begin,
     2,
   ]]);

@@ -20,7 +20,6 @@ import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { ClientSession } from "./client_state.ts";
 import type { ExtensionRequest } from "./extension_requests.ts";
-import type { RetireOptions } from "./retirement.ts";
 import type { WorkerInfo } from "./worker_state.ts";
 import type { Fact, FactChange } from "./journal_facts.ts";
 
@@ -202,6 +201,39 @@ export interface Retry {
 }
 
 /**
+ * How many workers to close. Without `n` and `target`, idle workers are closed as long as the remaining
+ * workers have `memoryRatio` times the memory that all results take.
+ */
+export interface DownscaleOptions {
+  /** Number of workers to close. */
+  readonly n?: number | undefined;
+  /** Close workers until this many remain. */
+  readonly target?: number | undefined;
+  /** Minimum number of workers to keep. */
+  readonly minimum?: number | undefined;
+  /** Memory that the remaining workers must have, as a multiple of the size of all results. Default: 2. */
+  readonly memoryRatio?: number | undefined;
+}
+
+/** Which workers to retire, and what to do with them once they are drained. */
+export interface RetireOptions extends DownscaleOptions {
+  /** Worker addresses. Exclusive with `names`; without either, the cheapest workers to close are chosen. */
+  readonly workers?: readonly string[] | undefined;
+  /** Worker names. */
+  readonly names?: readonly string[] | undefined;
+  /** Whether the workers are told to shut down. If not, the caller must stop them. Default: false. */
+  readonly closeWorkers?: boolean | undefined;
+  /** Whether the scheduler removes the workers as soon as they are drained. Default: true. */
+  readonly remove?: boolean | undefined;
+  /**
+   * Stimulus id, for the log.
+   *
+   * @internal
+   */
+  readonly stimulusId?: string | undefined;
+}
+
+/**
  * Drains workers, so that no result is lost, and removes them. Answered when each worker is retired or has
  * proved impossible to drain; the answer lists the retired workers.
  */
@@ -291,7 +323,10 @@ export interface MakingGraphs {
   readonly isMaking: boolean;
 }
 
-/** The clock jumped forward, or the computer slept, since the last call. Must precede other stimuli. */
+/**
+ * The clock jumped forward, or the computer slept, since the last call. The state machine can't tell that
+ * from elapsed time. Must precede other stimuli.
+ */
 export interface ClockAhead {
   /** Operation name. */
   readonly op: "clock-ahead";
@@ -341,9 +376,6 @@ export interface CloseJournal {
   readonly keepsPeers: boolean;
 }
 
-/** A stimulus that concerns the journal. */
-export type JournalStimulus = OpenJournal | CommitEnded | WaitForCommit | PluginChanged | CloseJournal;
-
 /** Time has passed: handles deadlines that are due. */
 export interface Tick {
   /** Operation name. */
@@ -375,5 +407,9 @@ export type SchedulerStimulus =
   | GraphsWait
   | MakingGraphs
   | ClockAhead
-  | JournalStimulus
+  | OpenJournal
+  | CommitEnded
+  | WaitForCommit
+  | PluginChanged
+  | CloseJournal
   | Tick;

@@ -1,10 +1,11 @@
-import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { TaskGroups } from "./task_groups.ts";
 import { NO_DETAILS } from "./task_details.ts";
-import { HeldTasks, WantedTasks } from "./task_collections.ts";
-import { TaskState } from "./task_state.ts";
+import { HeldTasks, OrderedTaskSet, TaskQueue, WantedTasks } from "./task_collections.ts";
+import { runsBefore, TaskState } from "./task_state.ts";
+import { AssertionError } from "../../../internal/assert.ts";
+import fc from "fast-check";
 
 const group = new TaskGroups({}).ofName("value" as Key);
 const tasksOf = (count: number): TaskState[] =>
@@ -56,3 +57,97 @@ for (const Tasks of [WantedTasks, HeldTasks]) {
     );
   });
 }
+
+Deno.test("OrderedTaskSet keeps its tasks in insertion order, as a Set does", () => {
+  const tasks = tasksOf(300);
+  const numbers = fc.array(fc.nat(tasks.length - 1), { maxLength: 1000, size: "max" });
+  fc.assert(
+    fc.property(numbers, (steps) => {
+      const [line, model] = [new OrderedTaskSet(), new Set<TaskState>()];
+      for (const number of steps) { // adds a task that is not there, and removes one that is
+        const ts = tasks[number] as TaskState;
+        assertEquals(line.has(ts), model.has(ts));
+        if (!model.has(ts)) line.add(ts);
+        else assertEquals(line.delete(ts), true);
+        if (!model.delete(ts)) model.add(ts);
+        const all = [...model];
+        assertEquals([line.size, line.first?.key, line.last?.key], [
+          all.length,
+          all[0]?.key,
+          all.at(-1)?.key,
+        ]);
+      }
+      assertEquals(Array.from(line, ({ key }) => key), Array.from(model, ({ key }) => key));
+      for (const ts of model) line.delete(ts);
+      assertEquals([line.size, line.first, [...line]], [0, undefined, []]);
+    }),
+    { seed: 7, numRuns: 100 },
+  );
+});
+
+Deno.test("OrderedTaskSet refuses a task that is in another OrderedTaskSet", () => {
+  const ts = new TaskState("x" as Key, null, null, group, [0, 0, 0], 0, NO_DETAILS);
+  const [line, other] = [new OrderedTaskSet(), new OrderedTaskSet()];
+  line.add(ts);
+  assertEquals([other.has(ts), other.delete(ts)], [false, false]);
+  assertThrows(() => other.add(ts), AssertionError, "already in an ordered set");
+});
+
+Deno.test("OrderedTaskSet does not compact its array on every deletion", () => {
+  const tasks = tasksOf(200_000); // it would take minutes
+  const line = new OrderedTaskSet();
+  for (const ts of tasks) line.add(ts);
+  const [left, gone] = [tasks.filter((_, i) => i % 2 === 0), tasks.filter((_, i) => i % 2 === 1)];
+  for (const ts of gone) line.delete(ts);
+  assertEquals([line.size, line.first?.key, line.last?.key], [100_000, "value-0", "value-199998"]);
+  for (const ts of left) assertEquals(line.delete(ts), true);
+  assertEquals(line.size, 0);
+});
+
+function task(order: number, sequence: number): TaskState {
+  return new TaskState(`${sequence}` as Key, null, null, group, [0, 0, order], sequence, NO_DETAILS);
+}
+
+Deno.test("TaskQueue gives the first task, whatever was pushed and removed in between", () => {
+  // A number adds a task with this priority; null removes the first task, a negative number another one.
+  const step = fc.oneof(fc.constant(null), fc.integer({ min: -20, max: 5 }));
+  const steps = fc.array(step, { maxLength: 300 });
+  fc.assert(
+    fc.property(steps, fc.boolean(), (numbers, isRising) => {
+      const queue = new TaskQueue();
+      const model: TaskState[] = [];
+      for (const [i, number] of numbers.entries()) {
+        const removed = number === null ? queue.peek() : number < 0 ? model.at(number) : undefined;
+        if (number !== null && number >= 0) {
+          const added = task(isRising ? i + number : number, i);
+          queue.push(added);
+          model.push(added);
+        } else if (removed !== undefined) {
+          assert(queue.has(removed) && queue.remove(removed));
+          assert(!queue.has(removed) && !queue.remove(removed));
+          model.splice(model.indexOf(removed), 1);
+        }
+        assertEquals(queue.size, model.length);
+        const first = model.reduce<TaskState | undefined>(
+          (best, ts) => best === undefined || runsBefore(ts, best) ? ts : best,
+          undefined,
+        );
+        assert(queue.peek() === first);
+        assertEquals(new Set(queue.values()), new Set(model));
+      }
+    }),
+    { seed: 42, numRuns: 300 },
+  );
+});
+
+Deno.test("TaskQueue keeps the order of a long queue while tasks are removed from its front", () => {
+  const queue = new TaskQueue();
+  let added = 0;
+  for (let taken = 0; taken < 10_000; taken++) {
+    while (added < Math.min(2 * taken + 3000, 10_000)) queue.push(task(added, added++));
+    const first = queue.peek();
+    assert(first !== undefined && queue.remove(first));
+    assertEquals(first.sequence, taken);
+  }
+  assertEquals([queue.size, queue.peek()], [0, undefined]);
+});

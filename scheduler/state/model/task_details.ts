@@ -11,11 +11,18 @@ import {
 import type { SkipRule } from "../../../protocol/messages/types/cached_tasks.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
 import type { ClientTaskErred } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import type { LostValue } from "./lost_values.ts";
-import type { Rate } from "../../../protocol/messages/types/task_limit.ts";
+import type { Rate, TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
 
 /** The error of a failed task, as sent to clients. */
 export type ErrorPayload = ClientTaskErred["exception"];
+
+/** A scattered value that is gone. */
+export interface LostValue {
+  /** Key of the value. */
+  readonly key: Key;
+  /** The worker that held the last replica; null if the value was freed because nothing needed it. */
+  readonly worker: Address | null;
+}
 
 /**
  * Why a task failed. All tasks that failed because of one error share this record. In Dask, only the task
@@ -47,6 +54,19 @@ export interface LimitSpec {
   readonly concurrency: number | undefined;
   /** `rate` and `concurrency` as one string, for comparisons. */
   readonly numbers: string;
+}
+
+/** Returns the scheduler's form of a limit that `client` gave. Journals store the `id`: keep its form. */
+export function limitSpecOf(limit: TaskLimit, client: ClientId): LimitSpec {
+  const { name, rate, concurrency } = limit;
+  const numbers = `${rate?.join("/") ?? ""} ${concurrency ?? ""}`;
+  return {
+    name,
+    rate,
+    concurrency,
+    numbers,
+    id: name === undefined ? `own ${numbers} ${client}` : `named ${name}`,
+  };
 }
 
 /** Storage for the fields of {@linkcode DetailedTask}. Each field is documented there. */

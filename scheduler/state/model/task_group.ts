@@ -2,7 +2,6 @@
 
 import { assert } from "../../../internal/assert.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
-import type { Span } from "./spans.ts";
 import type { TaskPrefix } from "./load/task_prefix.ts";
 import { State, STATE_NAMES } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -64,8 +63,6 @@ export class TaskGroup {
   lastWorkerTasksLeft = 0;
   /** Whether the group has no tasks, and is kept only for its learned durations. */
   isKept = false;
-  /** The span of the group's tasks; null for none. */
-  span: Span | null = null;
 
   /** Name of the group; the same as {@linkcode TaskGroup.name} if the tasks have a function. */
   readonly groupName: string;
@@ -128,6 +125,5 @@ export class TaskGroup {
     this.hasSeceded = false;
     this.dependencies = NO_GROUPS;
     this.lastWorker = null;
-    this.span = null;
   }
 }

@@ -1,30 +1,11 @@
 /** Breaks down the memory use of workers (`distributed/scheduler.py`, `MemoryState`). */
 
-import { assert, unreachable } from "../../../internal/assert.ts";
+import { unreachable } from "../../../internal/assert.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Bytes of memory by measure. */
 export type MemoryUse = Readonly<Record<MemoryMeasure, number>>;
-
-/** Sliding-window minimum of a worker's unmanaged memory: the process memory that does not hold results. */
-export class UnmanagedMemory {
-  readonly #readings: { time: number; readonly bytes: number }[] = [];
-
-  /** Adds a reading. The window is the last `recent` seconds (`recent-to-old-time`). */
-  add(time: number, bytes: number, recent = 30): void {
-    // Drop earlier readings that are at least as large as this one, because they can't be the minimum again.
-    while ((this.#readings.at(-1)?.bytes ?? -1) >= bytes) this.#readings.pop();
-    this.#readings.push({ time, bytes });
-    while ((this.#readings[0]?.time ?? time) < time - recent) this.#readings.shift();
-    assert(this.#readings.length > 0, "The newest memory reading was discarded as too old");
-  }
-
-  /** The smallest reading in the window, in bytes. */
-  get old(): number {
-    return this.#readings[0]?.bytes ?? 0;
-  }
-}
 
 /**
  * Returns a worker's memory use by one measure, for comparing workers. Its last heartbeat can be stale, so

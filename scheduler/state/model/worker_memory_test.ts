@@ -8,7 +8,8 @@ import {
 } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
-import { memoryOf, memoryUsed, UnmanagedMemory } from "./worker_memory.ts";
+import { memoryOf, memoryUsed } from "./worker_memory.ts";
+import { UnmanagedMemory } from "./worker_state.ts";
 
 Deno.test("UnmanagedMemory keeps the minimum reading of the last thirty seconds", () => {
   const memory = new UnmanagedMemory();

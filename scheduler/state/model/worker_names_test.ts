@@ -29,6 +29,11 @@ Deno.test("SchedulerState finds one worker by its address or name, and knows its
   const fixture = new SchedulerFixture();
   fixture.addWorker(TEXT, 1, "running", "gpu");
   const names = [TEXT, "gpu", "10.0.0.2", "other"];
-  assertEquals(names.map((name) => fixture.state.workerNamed(name)), [TEXT, TEXT, undefined, undefined]);
-  assertEquals(names.map((name) => fixture.state.isNamed(name)), [true, true, true, false]);
+  assertEquals(names.map((name) => fixture.state.view.workers.named(name)), [
+    TEXT,
+    TEXT,
+    undefined,
+    undefined,
+  ]);
+  assertEquals(names.map((name) => fixture.state.view.workers.isNamed(name)), [true, true, true, false]);
 });

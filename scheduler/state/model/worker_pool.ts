@@ -2,12 +2,83 @@
 
 import { assert } from "../../../internal/assert.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
-import { Isolation } from "./isolation.ts";
-import { TaskQueue } from "./task_queue.ts";
+import { TaskQueue } from "./task_collections.ts";
 import type { TaskState } from "./task_state.ts";
-import { WorkerSet } from "./worker_set.ts";
 import type { WorkerState } from "./worker_state.ts";
 import { Workload } from "./load/workload.ts";
+
+/**
+ * A subset of a pool's workers. Membership is tested several times per task, so each worker has one bit for
+ * each set that it is in.
+ */
+export class WorkerSet extends Set<WorkerState> {
+  readonly #pool: Pool;
+  readonly #mark: number;
+
+  /** @param mark The bit for this set: a power of two that is unique within the pool. */
+  constructor(pool: Pool, mark: number) {
+    super();
+    this.#pool = pool;
+    this.#mark = mark;
+  }
+
+  override has(ws: WorkerState): boolean { // hot: per task
+    return (ws.marks & this.#mark) !== 0 && ws.pool === this.#pool;
+  }
+
+  override add(ws: WorkerState): this { // hot: per task
+    if (this.has(ws)) return this;
+    assert(ws.pool === this.#pool, "Cannot add a worker to a set of another pool");
+    ws.marks |= this.#mark;
+    return super.add(ws);
+  }
+
+  override delete(ws: WorkerState): boolean { // hot: per task
+    if (!this.has(ws)) return false;
+    ws.marks &= ~this.#mark;
+    return super.delete(ws);
+  }
+
+  override clear(): void {
+    for (const ws of this) this.delete(ws);
+  }
+}
+
+/**
+ * The tasks of a pool that must run alone on a worker, and those that wait because of them. Entries may be
+ * stale; `placement/suspects.ts`, which has the rule, removes those.
+ */
+export class Isolation {
+  /** Workers that were given a suspect, with that task. */
+  readonly workers: Map<WorkerState, TaskState> = new Map();
+  /**
+   * Suspects that wait for an empty worker, in the state `queued` or `no-worker`. Each has the time at which
+   * it becomes overdue, in seconds since the epoch; the earliest comes first.
+   */
+  readonly suspects: Map<TaskState, number> = new Map();
+  /** Lower bound for the time at which the next suspect becomes overdue. */
+  deadline = Infinity;
+  /** Other tasks in the state `no-worker`, for which all possible workers are running a suspect. */
+  readonly displaced: Set<TaskState> = new Set();
+
+  /** Whether a suspect has waited so long that it may join the tasks of a busy worker. */
+  isOverdue(ts: TaskState, now: number): boolean {
+    return now >= (this.suspects.get(ts) ?? Infinity);
+  }
+
+  /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
+  setBack(seconds: number): void {
+    this.deadline -= seconds;
+    for (const [ts, time] of this.suspects) this.suspects.set(ts, time - seconds);
+  }
+
+  /** Whether a worker is running a suspect. A suspect that has seceded waits for other tasks, and shares. */
+  isIsolated(ws: WorkerState): boolean { // hot: per task
+    if (this.workers.size === 0) return false;
+    const ts = this.workers.get(ws);
+    return ts?.processingOn === ws && !ws.longRunning.has(ts);
+  }
+}
 
 /**
  * The workers of one runtime. A task is placed within its pool, and workers are compared within their pool.

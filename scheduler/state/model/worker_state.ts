@@ -9,13 +9,11 @@ import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_inf
 import type { RegisterWorker } from "../../../protocol/messages/requests/membership.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
-import { UnmanagedMemory } from "./worker_memory.ts";
 import type { Pool } from "./worker_pool.ts";
 import type { Claims } from "./load/resource_demand.ts";
 import { Members } from "../../../internal/collections/compact_sets.ts";
-import { OrderedTaskSet } from "./ordered_task_set.ts";
+import { HeldTasks, OrderedTaskSet } from "./task_collections.ts";
 import type { TaskState } from "./task_state.ts";
-import { HeldTasks } from "./task_collections.ts";
 import { UrgencyCounts } from "./load/priority_counts.ts";
 import { Workload } from "./load/workload.ts";
 
@@ -49,10 +47,10 @@ export type WorkerInfo =
   /** When the certificate with which the worker registered expires, in seconds since the epoch. */
   & { readonly certificateExpiry?: number };
 
-/** A pending request to a worker to give a task back. */
+/** Where work stealing expects a recalled task to go. */
 export interface Move {
-  /** The worker that would start the task earlier; null if the current worker has refused to give it back. */
-  readonly to: WorkerState | null;
+  /** The worker that would start the task earlier. */
+  readonly to: WorkerState;
   /** Number of periodic work-stealing scans before the request. */
   readonly scan: number;
 }
@@ -101,13 +99,32 @@ export interface WorkerDescription {
   readonly hasActors: boolean;
 }
 
+/** Sliding-window minimum of a worker's unmanaged memory: the process memory that does not hold results. */
+export class UnmanagedMemory {
+  readonly #readings: { time: number; readonly bytes: number }[] = [];
+
+  /** Adds a reading. The window is the last `recent` seconds (`recent-to-old-time`). */
+  add(time: number, bytes: number, recent = 30): void {
+    // Drop earlier readings that are at least as large as this one, because they can't be the minimum again.
+    while ((this.#readings.at(-1)?.bytes ?? -1) >= bytes) this.#readings.pop();
+    this.#readings.push({ time, bytes });
+    while ((this.#readings[0]?.time ?? time) < time - recent) this.#readings.shift();
+    assert(this.#readings.length > 0, "The newest memory reading was discarded as too old");
+  }
+
+  /** The smallest reading in the window, in bytes. */
+  get old(): number {
+    return this.#readings[0]?.bytes ?? 0;
+  }
+}
+
 /**
  * Shared empty collections, which most workers never replace. The scheduler reads them whenever a task ends,
  * and a thousand separate empty ones would not fit into the CPU cache.
  */
 const NO_TASKS: Set<TaskState> = new Set();
 const NO_NEEDS: Map<TaskState, number> = new Map();
-const NO_MOVES: Map<TaskState, Move> = new Map();
+const NO_MOVES: Map<TaskState, Move | null> = new Map();
 
 /** One worker. Only code in `scheduler/state/` writes its fields. */
 export class WorkerState {
@@ -180,7 +197,7 @@ export class WorkerState {
   /** The `urgency` of its most urgent task at `progressAt`, which presumably got the free thread then. */
   urgencyAtProgress = 0;
   /** Tasks in `processing` that the worker was asked to give back. It keeps those that it has started. */
-  recalled: Map<TaskState, Move> = NO_MOVES;
+  recalled: Map<TaskState, Move | null> = NO_MOVES;
   /** Number of tasks in `processing` by prefix, without long-running tasks. */
   readonly prefixCounts: Workload = new Workload();
   /** Number of tasks in `processing` by `urgency`, without long-running tasks. */
@@ -247,8 +264,11 @@ export class WorkerState {
     this.longRunning.add(ts);
   }
 
-  /** Records that this worker was asked to give a task back. */
-  addRecalled(ts: TaskState, move: Move): void {
+  /**
+   * Records that this worker was asked to give a task back. `move` is null if the task is not expected to
+   * move.
+   */
+  addRecalled(ts: TaskState, move: Move | null): void {
     assert(this.processing.has(ts), "Cannot recall a task that is not assigned to this worker");
     if (this.recalled === NO_MOVES) this.recalled = new Map();
     this.recalled.set(ts, move);
@@ -260,6 +280,15 @@ export class WorkerState {
     this.needsWhat.set(ts, count);
   }
 
+  /** Shifts stored times after the clock was set back by `seconds` (forward, if negative). */
+  setBack(seconds: number): void {
+    this.lastSeen -= seconds;
+    this.progressAt -= seconds;
+    this.reportedAt -= seconds;
+    this.claims?.setBack(seconds);
+    for (const order of this.freeing.values()) order.time -= seconds;
+  }
+
   /** Name and address, for messages and logs. */
   get label(): string {
     return workerLabel(this.name, this.address);
@@ -269,6 +298,11 @@ export class WorkerState {
   get busy(): number {
     return this.processing.size - this.longRunning.size;
   }
+}
+
+/** Whether a worker is not about to leave. */
+export function stays({ status }: WorkerState): boolean {
+  return status === "running" || status === "paused";
 }
 
 /** Says that a worker's certificate has expired, and what to do. */

@@ -124,8 +124,8 @@ function endangersOthers(m: SchedulerMachine, ts: TaskState, ws: WorkerState): b
 
 /** Whether a worker holds or can fetch each finished input of a task, as far as known. */
 function canFetchInputs(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
-  return m.reach.isFullyConnected(m.now) ||
-    ts.dependencies.list.every((dts) => dts.whoHas.size === 0 || m.reach.canHave(ws, dts));
+  return m.features.reachability.isFullyConnected(m.now) ||
+    ts.dependencies.list.every((dts) => dts.whoHas.size === 0 || m.features.reachability.canHave(ws, dts));
 }
 
 /** Returns the running workers that meet all constraints of a task, loose ones included; `null` for all. */

@@ -24,7 +24,7 @@ Deno.test("mayRun keeps placed, queued and pipelined tasks off a worker with too
     fixture.client(ALICE, updateGraph(users(count)));
     fixture.finish("input", 1000);
     for (const [key] of users(count)) {
-      assertEquals(fixture.state.runnerOf(key as Key), B);
+      assertEquals(fixture.state.view.tasks.runnerOf(key as Key), B);
       fixture.finish(key);
     }
   }

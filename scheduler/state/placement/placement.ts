@@ -142,7 +142,7 @@ export function decideOtherWorker(m: SchedulerMachine, ts: TaskState, ws: Worker
   const { pool } = ws;
   const possible = possibleWorkers(m, ts);
   const isOther = (other: WorkerState) => other !== ws && ts.unreachableHolders?.has(other.address) !== true;
-  if (!m.reach.isFullyConnected(m.now)) {
+  if (!m.features.reachability.isFullyConnected(m.now)) {
     const idle = [...possible?.intersection(pool.idle) ?? pool.idle].filter((other) => other !== ws);
     return earliest(m, ts, (idle.length > 0 ? idle : pool.workers).filter(isOther));
   }

@@ -22,7 +22,7 @@ Deno.test("SchedulerState looks up default durations by key prefix", () => {
   const fixture = new SchedulerFixture({ defaultTaskDurations: { load: 7 } });
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["load-1", [], "f"], ["other-1", [], "g"]]));
-  assertEquals(fixture.state.totalOccupancy, 7.5);
+  assertEquals(fixture.state.view.workers.totalOccupancy, 7.5);
 });
 
 Deno.test("SchedulerState does not ask for a result that no client wants", () => {
@@ -94,7 +94,7 @@ Deno.test("SchedulerState sends long tasks one by one, and short ones beside a l
   fixture.client(ALICE, manyTasks(100));
   fixture.finish("t-0", 8, 5);
   assertEquals(fixture.state.workers.get(A)?.processing.size, 3);
-  assertEquals(fixture.state.queuedCount, 96);
+  assertEquals(fixture.state.view.tasks.queuedCount, 96);
 
   const mixed = new SchedulerFixture({ defaultTaskDurations: { short: 0.01, long: 10 } });
   mixed.addWorker(A, 2);
@@ -135,7 +135,7 @@ Deno.test("SchedulerState treats a task that runs longer than expected as long",
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]]));
   fixture.state.heartbeat(A, METRICS, { x: 30, unknown: 1 }, 5);
-  assertEquals(fixture.state.totalOccupancy, 60);
+  assertEquals(fixture.state.view.workers.totalOccupancy, 60);
 });
 
 Deno.test("SchedulerState sends no more to a worker whose short tasks turn out to be long", () => {
@@ -144,10 +144,10 @@ Deno.test("SchedulerState sends no more to a worker whose short tasks turn out t
   fixture.addWorker(B);
   fixture.client(ALICE, manyTasks(150));
   const loads = () => [A, B].map((address) => fixture.state.workers.get(address)?.processing.size);
-  assertEquals([...loads(), fixture.state.queuedCount], [75, 75, 0]);
+  assertEquals([...loads(), fixture.state.view.tasks.queuedCount], [75, 75, 0]);
   fixture.finish("t-0", 8, 10);
   fixture.client(ALICE, updateGraph(Array.from({ length: 10 }, (_, i) => [`more-${i}`] as const)));
-  assertEquals([...loads(), fixture.state.queuedCount], [74, 75, 10]);
+  assertEquals([...loads(), fixture.state.view.tasks.queuedCount], [74, 75, 10]);
 });
 
 Deno.test("SchedulerState looks through a long list of workers once, and not with each task, nor sends it along", () => {
@@ -174,7 +174,7 @@ Deno.test("SchedulerState passes over a worker without threads when many busy on
   for (let i = 0; i < MANY_WORKERS; i++) fixture.addWorker(`tls://10.0.1.${i}:1` as Address);
   const count = 3 * MANY_WORKERS;
   fixture.client(ALICE, updateGraph(Array.from({ length: count }, (_, i) => [`x${i}`, [], `f${i}`])));
-  const given = fixture.state.processing();
+  const given = fixture.state.view.workers.processing();
   assertEquals([given.get(A), [...given.values()].flat().length], [[], count]);
 });
 
@@ -184,7 +184,7 @@ Deno.test("Slots freed by a batch of results go to urgent queued tasks before ne
   const many = (name: string, inputs: string[]) =>
     Array.from({ length: 500 }, (_, i): GraphRowSpec => [`${name}-${i}`, inputs, name]);
   const given = (name: string) =>
-    fixture.state.processing().get(A)?.filter((key) => key.startsWith(name)) ?? [];
+    fixture.state.view.workers.processing().get(A)?.filter((key) => key.startsWith(name)) ?? [];
   fixture.client(ALICE, updateGraph([["input"], ...many("low", ["input"])], { priority: -10 }));
   fixture.client(ALICE, updateGraph(many("high", []), { priority: 10 }));
   fixture.finish(given("high")[0] ?? "", 8, 0.01);
@@ -216,7 +216,7 @@ Deno.test("SchedulerState does not ask all workers for their resources with each
   for (let i = 0; i < 100; i++) fixture.client(ALICE, updateGraph([[`x${i}`]], { resources: { GPU: 1 } }));
   join(100, {});
   const able = join(101, { GPU: 1 });
-  assertEquals(fixture.state.processing().get(able)?.length, 100);
+  assertEquals(fixture.state.view.workers.processing().get(able)?.length, 100);
   assert(reads < 1000, `Resources were read ${reads} times`);
 });
 

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
+import type { SchedulerStateOptions } from "../scheduler_state.ts";
 
 /** Workers of one thread, which have run tasks of the function "f" for so many seconds. */
 class Fixture extends SchedulerFixture {
@@ -174,9 +174,9 @@ class Sums extends Fixture {
 
   /** The workers take turns to end a task, and do their sums at once. */
   run(nbytes: number, seconds: number): this {
-    while (!this.state.isIdle) {
-      for (const worker of this.state.processing().keys()) {
-        const names = this.state.processing().get(worker) ?? [];
+    while (!this.state.view.tasks.isIdle) {
+      for (const worker of this.state.view.workers.processing().keys()) {
+        const names = this.state.view.workers.processing().get(worker) ?? [];
         this.most = Math.max(this.most, names.length);
         if (names[0] !== undefined) this.finish(names[0], nbytes, seconds);
         this.#finishSums();
@@ -186,7 +186,7 @@ class Sums extends Fixture {
   }
 
   #finishSums(): void {
-    for (const name of [...this.state.processing().values()].flat()) {
+    for (const name of [...this.state.view.workers.processing().values()].flat()) {
       if (!name.startsWith("add")) continue;
       const holders = this.state.tasks.get(name)?.dependencies.list.map(({ whoHas }) => whoHas.list[0]) ?? [];
       this.apart += holders.filter((ws) => ws !== holders[0]).length;

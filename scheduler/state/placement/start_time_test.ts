@@ -78,7 +78,7 @@ Deno.test("decideOtherWorker prefers a busy worker to one without threads", () =
 Deno.test("decideOtherWorker passes over a worker from which the task's result could not be fetched", () => {
   const fixture = new Fixture();
   for (const address of [B, C]) fixture.addWorker(address);
-  fixture.state.machine.reach.add(null, fixture.at(B), "no way", fixture.now);
+  fixture.state.machine.features.reachability.add(null, fixture.at(B), "no way", fixture.now);
   assertEquals(fixture.other(), B);
   fixture.task("y").unreachableHolders = new Set([B]);
   assertEquals(fixture.other(), C);

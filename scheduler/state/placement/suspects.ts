@@ -80,10 +80,3 @@ export function placeSuspects(
   m.recommendAll(waiting, State.PROCESSING);
   runTransitions(m);
 }
-
-/** Time at which the next suspects become overdue, in seconds since the epoch; `Infinity` if never. */
-export function isolationDeadline(m: SchedulerMachine): number { // hot: per batch
-  let deadline = Infinity;
-  for (const { isolation } of m.pools) deadline = Math.min(deadline, isolation.deadline);
-  return deadline;
-}

@@ -51,7 +51,7 @@ class Balance {
   settle(): string[][] {
     this.#fixture.now = START;
     const { state } = this.#fixture;
-    const place = (worker: Address) => state.processing().get(worker) ?? [];
+    const place = (worker: Address) => state.view.workers.processing().get(worker) ?? [];
     const begun = new Map(this.#workers.map((worker) => [worker, place(worker)[0]]));
     for (const _ of this.#workers) {
       state.tick(this.#fixture.now += 2 * INTERVAL);

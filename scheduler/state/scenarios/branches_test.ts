@@ -4,7 +4,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
+import type { SchedulerStateOptions } from "../scheduler_state.ts";
 
 /** What differs between cases. */
 interface Fork {
@@ -51,7 +51,7 @@ function giveBack(fixture: SchedulerFixture, sent: readonly string[]): void {
 
 /** Returns how many tasks A and B have. */
 function loads({ state }: SchedulerFixture): number[] {
-  return [A, B].map((address) => state.processing().get(address)?.length ?? 0);
+  return [A, B].map((address) => state.view.workers.processing().get(address)?.length ?? 0);
 }
 
 Deno.test("Branches of a graph go to other workers than the one with their input", () => {
@@ -88,7 +88,7 @@ Deno.test("No branch goes to a worker that has too little memory for its input",
 
 /** Lets B end its tasks. Returns what A is told after each. */
 function drain(fixture: SchedulerFixture, seconds: number): string[][] {
-  const tasks = fixture.state.processing().get(B) ?? [];
+  const tasks = fixture.state.view.workers.processing().get(B) ?? [];
   return tasks.map((key) => fixture.finish(key, 8, seconds).filter((line) => line.startsWith(A)));
 }
 

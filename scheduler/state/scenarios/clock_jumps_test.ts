@@ -16,7 +16,7 @@ Deno.test("A silent worker is found although the clock was set back", () => {
   state.heartbeat(A, METRICS, {}, 1000); // set back
   let now = 1000;
   for (let i = 0; i < 20; i++) state.tick(now += 30);
-  assertEquals(state.hasWorker(A), false);
+  assertEquals(state.view.workers.has(A), false);
 });
 
 Deno.test("A worker is retired although the clock was set back", () => {
@@ -72,9 +72,12 @@ Deno.test("A failed transfer is forgotten in time although the clock was set bac
   const [a, b] = [A, B].map((address) => machine.workers.get(address));
   if (a === undefined || b === undefined) throw new TypeError("there are two workers");
   const now = machine.latest;
-  machine.reach.add(a, b, "no way", now);
+  machine.features.reachability.add(a, b, "no way", now);
   fixture.state.tick(now - 500);
-  assertEquals([machine.reach.isFullyConnected(now - 200.1), machine.reach.isFullyConnected(now - 200)], [
+  assertEquals([
+    machine.features.reachability.isFullyConnected(now - 200.1),
+    machine.features.reachability.isFullyConnected(now - 200),
+  ], [
     false,
     true,
   ]);

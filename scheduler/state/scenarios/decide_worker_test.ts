@@ -9,7 +9,7 @@ import {
   status,
 } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
+import type { SchedulerStateOptions } from "../scheduler_state.ts";
 import { isWorkerFull, occupancy } from "../placement/worker_load.ts";
 import type { GroupRules } from "../model/task_group.ts";
 import type { TaskState } from "../model/task_state.ts";
@@ -301,7 +301,7 @@ Deno.test("Queued tasks are sent as soon as there is room, the most urgent first
   const fixture = cluster([1], { workerQueueTime: 0, workerSaturation: 1 });
   fixture.client(ALICE, updateGraph(alike(3, "f")));
   fixture.client(ALICE, updateGraph(alike(3, "u"), { priority: 5 }));
-  assertEquals(fixture.state.queuedCount, 5);
+  assertEquals(fixture.state.view.tasks.queuedCount, 5);
   const ran: string[] = [];
   for (let i = 0; i < 6; i++) {
     const [running] = workerAt(fixture, 0).processing;
@@ -309,7 +309,7 @@ Deno.test("Queued tasks are sent as soon as there is room, the most urgent first
     fixture.finish(running?.key ?? "");
   }
   assertEquals(ran, ["f-0", "u-0", "u-1", "u-2", "f-1", "f-2"]);
-  assertEquals([fixture.state.queuedCount, fixture.state.isIdle], [0, true]);
+  assertEquals([fixture.state.view.tasks.queuedCount, fixture.state.view.tasks.isIdle], [0, true]);
 });
 
 Deno.test("A fetch counts as work, by the bandwidth between workers", () => {
@@ -319,9 +319,9 @@ Deno.test("A fetch counts as work, by the bandwidth between workers", () => {
   fixture.client(ALICE, updateGraph([["x"]], { workers: [A] }));
   fixture.finish("x", 1000, 0);
   fixture.client(ALICE, updateGraph([["y", ["x"], "g"]], { workers: [B] }));
-  assertEquals(fixture.state.totalOccupancy, 10.5);
+  assertEquals(fixture.state.view.workers.totalOccupancy, 10.5);
   fixture.client(ALICE, { op: "client-releases-keys", keys: keys("y") });
-  assertEquals(fixture.state.totalOccupancy, 0);
+  assertEquals(fixture.state.view.workers.totalOccupancy, 0);
 });
 
 Deno.test("More urgent tasks overtake those that fill the workers, up to the same number for each", () => {
@@ -349,10 +349,10 @@ Deno.test("More urgent tasks do not overtake on a worker that has a thread for e
   const fixture = cluster([2], { workerQueueTime: 0, workerSaturation: 1 });
   fixture.client(ALICE, updateGraph(alike(6, "plain")));
   fixture.client(ALICE, updateGraph(alike(6, "urgent"), { priority: 1 }));
-  assertEquals([workerAt(fixture, 0).processing.size, fixture.state.queuedCount], [2, 10]);
+  assertEquals([workerAt(fixture, 0).processing.size, fixture.state.view.tasks.queuedCount], [2, 10]);
   fixture.worker(address(0), { op: "worker-threads", nthreads: 0, stimulus_id: "held" });
   fixture.client(ALICE, updateGraph(alike(6, "more"), { priority: 2 }));
-  assertEquals([workerAt(fixture, 0).processing.size, fixture.state.queuedCount], [2, 16]);
+  assertEquals([workerAt(fixture, 0).processing.size, fixture.state.view.tasks.queuedCount], [2, 16]);
 });
 
 Deno.test("A worker without threads is skipped, although it has nothing to do", () => {

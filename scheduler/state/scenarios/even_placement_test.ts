@@ -15,7 +15,7 @@ class Fixture extends SchedulerFixture {
   run(name: string, number: number, annotations: GraphAnnotations = {}): Address | undefined {
     const key = `${name}-${number}`;
     this.client(ALICE, updateGraph([[key, [], name]], annotations));
-    const worker = this.state.runnerOf(key as Key);
+    const worker = this.state.view.tasks.runnerOf(key as Key);
     this.finish(key, 100_000);
     return worker;
   }
@@ -52,7 +52,7 @@ Deno.test("A worker that fails all tasks does not get the retries of root-ish on
   for (let i = 0; i < 40; i++) {
     const key = `load-${i}`;
     cluster.client(ALICE, updateGraph([[key, [], "load"]], { retries: 1 }));
-    while (cluster.state.runnerOf(key as Key) === broken) cluster.fail(key);
+    while (cluster.state.view.tasks.runnerOf(key as Key) === broken) cluster.fail(key);
     cluster.finish(key, 100_000);
   }
 });
@@ -84,7 +84,7 @@ Deno.test("Kept results are spread over a small or large pool, whatever its work
     for (const [i, worker] of workers.slice(1).entries()) cluster.give(worker, `a${i}`, `b${i}`);
     const used = workers.map((_, i) => {
       cluster.client(ALICE, updateGraph([[`f${i}`, [], `f${i}`]]));
-      const worker = cluster.state.runnerOf(`f${i}` as Key);
+      const worker = cluster.state.view.tasks.runnerOf(`f${i}` as Key);
       cluster.finish(`f${i}`);
       return worker;
     });

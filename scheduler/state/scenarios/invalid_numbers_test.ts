@@ -38,7 +38,7 @@ for (const odd of [NaN, Infinity, -Infinity, 1e300, -1]) {
     };
     fixture.state.handleWorkerMessage(A, message as WorkerStreamMessage, fixture.now++);
     fixture.state.heartbeat(A, METRICS, { "x-1": odd, "x-2": odd }, fixture.now++);
-    const { totalOccupancy } = fixture.state;
+    const { totalOccupancy } = fixture.state.view.workers;
     assert(totalOccupancy >= 0 && totalOccupancy < 1e12, String(totalOccupancy));
   });
 
@@ -52,7 +52,7 @@ for (const odd of [NaN, Infinity, -Infinity, 1e300, -1]) {
     const metrics = { ...METRICS, bandwidth: { ...METRICS.bandwidth, total: odd } };
     for (let i = 0; i < 100; i++) fixture.state.heartbeat(A, metrics, {}, fixture.now++);
     fixture.state.handleClientMessage(ALICE, updateGraph([["z", ["x", "y"]]]), fixture.now++);
-    const { totalOccupancy } = fixture.state;
+    const { totalOccupancy } = fixture.state.view.workers;
     assert(totalOccupancy > 0.01 && totalOccupancy < 0.1, `${totalOccupancy}: a transfer takes 10 ms`);
   });
 }
@@ -108,7 +108,7 @@ Deno.test("SchedulerState keeps working when reported sizes add up beyond the ra
       op: "client-releases-keys",
       keys: specs.map(([key]) => key as Key),
     }, now++);
-    const { totalOccupancy } = state;
+    const { totalOccupancy } = state.view.workers;
     assert(totalOccupancy >= 0 && totalOccupancy < 1, `${totalOccupancy} s of work, and nothing to do`);
   }
 });

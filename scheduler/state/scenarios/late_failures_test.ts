@@ -41,7 +41,7 @@ Deno.test("SchedulerState takes a task back from its worker when a dependency is
     ...updateGraph([["t", ["d"]]]),
     annotations: { workers: [B] },
   });
-  assertEquals(f.state.processing([B]).get(B), keys("t"));
+  assertEquals(f.state.view.workers.processing([B]).get(B), keys("t"));
   const sent = f.removeWorker(A);
   assert(sent.includes(`${B} free-keys t`), sent.join("; "));
   assert(sent.includes("alice task-erred t"), sent.join("; "));
@@ -66,7 +66,7 @@ Deno.test("SchedulerState.retry runs no task that nobody needs", () => {
   f.state.retry(keys("p"), f.now++);
   f.flush();
   assertEquals(f.stateOf("p"), "released");
-  assertEquals(f.state.processing([A]).get(A), []);
+  assertEquals(f.state.view.workers.processing([A]).get(A), []);
 });
 
 Deno.test("SchedulerState.retry does not name a task that fails again at once", () => {

@@ -88,7 +88,7 @@ Deno.test("SchedulerState keeps no stimulus ids in its stories that are too long
     const message = { op: "reschedule", key, stimulus_id } as unknown as WorkerStreamMessage;
     fixture.state.handleWorkerMessage(A, message, fixture.now++);
   }
-  const causes = fixture.state.story().map(({ stimulusId }) => stimulusId);
+  const causes = fixture.state.view.tasks.story().map(({ stimulusId }) => stimulusId);
   assert(causes.includes("reschedule"), causes.join());
   assert(causes.every((cause) => typeof cause === "string" && cause.length < 300));
 });

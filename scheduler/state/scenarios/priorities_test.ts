@@ -4,7 +4,7 @@ import { assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
+import type { SchedulerStateOptions } from "../scheduler_state.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;
 const NAMES = new Map([[A, "A"], [B, "B"], [C, "C"]]);
@@ -46,7 +46,7 @@ class Batch extends SchedulerFixture {
   progress(seconds: number, ...workers: readonly Address[]): string[] {
     this.now += seconds;
     const sent = workers.flatMap((worker) =>
-      this.finish(this.state.processing().get(worker)?.[0] ?? "", 8, 1000)
+      this.finish(this.state.view.workers.processing().get(worker)?.[0] ?? "", 8, 1000)
     );
     for (const name of ["x", "y"]) sent.push(...this.give(A, name)); // a scan follows a stimulus
     return sent.filter((line) => line.includes("recall-tasks")).flatMap((line) => line.split(" ").slice(2));

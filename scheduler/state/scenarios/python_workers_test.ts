@@ -8,7 +8,7 @@ import {
   taskErred,
   taskFinished,
 } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../model/scheduler_machine.ts";
+import type { SchedulerStateOptions } from "../scheduler_state.ts";
 import type { WorkerInfo } from "../model/worker_state.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;
@@ -310,7 +310,7 @@ Deno.test("Branches fill free threads of Python's workers, if they are long and 
     fixture.join(B);
     const branches = ["b-1", "b-2", "b-3", "b-4", "b-5", "b-6"];
     fixture.submit(branches.map((key) => [key, [root]]), branches);
-    return fixture.state.processing().get(B)?.length;
+    return fixture.state.view.workers.processing().get(B)?.length;
   };
   assertEquals(moved("numpy.ndarray", 0.02), 2);
   assertEquals(moved("sqlite3.Connection", 0.02), 0);

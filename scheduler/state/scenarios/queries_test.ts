@@ -41,20 +41,27 @@ function busyCluster(): SchedulerFixture {
 
 Deno.test("SchedulerState answers queries about the results and tasks of workers", () => {
   const { state } = busyCluster();
-  assertEquals([state.workerCount, state.totalNthreads, state.totalMemory], [2, 5, 1000]);
-  assertEquals(new Map(state.ncores()), new Map([[A, 2], [B, 3]]));
-  assertEquals([state.hasWorker(A), state.hasWorker(NOBODY)], [true, false]);
-  assertEquals([state.hasClient(ALICE), state.hasClient("eve" as ClientId)], [true, false]);
+  assertEquals([state.view.workers.count, state.view.workers.totalNthreads, state.view.workers.totalMemory], [
+    2,
+    5,
+    1000,
+  ]);
+  assertEquals(new Map(state.view.workers.ncores()), new Map([[A, 2], [B, 3]]));
+  assertEquals([state.view.workers.has(A), state.view.workers.has(NOBODY)], [true, false]);
+  assertEquals([state.view.clients.has(ALICE), state.view.clients.has("eve" as ClientId)], [true, false]);
   assertEquals(
-    new Map(state.whoHas()),
+    new Map(state.view.tasks.whoHas()),
     new Map(Object.entries({ x: [A], y: [], z: [] })) as Map<Key, Address[]>,
   );
-  assertEquals(new Map(state.whoHas(keys("x", "no"))), new Map([["x" as Key, [A]], ["no" as Key, []]]));
-  assertEquals(state.whoHas(null).size, 3);
-  assertEquals(new Map(state.hasWhat()), new Map([[A, keys("x")], [B, []]]));
-  assertEquals(new Map(state.hasWhat([A, NOBODY])), new Map([[A, keys("x")], [NOBODY, []]]));
-  assertEquals(new Map(state.processing()), new Map([[A, keys("z")], [B, keys("y")]]));
-  assertEquals(new Map(state.processing([B, NOBODY])), new Map([[B, keys("y")], [NOBODY, []]]));
+  assertEquals(
+    new Map(state.view.tasks.whoHas(keys("x", "no"))),
+    new Map([["x" as Key, [A]], ["no" as Key, []]]),
+  );
+  assertEquals(state.view.tasks.whoHas(null).size, 3);
+  assertEquals(new Map(state.view.workers.hasWhat()), new Map([[A, keys("x")], [B, []]]));
+  assertEquals(new Map(state.view.workers.hasWhat([A, NOBODY])), new Map([[A, keys("x")], [NOBODY, []]]));
+  assertEquals(new Map(state.view.workers.processing()), new Map([[A, keys("z")], [B, keys("y")]]));
+  assertEquals(new Map(state.view.workers.processing([B, NOBODY])), new Map([[B, keys("y")], [NOBODY, []]]));
 });
 
 Deno.test("SchedulerState lists what a worker has once, however often a peer names it", () => {
@@ -71,13 +78,13 @@ Deno.test("SchedulerState lists what a worker has once, however often a peer nam
     },
   });
   const names = [A, "ay", "10.0.0.1"].flatMap((name) => Array<string>(100).fill(name));
-  assertEquals(new Map(state.hasWhat(names)), new Map([[A, keys("x")]]));
+  assertEquals(new Map(state.view.workers.hasWhat(names)), new Map([[A, keys("x")]]));
   assertEquals(lists, 1);
 });
 
 Deno.test("SchedulerState.describeWorkers yields the registration data of as many workers as asked for", () => {
   const { state } = busyCluster();
-  const [a, b] = state.describeWorkers();
+  const [a, b] = state.view.workers.describe();
   assertEquals(a, {
     address: A,
     name: "ay",
@@ -108,13 +115,13 @@ Deno.test("SchedulerState.describeWorkers yields the registration data of as man
     nanny: "tls://10.0.0.2:1" as Address,
     hasActors: false,
   });
-  const counts = [0, 1, 2, 3].map((most) => [...state.describeWorkers(most)].length);
+  const counts = [0, 1, 2, 3].map((most) => [...state.view.workers.describe(most)].length);
   assertEquals(counts, [0, 1, 2, 2]);
 });
 
 Deno.test("SchedulerState.snapshot copies everything as plain data", () => {
   const { state } = busyCluster();
-  const { tasks, workers, clients, transitions } = state.snapshot();
+  const { tasks, workers, clients, transitions } = state.view.snapshot();
   assertEquals(tasks[0], {
     key: "x" as Key,
     state: "memory",
@@ -148,7 +155,7 @@ Deno.test("SchedulerState.snapshot copies everything as plain data", () => {
     [[A, keys("z"), keys("x"), 100], [B, keys("y"), [], 0]],
   );
   assertEquals(clients, [{ client: ALICE, wants: keys("x", "y", "z") }, { client: BOB, wants: keys("x") }]);
-  assertEquals([transitions, state.transitionCount], [7, 7]);
+  assertEquals([transitions, state.view.tasks.transitionCount], [7, 7]);
 });
 
 Deno.test("SchedulerState.prefixStates counts tasks by the names of their functions", () => {
@@ -157,7 +164,7 @@ Deno.test("SchedulerState.prefixStates counts tasks by the names of their functi
   fixture.client(ALICE, updateGraph([["inc-1", [], "f"], ["inc-2", [], "g"], ["add-1", ["inc-1"], "h"]]));
   fixture.finish("inc-1");
   const none = { released: 0, waiting: 0, "no-worker": 0, queued: 0, processing: 0, memory: 0, erred: 0 };
-  assertEquals(fixture.state.prefixStates(), {
+  assertEquals(fixture.state.view.tasks.prefixStates(), {
     inc: { ...none, memory: 1, processing: 1 },
     add: { ...none, processing: 1 },
   });
@@ -167,7 +174,9 @@ Deno.test("SchedulerState.heartbeatInterval grows with the workers, so that they
   const fixture = new SchedulerFixture();
   const found: Record<number, number> = {};
   for (let count = 0; count <= 400; count++) {
-    if ([0, 10, 11, 49, 50, 199, 200, 400].includes(count)) found[count] = fixture.state.heartbeatInterval;
+    if ([0, 10, 11, 49, 50, 199, 200, 400].includes(count)) {
+      found[count] = fixture.state.view.workers.heartbeatInterval;
+    }
     fixture.state.addWorker({
       address: `tls://10.1.0.1:${count + 1}` as Address,
       status: "paused",
@@ -204,65 +213,27 @@ Deno.test("SchedulerState.members names the workers of a runtime, with their nan
     { address: B, name: "bee", nanny: "tls://10.0.0.2:1" as Address },
     { address: NOBODY, name: "snake", nanny: null },
   ];
-  assertEquals([state.members(), state.members("deno"), state.members("python")], [
+  assertEquals([
+    state.view.workers.members(),
+    state.view.workers.members("deno"),
+    state.view.workers.members("python"),
+  ], [
     [a, b, snake],
     [a, b],
     [snake],
   ]);
-  const known = state.versionsOf("python").map(({ packages }) => packages);
-  assertEquals([known, state.versionsOf("deno")], [[{ dask: "2026.8" }], []]);
-});
-
-Deno.test("SchedulerState.leastBusy finds the worker of a runtime with the fewest tasks, skipping excluded ones", () => {
-  const { state } = mixedCluster();
-  const least = (runtime: "deno" | "python", ...others: Address[]) =>
-    state.leastBusy(runtime, new Set(others), 0);
-  assertEquals([least("deno"), least("deno", A), least("deno", A, B)], [A, B, undefined]);
-  assertEquals([least("python"), least("python", NOBODY)], [NOBODY, undefined]);
-  const fixture = busyCluster();
-  fixture.client(ALICE, updateGraph([["more", ["x"], "g"]], { workers: [A] }));
-  assertEquals(fixture.state.leastBusy("deno", new Set(), 0), B);
-});
-
-Deno.test("SchedulerState.leastBusy finds a worker that is about to leave only if there is no other", () => {
-  const fixture = new SchedulerFixture();
-  for (const address of [A, B]) fixture.addWorker(address);
-  fixture.client(ALICE, updateGraph([["x"], ["y"]], { workers: [B] }));
-  fixture.client(ALICE, updateGraph([["z"]], { workers: [A] }));
-  fixture.finish("z", 100); // B is told to take it, and A stays until then
-  fixture.state.retire({ workers: [A] }, fixture.now++);
-  assertEquals(fixture.state.leastBusy("deno", new Set(), 0), B);
-  assertEquals(fixture.state.leastBusy("deno", new Set([B]), 0), A);
-});
-
-Deno.test("SchedulerState.leastBusy finds a worker that is late only if there is no other", () => {
-  const fixture = new SchedulerFixture();
-  for (const address of [A, B]) fixture.addWorker(address); // a second apart
-  const heard = fixture.state.workers.get(B)?.lastSeen ?? 0;
-  fixture.client(ALICE, updateGraph([["x"]], { workers: [B] }));
-  const least = (now: number, ...others: Address[]) => fixture.state.leastBusy("deno", new Set(others), now);
-  assertEquals([least(heard), least(heard, B), least(heard + 10)], [B, A, A]);
-});
-
-Deno.test("SchedulerState.leastBusy compares four workers, so that few start a process for graphs", () => {
-  const fixture = new SchedulerFixture();
-  const addresses = [1, 2, 3, 4, 5].map((port) => `tcp://10.0.0.1:${port}` as Address);
-  for (const address of addresses) fixture.addWorker(address);
-  for (const address of addresses.slice(0, 4)) {
-    fixture.client(ALICE, updateGraph([[address]], { workers: [address] }));
-  }
-  assertEquals(fixture.state.leastBusy("deno", new Set(), 0), addresses[0]);
-  assertEquals(fixture.state.leastBusy("deno", new Set(addresses.slice(0, 1)), 0), addresses[4]);
+  const known = state.view.workers.versionsOf("python").map(({ packages }) => packages);
+  assertEquals([known, state.view.workers.versionsOf("deno")], [[{ dask: "2026.8" }], []]);
 });
 
 Deno.test("SchedulerState.runningFor finds the running tasks of keys, and those that the keys wait for", () => {
   const fixture = busyCluster();
   fixture.client(ALICE, updateGraph([["sum", ["y", "z"], "h"], ["last", ["sum"], "h"]]));
   const { state } = fixture;
-  const found = (...names: string[]) => Object.fromEntries(state.runningFor(keys(...names)));
+  const found = (...names: string[]) => Object.fromEntries(state.view.tasks.runningFor(keys(...names)));
   assertEquals(found("last"), { [B]: keys("y"), [A]: keys("z") });
   assertEquals([found("x", "no"), found("z"), found()], [{}, { [A]: keys("z") }, {}]);
-  assertEquals(state.runningFor(null), new Map([[A, null], [B, null]]));
+  assertEquals(state.view.tasks.runningFor(null), new Map([[A, null], [B, null]]));
   fixture.client(ALICE, updateGraph([["z2", ["x"], "g"]], { workers: [A] }));
   assertEquals(found("z2", "last"), { [A]: keys("z2", "z"), [B]: keys("y") });
 });
@@ -270,7 +241,7 @@ Deno.test("SchedulerState.runningFor finds the running tasks of keys, and those 
 Deno.test("SchedulerState.wantedBy gives the first keys of a client, as many as asked for", () => {
   const { state } = busyCluster();
   const some = [[ALICE, 2], [ALICE, 9], [ALICE, 0], [BOB, 9], ["eve", 9]] as const;
-  assertEquals(some.map(([client, most]) => state.wantedBy(client as ClientId, most)), [
+  assertEquals(some.map(([client, most]) => state.view.clients.wantedBy(client as ClientId, most)), [
     keys("x", "y"),
     keys("x", "y", "z"),
     [],
@@ -286,12 +257,15 @@ Deno.test("SchedulerState.willFree detects a value that a worker received before
   fixture.client(ALICE, { op: "client-releases-keys", keys: keys("v") });
   const orders = state.workers.get(A)?.frees ?? 0;
   const v = "v" as Key;
-  assertEquals([orders - 1, orders, orders + 1].map((frees) => state.willFree(A, v, frees)), [
+  assertEquals([orders - 1, orders, orders + 1].map((frees) => state.view.workers.willFree(A, v, frees)), [
     true,
     false,
     false,
   ]);
-  assertEquals([state.willFree(A, "x" as Key, 0), state.willFree(NOBODY, v, 0)], [false, false]);
+  assertEquals([state.view.workers.willFree(A, "x" as Key, 0), state.view.workers.willFree(NOBODY, v, 0)], [
+    false,
+    false,
+  ]);
 });
 
 Deno.test("SchedulerState handles names that a peer chose for hash collisions like any others", () => {

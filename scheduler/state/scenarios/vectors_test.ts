@@ -26,29 +26,29 @@ import {
 } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { canonicalKey, rawKey } from "../../../protocol/msgpack/canonical_keys.ts";
-import { METRICS } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { type Compared, DIFFERENCES, SCENARIOS } from "../../../tools/docs/parity/scenarios.ts";
+import { keySplit } from "../../../protocol/messages/types/key_split.ts";
+import { METRICS } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { standardExtensions } from "../../driver/create_state_machine.ts";
 import type { Effects } from "../model/effects.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { registerClient } from "../handlers/client_stimuli.ts";
 import { addTasks, startTasks, wantTask } from "../handlers/graph.ts";
-import { keySplit } from "../../../protocol/messages/types/key_split.ts";
-import { type Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
+import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { addWorker, removeWorker } from "../handlers/worker_membership.ts";
 import { COUNT_OF_FREES } from "../model/outbox.ts";
 import { occupancy, totalOccupancy } from "../placement/worker_load.ts";
 import { updatePythonGraph } from "../handlers/python_graph.ts";
 import { isToFetch } from "../dispatch/worker_accounting.ts";
-import { stealTasks } from "../features/stealing/work_stealing.ts";
 import type { TaskPrefix } from "../model/load/task_prefix.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { ClientMessage } from "../model/stimulus.ts";
-import { handleClient, handleStimulus } from "../stimuli.ts";
+import { handleClient, handleStimulus, handleWorker } from "../stimuli.ts";
 import { fillSlots, runTransitions } from "../transitions/transitions.ts";
 import { validateMachine } from "../transitions/validate.ts";
 import type { WorkerState } from "../model/worker_state.ts";
-import { handleWorker } from "../handlers/worker_stimuli.ts";
+import { machineOf, SchedulerState } from "../scheduler_state.ts";
+import type { Features } from "../features/features.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -118,7 +118,7 @@ function withCanonicalKeys(_name: string, value: unknown): unknown {
 class Replay {
   readonly #vector: Vector;
   readonly #runtime: Runtime;
-  readonly #m: SchedulerMachine;
+  readonly #m: SchedulerMachine<Features>;
   #now = 1000;
   /** Fields of {@linkcode DIFFERENCES} that did differ. */
   readonly #different = new Set<Compared>();
@@ -136,7 +136,7 @@ class Replay {
       ...(allowedFailures === undefined ? {} : { allowedFailures }),
       ...(saturation === "inf" ? { workerSaturation: Infinity } : {}),
     };
-    this.#m = new SchedulerMachine(options, standardExtensions(options));
+    this.#m = machineOf(new SchedulerState(options, standardExtensions(options)));
   }
 
   run(): void {
@@ -208,8 +208,8 @@ class Replay {
         assertEquals(step["op"], "retry");
         return handleStimulus(m, { op: "retry", ask: 0, keys: fields["keys"] as Key[] }, now);
       case "steal-balance":
-        stealTasks(m, now); // plans it
-        return stealTasks(m, now + 0.5);
+        m.features.stealing.tick(now); // plans it
+        return m.features.stealing.tick(now + 0.5);
       case "amm-run-once":
         return this.#ask({ op: "amm_handler", method: "run_once" });
       default:

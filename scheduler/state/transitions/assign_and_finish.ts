@@ -3,14 +3,12 @@
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { assert, assertTask } from "../../../internal/assert.ts";
 import { noteSmallResult } from "../dispatch/inlined_inputs.ts";
-import { spanOfTask } from "../model/spans.ts";
 import { InputsTooLarge } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { computeAgain, findDetour } from "../features/reachability/unreachable_inputs.ts";
 import { notePlaced, promoteFollower } from "../dispatch/chain_pipelining.ts";
 import { largestIfTooSmall, validatePlacement } from "../placement/constraints.ts";
 import { noteMissedTurn } from "../placement/queue_starvation.ts";
-import { decideWorker, decideWorkerNonRootish } from "../placement/placement.ts";
+import { decideWorkerNonRootish } from "../placement/placement.ts";
 import { decideWorkerRootish } from "../placement/root_tasks.ts";
 import { addReplica, addToProcessing, exitProcessing, noteProgress } from "../dispatch/worker_accounting.ts";
 import { reportResult, sendTask } from "../dispatch/task_messages.ts";
@@ -19,13 +17,12 @@ import { bytesOn } from "../placement/memory_fit.ts";
 import { noteIsolated, noteUnplaced } from "../placement/suspects.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
-import { holdBack, isHeldBack } from "../features/hold_back/hold_back.ts";
 
 /** Sends a ready task to a worker, or recommends the state in which it waits for one. */
 export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
-  if (promoteFollower(m, ts) || holdBack(m, ts)) return;
+  if (promoteFollower(m, ts) || m.features.holdBack.stops(ts)) return;
   ts.readyAt = tickOf(m.now);
-  if (failsForSize(m, ts) || takesDetour(m, ts)) return;
+  if (failsForSize(m, ts) || m.features.reachability.reroutes(ts)) return;
   if (isRootish(ts)) {
     // If a queued task has a higher priority, queue this task too, even if a worker has room: that room may
     // not have been offered to the queued tasks yet.
@@ -48,22 +45,22 @@ export function waitingQueued(m: SchedulerMachine, ts: TaskState): void {
   const { queued, workers } = poolOf(ts);
   queued.push(ts);
   noteUnplaced(m, ts);
-  if (workers.length === 0) m.stranded.hasChanged = true;
+  if (workers.length === 0) m.features.stallWarnings.scheduleCheck();
 }
 
 /** Sets a ready task aside until a worker joins that may run it. */
 export function waitingNoWorker(m: SchedulerMachine, ts: TaskState): void {
   assert(ts.waitingOn.size === 0, "A task is marked as `no-worker` before its inputs are ready");
   ts.setState(State.NO_WORKER);
-  m.stranded.hasChanged = true;
+  m.features.stallWarnings.scheduleCheck();
   poolOf(ts).unrunnable.add(ts);
   noteUnplaced(m, ts);
 }
 
 /** Sends a queued task if a worker has room. */
 export function queuedProcessing(m: SchedulerMachine, ts: TaskState): void {
-  if (holdBack(m, ts)) return;
-  if (failsForSize(m, ts) || takesDetour(m, ts)) return;
+  if (m.features.holdBack.stops(ts)) return;
+  if (failsForSize(m, ts) || m.features.reachability.reroutes(ts)) return;
   const ws = decideWorkerRootish(m, ts);
   if (ws === null) return;
   assert(poolOf(ts).queued.remove(ts), "A queued task is not in the queue");
@@ -72,8 +69,8 @@ export function queuedProcessing(m: SchedulerMachine, ts: TaskState): void {
 
 /** Sends a task if a worker may run it now. */
 export function noWorkerProcessing(m: SchedulerMachine, ts: TaskState): void {
-  if (holdBack(m, ts)) return;
-  if (failsForSize(m, ts) || takesDetour(m, ts)) return;
+  if (m.features.holdBack.stops(ts)) return;
+  if (failsForSize(m, ts) || m.features.reachability.reroutes(ts)) return;
   const ws = decideWorkerNonRootish(m, ts);
   if (ws === null) return noteUnplaced(m, ts);
   assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
@@ -91,36 +88,15 @@ function failsForSize(m: SchedulerMachine, ts: TaskState): boolean { // hot: per
 }
 
 /** Takes a task out of the queue or the unrunnable set, if it is in one of them. */
-function stopWaitingForWorker(ts: TaskState): void {
+export function stopWaitingForWorker(ts: TaskState): void {
   if (ts.state === State.QUEUED) assert(poolOf(ts).queued.remove(ts), "A queued task is not in the queue");
   else if (ts.state === State.NO_WORKER) {
     assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
   }
 }
 
-/**
- * Reroutes a task if some worker can't fetch its inputs. Returns whether normal placement must be skipped.
- */
-function takesDetour(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
-  if (m.reach.isFullyConnected(m.now) && ts.unreachableHolders === null) return false;
-  // Don't place the task yet: one of its inputs is being recomputed for another task.
-  if (ts.waitingOn.size > 0) return true;
-  const detour = findDetour(m, ts);
-  if (detour === null) return false;
-  if ("again" in detour) {
-    for (const input of detour.again) computeAgain(m, input);
-    return true;
-  }
-  const ws = "workers" in detour ? decideWorker(m, ts, detour.workers) : detour.worker;
-  if (ws === null) return false;
-  stopWaitingForWorker(ts);
-  if ("error" in detour) refuse(m, ts, ws, detour.error);
-  else place(m, ts, ws);
-  return true;
-}
-
 /** Fails a task instead of sending it to a worker. */
-function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Error): void {
+export function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Error): void {
   assert(ts.failure === null, "A refused task already has a failure");
   ts.setState(State.PROCESSING);
   addToProcessing(m, ts, ws);
@@ -132,7 +108,9 @@ function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Erro
 export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   assert(ws.pool.running.has(ws), "A task is placed on a worker that is not running");
   assert(ts.waitingOn.size === 0, "A task is placed before its inputs are ready");
-  if (m.validate) assertTask(!isHeldBack(m, ts), ts, "is placed although it is held back");
+  if (m.validate) {
+    assertTask(m.features.holdBack.causeOf(ts) === undefined, ts, "is placed although it is held back");
+  }
   validatePlacement(m, ts, ws);
   noteIsolated(m, ts, ws);
   ws.pool.placements++;
@@ -159,8 +137,8 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
     // from two different clocks.
     prefix.waits.add(secondsBetween(ts.readyAt, tickOf(m.now)) - (stop - start));
   }
-  spanOfTask(m, ts)?.addResult(finished);
-  m.turns.ended(ts);
+  m.spans.of(ts)?.addResult(finished);
+  m.features.fairShare.ended(ts);
   ts.setNbytes(Math.max(finished.nbytes, 0));
   exitProcessing(m, ts);
   noteProgress(m, ws);

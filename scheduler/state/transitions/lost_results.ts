@@ -14,7 +14,6 @@ import { frameFromString } from "../../../protocol/framing/frame_strings.ts";
 import { handOver } from "../dispatch/inlined_inputs.ts";
 import { reportResult, reportTask } from "../dispatch/task_messages.ts";
 import type { ClientState } from "../model/client_state.ts";
-import { noteSeen } from "../model/exposure.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { Exposure, State, type TaskState } from "../model/task_state.ts";
 import { poolOf } from "../model/task_classification.ts";
@@ -35,8 +34,26 @@ export function stopDeferring(m: SchedulerMachine, ts: TaskState): void {
   if (!ts.isDeferred) return;
   ts.isDeferred = false;
   m.journal?.taskChanged(ts);
-  m.suspended.touch(ts);
+  m.features.holdBack.demandChanged(ts);
   if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
+}
+
+/**
+ * Notes that a program may have read the task's result, if it has finished, and so has seen its inputs. Such
+ * results must not change.
+ */
+export function noteSeen(m: SchedulerMachine, ts: TaskState): void { // hot: per task
+  if (ts.exposure !== Exposure.COMPUTED) return;
+  ts.exposure = Exposure.SEEN;
+  const stack = [ts];
+  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
+    m.journal?.taskChanged(next);
+    for (const dts of next.dependencies.list) {
+      if (dts.exposure === Exposure.SEEN) continue;
+      dts.exposure = Exposure.SEEN;
+      stack.push(dts);
+    }
+  }
 }
 
 /** Forgets a result that no worker holds, so that the task's next result may be any. */

@@ -10,8 +10,7 @@ import { exitProcessing, freeReplicas, needLess } from "../dispatch/worker_accou
 import { erredReport, reportToWanters } from "../dispatch/task_messages.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import { noteSeen } from "../model/exposure.ts";
-import { mayDefer, planRestoring } from "./lost_results.ts";
+import { mayDefer, noteSeen, planRestoring } from "./lost_results.ts";
 import { poolOf } from "../model/task_classification.ts";
 
 /** Moves a released task to `waiting`, and starts its released dependencies. */
@@ -138,7 +137,7 @@ export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
       m.recommendations.add(dts, State.WAITING);
     } else if (dts.state === State.WAITING) {
       dts.addWaitingOn(ts);
-      m.limiters.remove(dts); // no longer ready
+      m.features.holdBack.inputLost(dts);
     }
   }
 }
@@ -173,7 +172,7 @@ export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
     if (!isOut && !dts.needed && !isAboutToBeNeeded(dts)) m.recommendations.add(dts, State.RELEASED);
   }
   if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
-  m.taskMemory.keepError(ts);
+  m.features.taskMemory.keepError(ts);
 }
 
 function failureOfDependency(ts: TaskState): TaskFailure | null {
@@ -197,7 +196,7 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   ts.setState(State.ERRED);
   ts.isDeferred = false;
   m.failures.add(ts);
-  m.turns.ended(ts);
+  m.features.fairShare.ended(ts);
   for (const dts of ts.waiters.list) m.recommendations.add(dts, State.ERRED);
   for (const dts of ts.dependencies.list) {
     dts.removeWaiter(ts);
@@ -205,7 +204,7 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   }
   ts.clearWaiters();
   if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
-  m.taskMemory.keepError(ts);
+  m.features.taskMemory.keepError(ts);
 }
 
 /** Releases a failed task, so that it can run again. Tasks that failed because of it follow. */
@@ -213,7 +212,7 @@ export function erredReleased(m: SchedulerMachine, ts: TaskState): void {
   assert(ts.failure !== null, "An erred task has no recorded failure");
   assert(ts.whoHas.size === 0, "An erred task has holders");
   ts.failure = null;
-  m.taskMemory.recount(ts);
+  m.features.taskMemory.recount(ts);
   for (const dts of ts.dependents.list) {
     if (dts.state === State.ERRED) m.recommendations.add(dts, State.WAITING);
   }
@@ -252,7 +251,7 @@ export function forget(m: SchedulerMachine, ts: TaskState): void {
   ts.clearWaiters();
   for (const dts of ts.dependencies.list) {
     dts.removeDependent(ts);
-    if (dts.removeWaiter(ts)) m.suspended.touch(dts);
+    if (dts.removeWaiter(ts)) m.features.holdBack.demandChanged(dts);
     if (dts.dependents.size === 0 && dts.whoWants.size === 0) m.recommendations.add(dts, State.FORGOTTEN);
   }
   ts.dependencies = NONE;
@@ -271,8 +270,7 @@ function removeTask(m: SchedulerMachine, ts: TaskState): void {
   }
   ts.clearWanters();
   assertTask(m.tasks.delete(ts.key), ts, "is forgotten twice");
-  if (m.pauses.size > 0) m.pauses.remove(ts);
-  m.taskMemory.remove(ts);
+  m.features.taskMemory.remove(ts);
   const { group } = ts;
   if (group.taskCount > 0) return;
   m.groups.drop(group);

@@ -10,12 +10,13 @@ import { NO_STATE } from "../../../runtime/machine/recommendations.ts";
 import { InvalidTransition, TRANSITION } from "../../../runtime/machine/story.ts";
 import { TransitionTable } from "../../../runtime/machine/transition_table.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { SchedulerMachine } from "../model/scheduler_machine.ts";
+import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { mayOvertake } from "../placement/root_tasks.ts";
 import { placeSuspects } from "../placement/suspects.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import { State, STATE_NAMES, stateName, type TaskState } from "../model/task_state.ts";
 import {
+  erredReleased,
   forget,
   memoryReleased,
   processingErred,
@@ -23,8 +24,8 @@ import {
   releasedErred,
   releasedWaiting,
   unplacedReleased,
+  waitingReleased,
 } from "./start_release_fail.ts";
-import { erredReleased, waitingReleased } from "./start_release_fail.ts";
 import {
   noWorkerProcessing,
   processingMemory,
@@ -35,7 +36,7 @@ import {
 } from "./assign_and_finish.ts";
 import { releasedMemory, restoreCopies } from "./lost_results.ts";
 import { validateTask } from "./validate.ts";
-import { isReviewDue, noteStateChange, reviewHeldBack } from "../features/hold_back/hold_back.ts";
+import { sendFollowers } from "../dispatch/chain_pipelining.ts";
 
 /**
  * Makes one transition. `finished` is the worker's message about the result, only for the step to `memory`.
@@ -113,10 +114,10 @@ function noteTransition(
   }
   const { story, stimulusId, now, recommendations } = m;
   story.add(ts.key, start, recommended, ts.state, stimulusId, now, TRANSITION, depth, recommendations.depth);
-  noteStateChange(m, ts, start);
+  m.features.holdBack.taskMoved(ts, start);
   m.journal?.taskMoved(ts, start);
   if (m.validate) m.touched.add(ts);
-  if (m.watched.size > 0 && m.watched.has(ts)) m.extensions.taskChanged(m, ts);
+  m.extensions.taskChanged(m, ts);
 }
 
 /** Makes transitions until none is recommended. */
@@ -125,9 +126,8 @@ export function runTransitions(m: SchedulerMachine): void {
     const ts = m.recommendations.pop();
     if (ts === undefined) {
       if (m.restoring.size > 0 && restoreCopies(m)) continue;
-      if (!isReviewDue(m, m.now)) break;
-      reviewHeldBack(m);
-      continue;
+      if (m.features.holdBack.review()) continue;
+      break;
     }
     const finish = m.recommendations.take(ts);
     if (finish !== NO_STATE) transition(m, ts, finish);
@@ -136,6 +136,24 @@ export function runTransitions(m: SchedulerMachine): void {
     for (const ts of m.touched) validateTask(m, ts);
     m.touched.clear();
   }
+}
+
+/** Ends a stimulus: runs its transitions, sends tasks to workers that have room, and calls `afterwards`. */
+export function settle(m: SchedulerMachine, afterwards?: Afterwards): void { // hot: per task
+  if (m.extensions.hasAppearedKeys) m.extensions.keysAppeared(m);
+  runTransitions(m);
+  fillSlots(m);
+  assert(
+    !m.extensions.hasAppearedKeys,
+    "A task that an extension is waiting for was created during transitions, which must not create tasks",
+  );
+  if (afterwards !== undefined) {
+    afterwards();
+    // Run transitions again, because the callback may have released tasks, as when a client has left.
+    runTransitions(m);
+    fillSlots(m);
+  }
+  if (m.placed.length > 0) sendFollowers(m);
 }
 
 /** Sends queued tasks to workers while a worker has room, the most urgent first. */

@@ -1,13 +1,13 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { InvalidTransition } from "../../../runtime/machine/story.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { NO_DETAILS } from "../model/task_details.ts";
 import { State } from "../model/task_state.ts";
 import { transition } from "./transitions.ts";
+import { machineOf, SchedulerState } from "../scheduler_state.ts";
 
 Deno.test("transition refuses a pair of states that is neither in the table nor reachable through released", () => {
-  const m = new SchedulerMachine({}, []);
+  const m = machineOf(new SchedulerState({}, []));
   m.begin("mistake-1", 12);
   const ts = m.addTask("x" as Key, null, m.groups.ofName("x" as Key), [0, 0, 0], NO_DETAILS);
   const error = assertThrows(() => transition(m, ts, State.QUEUED), InvalidTransition);

@@ -3,14 +3,13 @@
 import { AssertionError } from "../../../internal/assert.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import type { Check } from "../model/extension.ts";
+import type { Check } from "../model/feature_hooks.ts";
 import { isWorkerFull } from "../placement/worker_load.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import type { TaskGroup } from "../model/task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { hasResources, mayRun } from "../placement/constraints.ts";
-import { checkHeldBack, isHeldBack } from "../features/hold_back/hold_back.ts";
 
 /**
  * Checks a task and its references to other records. Throws `AssertionError` with its story if an invariant
@@ -118,7 +117,9 @@ function checkState(check: Check, m: SchedulerMachine, ts: TaskState): void {
   const isReady = ts.state === State.QUEUED || ts.state === State.PROCESSING || ts.state === State.NO_WORKER;
   check(isReady ? ts.waitingOn.size === 0 : true, "is ready, but waits for inputs");
   check(
-    ts.state === State.WAITING ? ts.waitingOn.size > 0 || isHeldBack(m, ts) : ts.waitingOn.size === 0,
+    ts.state === State.WAITING
+      ? ts.waitingOn.size > 0 || m.features.holdBack.causeOf(ts) !== undefined
+      : ts.waitingOn.size === 0,
     "is waiting without a missing input or being held back, or lacks an input without being in the state waiting",
   );
   check(
@@ -148,22 +149,12 @@ export function validateMachine(m: SchedulerMachine): void {
   for (const ws of m.workers.values()) checkWorker(check, ws);
   for (const pool of m.pools) checkPool(check, m, pool);
   checkGroups(check, m);
-  m.taskMemory.validate(m.tasks.values(), check);
-  checkIncomingBytes(check, m);
   checkFollowers(check, m);
-  checkHeldBack(check, m);
-  m.extensions.validate(m, check);
-  for (const cs of m.away) {
-    check(m.clients.get(cs.id) === cs, `client ${cs.id} is disconnected, but not registered`);
-  }
+  m.features.validate(check);
   for (const cs of m.clients.values()) {
     for (const ts of cs.wantsWhat) {
       check(ts.whoWants.has(cs), `task "${ts.key}" does not list client ${cs.id}, which wants it`);
     }
-    check(
-      m.away.has(cs) === (cs.reconnectDeadline !== null),
-      `client ${cs.id} has an inconsistent disconnected state`,
-    );
   }
 }
 
@@ -279,20 +270,6 @@ function checkWorker(check: Check, ws: WorkerState): void {
     byUrgency === ws.busy,
     `worker ${name} has ${ws.busy} tasks, but its counts by priority add up to ${byUrgency}`,
   );
-}
-
-function checkIncomingBytes(check: Check, m: SchedulerMachine): void {
-  const coming = new Map<WorkerState, number>();
-  for (const { asked } of m.retirements.values()) {
-    for (const [, { receiver, bytes }] of asked) coming.set(receiver, (coming.get(receiver) ?? 0) + bytes);
-  }
-  for (const ws of m.workers.values()) {
-    const bytes = coming.get(ws) ?? 0;
-    check(
-      bytes === ws.incomingBytes,
-      `worker ${ws.address} must take over ${bytes} bytes, but ${ws.incomingBytes} are recorded`,
-    );
-  }
 }
 
 function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {

@@ -40,7 +40,7 @@ export function dump(m: SchedulerMachine, exclude: ReadonlySet<string>): Fields 
         ...stringsOf(ts.failure),
         type: typenames.get(ts.type) ?? null,
       })),
-    task_groups: () => all(m.groups.values(), ({ groupName }) => groupName, groupFields),
+    task_groups: () => all(m.groups.values(), ({ groupName }) => groupName, (group) => groupFields(m, group)),
     workers: () => all(m.workers.values(), ({ address }) => address, (ws) => workerFields(m, ws)),
     clients: () => all(m.clients.values(), ({ id }) => id, clientFields),
     memory: () => memoryOf(m.workers.values()),
@@ -103,14 +103,14 @@ function errorTexts(): (failure: TaskFailure | null) => Fields {
 /** States of tasks that will have a result, or an error. */
 const UNDONE: readonly State[] = [State.WAITING, State.NO_WORKER, State.QUEUED, State.PROCESSING];
 
-function groupFields(group: TaskGroup): Fields {
+function groupFields(m: SchedulerMachine, group: TaskGroup): Fields {
   return {
     name: group.groupName,
     prefix: group.name,
     states: countsOf(group),
     done: UNDONE.every((state) => (group.counts[state] ?? 0) === 0),
     nbytes_total: group.heldBytes,
-    span_id: group.span?.id ?? null,
+    span_id: m.spans.ofGroup(group)?.id ?? null,
     dependencies: Array.from(group.dependencies, groupText),
     duration: Math.max(group.prefix.durationAverage, 0),
     last_worker: group.lastWorker === null ? null : workerText(group.lastWorker),

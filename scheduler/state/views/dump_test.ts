@@ -40,7 +40,7 @@ const MEMORY = {
 };
 
 Deno.test("SchedulerState.dump describes tasks with Dask's names, and what they refer to", () => {
-  const { tasks } = cluster().state.dump() as { tasks: Fields };
+  const { tasks } = cluster().state.view.dump() as { tasks: Fields };
   assertEquals(tasks["y-1"], {
     key: "y-1",
     state: "processing",
@@ -84,7 +84,7 @@ Deno.test("SchedulerState.dump describes tasks with Dask's names, and what they 
 
 Deno.test("SchedulerState.dump describes groups, workers, clients and transitions", () => {
   const fixture = cluster();
-  const dump = fixture.state.dump() as Record<"task_groups" | "workers" | "clients", Fields>;
+  const dump = fixture.state.view.dump() as Record<"task_groups" | "workers" | "clients", Fields>;
   const none = { released: 0, waiting: 0, "no-worker": 0, queued: 0, processing: 0, memory: 0, erred: 0 };
   const group = {
     duration: 0.25,
@@ -143,7 +143,7 @@ Deno.test("SchedulerState.dump describes groups, workers, clients and transition
 
 Deno.test("SchedulerState.dump leaves fields out at any level", () => {
   const { state } = cluster();
-  const rest = state.dump(["tasks", "task_groups", "clients", "metrics", "memory"]);
+  const rest = state.view.dump(["tasks", "task_groups", "clients", "metrics", "memory"]);
   assertEquals(Object.keys(rest), ["transition_log", "transition_counter", "workers"]);
   assertEquals("memory" in ((rest as { workers: Fields }).workers[A] ?? {}), false);
   const log = rest["transition_log"] as unknown[];
@@ -152,7 +152,9 @@ Deno.test("SchedulerState.dump leaves fields out at any level", () => {
     8,
     ["z-1", "processing", "erred", {}, "erred-z-1", 1009],
   ]);
-  assertEquals(state.dump(Object.keys(state.dump()).filter((name) => name !== "memory")), { memory: MEMORY });
+  assertEquals(state.view.dump(Object.keys(state.view.dump()).filter((name) => name !== "memory")), {
+    memory: MEMORY,
+  });
 });
 
 Deno.test("SchedulerState.dump decodes a shared error once, and only a limited number of errors", () => {
@@ -165,7 +167,7 @@ Deno.test("SchedulerState.dump decodes a shared error once, and only a limited n
     const runId = fixture.state.tasks.get(name as Key)?.runId ?? -1;
     fixture.state.handleWorkerMessage(A, taskErred(name, runId), fixture.now);
   }
-  const { tasks } = fixture.state.dump() as { readonly tasks: Fields };
+  const { tasks } = fixture.state.view.dump() as { readonly tasks: Fields };
   const read = Object.values(tasks).filter((task) => task?.["exception_text"] !== null);
   assertEquals([Object.keys(tasks).length, read.length], [2200, 2000]);
 });

@@ -4,6 +4,7 @@ import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { MoveTotals } from "../features/stealing/stealing_costs.ts";
 import { State } from "../model/task_state.ts";
+import type { Features } from "../features/features.ts";
 
 /** Counts of workers and tasks. */
 export interface MonitoringCounts {
@@ -57,7 +58,7 @@ export interface MonitoringCounts {
  * Sums the running counters of workers and groups. It does not scan the tasks, of which there can be
  * millions.
  */
-export function tallyOf(m: SchedulerMachine): MonitoringCounts {
+export function tallyOf(m: SchedulerMachine<Features>): MonitoringCounts {
   let [running, idle, saturated, paused] = [0, 0, 0, 0];
   for (const pool of m.pools) {
     running += pool.running.size;
@@ -86,7 +87,7 @@ export function tallyOf(m: SchedulerMachine): MonitoringCounts {
     tasks: { all: m.tasks.size, erred, processing, released, unrunnable, waiting, waitedFor },
     held,
     heldBytes,
-    moves: m.moves,
+    moves: m.features.stealing.moves,
     workers: {
       idle,
       partially_saturated: running - idle - saturated,

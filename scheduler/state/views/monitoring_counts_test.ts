@@ -6,7 +6,7 @@ Deno.test("tallyOf counts workers by load and status", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.addWorker(B, 1, "paused");
-  const { workers } = fixture.state.tally();
+  const { workers } = fixture.state.view.monitoringCounts();
   assertEquals(workers, { idle: 1, partially_saturated: 0, saturated: 0, paused: 1, retiring: 0 });
 });
 
@@ -16,7 +16,7 @@ Deno.test("tallyOf counts tasks by their state", () => {
   fixture.client(ALICE, updateGraph([["bad"], ["x"], ["y"], ["sum", ["x", "y"]]]));
   fixture.client(ALICE, updateGraph([["pinned"]], { workers: [B] }));
   fixture.fail("bad");
-  const { all, erred, processing, unrunnable, waiting } = fixture.state.tally().tasks;
+  const { all, erred, processing, unrunnable, waiting } = fixture.state.view.monitoringCounts().tasks;
   assertEquals([all, erred, processing, unrunnable, waiting], [5, 1, 2, 1, 1]);
 });
 
@@ -25,7 +25,7 @@ Deno.test("tallyOf counts results with their copies", () => {
   for (const worker of [A, B]) fixture.addWorker(worker);
   fixture.give(A, "v", "w");
   fixture.copy(B, "v");
-  const { held, heldBytes } = fixture.state.tally();
+  const { held, heldBytes } = fixture.state.view.monitoringCounts();
   assertEquals([held, heldBytes], [3, 24]);
 });
 
@@ -36,5 +36,5 @@ Deno.test("tallyOf counts the workers that died running a task, but not expected
     fixture.addWorker(A);
     fixture.removeWorker(A, expected);
   }
-  assertEquals(fixture.state.tally().deaths, { load: 2 });
+  assertEquals(fixture.state.view.monitoringCounts().deaths, { load: 2 });
 });

@@ -44,7 +44,10 @@ export const LINKS: Faults = {
         "tests/cluster/unreachable_test.ts",
         "Scattered values on a worker that becomes unreachable are not lost, and task errors name that worker",
       ],
-      ["scheduler/state/features/reachability/unreachable_inputs_test.ts", "retire of a worker that others can't reach"],
+      [
+        "scheduler/state/features/reachability/unreachable_inputs_test.ts",
+        "retire of a worker that others can't reach",
+      ],
     ],
   },
   L3: {

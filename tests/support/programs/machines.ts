@@ -198,7 +198,7 @@ class Run {
   /** How a task ended; undefined if its result is on its way. */
   #outcomeOf({ key, status }: KeyState): Outcome | undefined {
     if (status === "cancelled" || status === "error") return status;
-    for (const address of this.#cluster.scheduler.whoHas([key]).get(key) ?? []) {
+    for (const address of this.#cluster.scheduler.view.tasks.whoHas([key]).get(key) ?? []) {
       const value = this.#cluster.workers.get(address)?.data.get(key);
       if (value !== undefined) return value as Outcome;
     }

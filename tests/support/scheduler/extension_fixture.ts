@@ -24,6 +24,7 @@ import type { ClientMessage, SchedulerStimulus } from "../../../scheduler/state/
 import { SHIPPED_OPTIONS } from "./scheduler_driver.ts";
 import { A, ALICE, B, BOB } from "./scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "./scheduler_simulation.ts";
+import type { Features } from "../../../scheduler/state/features/features.ts";
 
 /** Asks the extensions of a scheduler. */
 export class ExtensionFixture {
@@ -53,7 +54,7 @@ export class ExtensionFixture {
   }
 
   /** What is in it. */
-  get machine(): SchedulerMachine {
+  get machine(): SchedulerMachine<Features> {
     return machineOf(this.state);
   }
 

@@ -12,16 +12,21 @@ import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_inf
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { Answer, AnswerTo, Effects, SchedulerEvent } from "../../../scheduler/state/model/effects.ts";
+import type {
+  Answer,
+  AnswerTo,
+  Effects,
+  SchedulerEvent,
+  WorkerLoss,
+} from "../../../scheduler/state/model/effects.ts";
 import { FunctionBodies } from "../../../scheduler/extensions/functions/function_bodies.ts";
 import { schedulerSettings } from "../../../scheduler/driver/options.ts";
 import { standardArguments, type StandardOptions } from "../../../scheduler/driver/create_state_machine.ts";
 import type { SchedulerMachine } from "../../../scheduler/state/model/scheduler_machine.ts";
-import type { WorkerLoss } from "../../../scheduler/state/model/effects.ts";
-import type { RetireOptions } from "../../../scheduler/state/model/retirement.ts";
+import type { RetireOptions, SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
 import { machineOf, SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
-import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
 import type { WorkerInfo } from "../../../scheduler/state/model/worker_state.ts";
+import type { Features } from "../../../scheduler/state/features/features.ts";
 
 /** The options of the state machine of a scheduler that is started without any setting. */
 export const SHIPPED_OPTIONS: StandardOptions = schedulerSettings({}, new Config()).state;
@@ -55,7 +60,7 @@ export class SchedulerDriver extends SchedulerState {
   }
 
   /** What nobody but tests may see. */
-  get machine(): SchedulerMachine {
+  get machine(): SchedulerMachine<Features> {
     return machineOf(this);
   }
 
@@ -179,7 +184,7 @@ export class SchedulerDriver extends SchedulerState {
 
   /** As {@linkcode SchedulerState.workersToRetire}. */
   workersToClose(options: RetireOptions): Address[] {
-    return this.workersToRetire(options);
+    return this.view.workers.toRetire(options);
   }
 
   /** Takes the messages that are to be sent. */

@@ -128,7 +128,10 @@ function checkScheduler({ machine, state, functions: { bodies } }: SchedulerMemb
   check(machine.tasks.size === 0, () => `S keeps tasks ${listed(machine.tasks.keys())}`);
   check(machine.groups.size === 0, () => `S keeps ${machine.groups.size} groups of tasks`);
   check(bodies.size === 0, () => `S keeps functions ${listed(bodies.keys())}`);
-  check(state.totalOccupancy === 0 && state.queuedCount === 0, () => "S takes workers for busy");
+  check(
+    state.view.workers.totalOccupancy === 0 && state.view.tasks.queuedCount === 0,
+    () => "S takes workers for busy",
+  );
   for (const ws of machine.workers.values()) {
     check(
       ws.nbytes === 0 && ws.networkBytes === 0 && ws.needsWhat.size === 0 &&

@@ -51,8 +51,8 @@ export class Outages {
   /** Whether the scheduler runs, and waits for no client or worker. */
   get isRecovered(): boolean {
     if (this.#status !== "running") return false;
-    const { away, workers } = this.#parts.scheduler.machine;
-    return away.size === 0 && workers.values().every(({ backlog }) => backlog === null);
+    const { features: { disconnectedClients }, workers } = this.#parts.scheduler.machine;
+    return disconnectedClients.size === 0 && workers.values().every(({ backlog }) => backlog === null);
   }
 
   /** Causes faults, and lets time pass, between two actions of the programs. */

@@ -24,9 +24,12 @@ import { Semaphores } from "../../../scheduler/extensions/coordination/semaphore
 import { GraphQueue } from "../../../scheduler/python/graph_queue.ts";
 import { addReplica } from "../../../scheduler/state/dispatch/worker_accounting.ts";
 import type { Extension } from "../../../scheduler/state/model/extension.ts";
-import type { SchedulerStateOptions } from "../../../scheduler/state/model/scheduler_machine.ts";
+import {
+  machineOf,
+  SchedulerState,
+  type SchedulerStateOptions,
+} from "../../../scheduler/state/scheduler_state.ts";
 import type { Effects } from "../../../scheduler/state/model/effects.ts";
-import { machineOf, SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
 import { Peers, type WorkerPeer } from "../../../scheduler/driver/peer_registry.ts";
 import { ConnectionPool } from "../../../comm/rpc/pool.ts";
@@ -174,7 +177,7 @@ class GreedyScheduler extends SchedulerState {
 class HastyScheduler extends SchedulerState {
   override handle(stimuli: readonly SchedulerStimulus[], now: number): Effects {
     const m = machineOf(this);
-    for (const { asked } of m.retirements.values()) {
+    for (const { asked } of m.features.retirements) {
       for (const [ts, { receiver: ws }] of asked) {
         const isThere = m.workers.get(ws.address) === ws && ts.stateName === "memory" && !ts.whoHas.has(ws);
         if (isThere) addReplica(m, ts, ws);

@@ -2,6 +2,9 @@
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import type { Random } from "../../../internal/random.ts";
+import type { Role } from "../../../testing/world/simulated_process.ts";
+import { check } from "../../../testing/world/simulation_loop.ts";
 import { standardArguments } from "../../../scheduler/driver/create_state_machine.ts";
 import { FunctionBodies } from "../../../scheduler/extensions/functions/function_bodies.ts";
 import { SchedulerShell } from "../../../scheduler/scheduler_server.ts";
@@ -9,11 +12,9 @@ import type { Effects } from "../../../scheduler/state/model/effects.ts";
 import type { SchedulerMachine } from "../../../scheduler/state/model/scheduler_machine.ts";
 import { machineOf, type SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
-import type { Random } from "../../../internal/random.ts";
-import type { Role } from "../../../testing/world/simulated_process.ts";
 import type { Setting } from "./setting.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
 import { JOURNAL_NAME } from "./virtual_disk.ts";
+import type { Features } from "../../../scheduler/state/features/features.ts";
 
 /** Host of the scheduler. */
 const HOST = "10.1.0.1";
@@ -59,7 +60,7 @@ export class SchedulerMember {
   }
 
   /** What is in the machine, to be looked at only. */
-  get machine(): SchedulerMachine {
+  get machine(): SchedulerMachine<Features> {
     return machineOf(this.state);
   }
 

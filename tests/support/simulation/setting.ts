@@ -11,8 +11,7 @@ import type { ClientId, Key } from "../../../protocol/messages/types/field_valid
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Extension } from "../../../scheduler/state/model/extension.ts";
-import type { SchedulerStateOptions } from "../../../scheduler/state/model/scheduler_machine.ts";
-import { SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
+import { SchedulerState, type SchedulerStateOptions } from "../../../scheduler/state/scheduler_state.ts";
 import { WorkerState, type WorkerStateOptions } from "../../../worker/state/worker_state.ts";
 import type { Random } from "../../../internal/random.ts";
 import type { Commons } from "./shared_primitives.ts";

@@ -230,7 +230,7 @@ export class Simulation {
     return {
       digest: world.digest,
       events: world.events,
-      transitions: this.#scheduler.state.transitionCount,
+      transitions: this.#scheduler.state.view.tasks.transitionCount,
       ...this.#outages?.counts ?? { crashes: 0, crashesInRecovery: 0, closes: 0 },
     };
   }
@@ -706,7 +706,7 @@ export class Simulation {
 
   /** Whether links that were cut have ended, so that addresses are free, and nobody who left is expected. */
   #hasNoticed(): boolean {
-    if (this.#scheduler.machine.away.size > 0) return false;
+    if (this.#scheduler.machine.features.disconnectedClients.size > 0) return false;
     if (!this.#leaving.every((program) => program.isGone)) return false;
     return this.#roles.every((role) => role.isDead || role.comms.values().every((comm) => !comm.isBroken));
   }

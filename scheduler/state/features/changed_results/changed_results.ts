@@ -14,80 +14,107 @@ import type { Key } from "../../../../protocol/messages/types/field_validators.t
 import { functionName } from "../../../../protocol/messages/types/function_name.ts";
 import type { ClientState } from "../../model/client_state.ts";
 import { ResultChanged } from "../../model/errors.ts";
-import { noteSeen } from "../../model/exposure.ts";
-import type { ChangedRun, SchedulerMachine } from "../../model/scheduler_machine.ts";
+import { discardResult, noteSeen } from "../../transitions/lost_results.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { Exposure, State, type TaskState } from "../../model/task_state.ts";
-import { discardResult } from "../../transitions/lost_results.ts";
-import { transition } from "../../transitions/transitions.ts";
-import { finishRun } from "../../handlers/finished_runs.ts";
+import { runTransitions, transition } from "../../transitions/transitions.ts";
+import { finishRun } from "../../handlers/worker_stimuli.ts";
+import type { ChangedResultHooks } from "../../model/feature_hooks.ts";
 
-/** Whether a run has returned something else than the task's lost result. */
-export function hasChanged(ts: TaskState, { checksum }: TaskFinished): boolean { // hot: per task
-  return ts.checksum !== null && checksum !== undefined && checksum !== ts.checksum;
+/** A run whose result differs from the lost one. */
+interface ChangedRun {
+  /** The task. */
+  readonly ts: TaskState;
+  /** The worker's report. */
+  readonly finished: TaskFinished;
+  /** The keys of which each client has yet to say whether it has read them. */
+  readonly unanswered: Map<ClientState, Set<Key>>;
 }
 
-/** Handles the current run of a task, for which {@linkcode hasChanged} holds. */
-export function reviewChange(m: SchedulerMachine, ts: TaskState, finished: TaskFinished): void {
-  const run: ChangedRun = { ts, finished, unanswered: new Map() };
-  const results = unusedResults(ts);
-  if (results === undefined) return fail(m, ts);
-  for (const { key, whoWants } of results) {
-    for (const cs of whoWants) {
-      if (cs.isHolder) continue;
-      run.unanswered.set(cs, (run.unanswered.get(cs) ?? new StringSet<Key>()).add(key));
+/** The runs that returned a changed result, and wait for the answers of clients. */
+export class ChangedResults implements ChangedResultHooks {
+  readonly #m: SchedulerMachine;
+  readonly #byRunId = new Map<number, ChangedRun>();
+
+  constructor(m: SchedulerMachine) {
+    this.#m = m;
+  }
+
+  intercepts(ts: TaskState, finished: TaskFinished): boolean {
+    const { checksum } = finished;
+    const hasChanged = ts.checksum !== null && checksum !== undefined && checksum !== ts.checksum;
+    if (hasChanged) this.#review({ ts, finished, unanswered: new Map() });
+    return hasChanged;
+  }
+
+  #review(run: ChangedRun): void {
+    const results = unusedResults(run.ts);
+    if (results === undefined) return fail(this.#m, run.ts);
+    for (const { key, whoWants } of results) {
+      for (const cs of whoWants) {
+        if (cs.isHolder) continue;
+        run.unanswered.set(cs, (run.unanswered.get(cs) ?? new StringSet<Key>()).add(key));
+      }
+    }
+    this.#byRunId.set(run.finished.run_id, run);
+    for (const cs of run.unanswered.keys()) ask(this.#m, cs, run);
+    this.#decide(run);
+  }
+
+  /** Repeats the open questions to a client that has reconnected. */
+  askAgain(cs: ClientState): void {
+    for (const run of this.#byRunId.values()) ask(this.#m, cs, run);
+  }
+
+  /** Handles a client's answer. */
+  readsChecked(cs: ClientState, answer: ReadsChecked): void {
+    const run = this.#byRunId.get(answer.run_id);
+    const unanswered = run?.unanswered.get(cs);
+    if (run === undefined || unanswered === undefined) return;
+    for (const key of answer.keys) {
+      const ts = unanswered.delete(key) ? this.#m.tasks.get(key) : undefined;
+      if (ts !== undefined && answer.read) noteSeen(this.#m, ts);
+    }
+    if (unanswered.size === 0) run.unanswered.delete(cs);
+    this.#decide(run);
+  }
+
+  clientLeft(cs: ClientState): void {
+    for (const run of this.#byRunId.values()) {
+      if (!run.unanswered.delete(cs)) continue;
+      this.#decide(run);
+      runTransitions(this.#m);
     }
   }
-  m.changedRuns.set(finished.run_id, run);
-  for (const cs of run.unanswered.keys()) ask(m, cs, run);
-  decide(m, run);
+
+  /** Fails the task or accepts its new result, unless answers are missing that could matter. */
+  #decide({ ts, finished, unanswered }: ChangedRun): void {
+    const m = this.#m;
+    const ws = ts.runId === finished.run_id ? ts.processingOn : null;
+    if (ws !== null && unanswered.size > 0 && ts.exposure !== Exposure.SEEN) return;
+    this.#byRunId.delete(finished.run_id);
+    if (ws === null) return; // the task was released meanwhile, or has lost its worker
+    const results = unusedResults(ts);
+    if (results === undefined) return fail(m, ts);
+    for (const result of results) discardResult(m, result);
+    finishRun(m, ts, ws, finished);
+  }
+
+  allowChange(ts: TaskState): void {
+    if (!ts.hasChanged) return;
+    ts.hasChanged = false;
+    const failed = new Set([ts]);
+    for (const one of failed) { // also visits tasks added during the loop
+      one.checksum = null;
+      this.#m.journal?.taskChanged(one);
+      for (const dts of one.dependents) if (dts.state === State.ERRED) failed.add(dts);
+    }
+  }
 }
 
 function ask(m: SchedulerMachine, cs: ClientState, { finished: { run_id }, unanswered }: ChangedRun): void {
   const keys = unanswered.get(cs);
   if (keys !== undefined) m.outbox.sendToClient(cs, { op: "check-reads", run_id, keys: [...keys] });
-}
-
-/** Repeats the open questions to a client that has reconnected. */
-export function askAgain(m: SchedulerMachine, cs: ClientState): void {
-  for (const run of m.changedRuns.values()) ask(m, cs, run);
-}
-
-/** Handles a client's answer. */
-export function readsChecked(m: SchedulerMachine, cs: ClientState, answer: ReadsChecked): void {
-  const run = m.changedRuns.get(answer.run_id);
-  const unanswered = run?.unanswered.get(cs);
-  if (run === undefined || unanswered === undefined) return;
-  for (const key of answer.keys) {
-    const ts = unanswered.delete(key) ? m.tasks.get(key) : undefined;
-    if (ts !== undefined && answer.read) noteSeen(m, ts);
-  }
-  if (unanswered.size === 0) run.unanswered.delete(cs);
-  decide(m, run);
-}
-
-/** Stops waiting for the answers of a client that has left. Its results already count as seen. */
-export function stopAsking(
-  m: SchedulerMachine,
-  cs: ClientState,
-  settle: (m: SchedulerMachine) => void,
-): void {
-  for (const run of m.changedRuns.values()) {
-    if (!run.unanswered.delete(cs)) continue;
-    decide(m, run);
-    settle(m);
-  }
-}
-
-/** Fails the task or accepts its new result, unless answers are missing that could matter. */
-function decide(m: SchedulerMachine, { ts, finished, unanswered }: ChangedRun): void {
-  const ws = ts.runId === finished.run_id ? ts.processingOn : null;
-  if (ws !== null && unanswered.size > 0 && ts.exposure !== Exposure.SEEN) return;
-  m.changedRuns.delete(finished.run_id);
-  if (ws === null) return; // the task was released meanwhile, or has lost its worker
-  const results = unusedResults(ts);
-  if (results === undefined) return fail(m, ts);
-  for (const result of results) discardResult(m, result);
-  finishRun(m, ts, ws, finished);
 }
 
 /**
@@ -114,18 +141,4 @@ function fail(m: SchedulerMachine, ts: TaskState): void {
   ts.hasChanged = true;
   ts.failure = { culprit: key, exception: m.encodeError(error), traceback: null };
   transition(m, ts, State.ERRED);
-}
-
-/**
- * Lets a failed task that is retried have a new result, if a change was its failure, and its dependents too.
- */
-export function allowChange(m: SchedulerMachine, ts: TaskState): void {
-  if (!ts.hasChanged) return;
-  ts.hasChanged = false;
-  const failed = new Set([ts]);
-  for (const one of failed) { // also visits tasks added during the loop
-    one.checksum = null;
-    m.journal?.taskChanged(one);
-    for (const dts of one.dependents) if (dts.state === State.ERRED) failed.add(dts);
-  }
 }

@@ -5,72 +5,179 @@
  */
 
 import { assert } from "../../../../internal/assert.ts";
-import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
+import type { ClientId, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { StillWanted } from "../../../../protocol/messages/streams/scheduler_to_client.ts";
+import { Heap } from "../../../../internal/collections/heap.ts";
+import { StringMap } from "../../../../internal/collections/string_map.ts";
 import type { ClientState } from "../../model/client_state.ts";
-import { askAgain } from "../changed_results/changed_results.ts";
 import { releaseKeys, removeClient } from "../../handlers/client_stimuli.ts";
 import type { Afterwards, SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { ClientAway, ResumeClient } from "../../model/stimulus.ts";
+import type { ResumeClient } from "../../model/stimulus.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
+import type { ChangedResults } from "../changed_results/changed_results.ts";
+import type { Check, DisconnectedClientHooks, Feature } from "../../model/feature_hooks.ts";
+import { settle } from "../../transitions/transitions.ts";
+import { SuspendedTasks } from "./suspended_tasks.ts";
 
 /** Maximum number of keys that are released in one step, or listed in one message. */
 const KEYS_PER_BATCH = 1000;
 
-const NONE: readonly never[] = [];
+/** The clients that may still reconnect. Each task can have a client, so thousands can disconnect at once. */
+export class DisconnectedClients implements DisconnectedClientHooks, Feature, Iterable<ClientState> {
+  /** The unfinished tasks that only these clients need. */
+  readonly suspended: SuspendedTasks = new SuspendedTasks(this);
+  readonly #m: SchedulerMachine;
+  readonly #changedResults: Pick<ChangedResults, "askAgain">;
+  readonly #perHost: number;
+  /** All disconnected clients, earliest deadline first. */
+  readonly #byEnd = new Heap<ClientState>((left, right) => endOf(left) < endOf(right));
+  /** Clients still in their grace period, by host, in the order in which they disconnected. */
+  readonly #byHost = new StringMap<string, Set<ClientState>>();
 
-/**
- * Handles a broken client connection. A client that has no session to resume is removed.
- *
- * @param grace Seconds that the client has to reconnect. Default: those of its session.
- */
-export function clientAway(m: SchedulerMachine, { client }: ClientAway, grace?: number): Afterwards {
-  const cs = m.clients.get(client);
-  if (cs === undefined) return;
-  if (cs.session === null || cs.session.seconds <= 0) return removeClient(m, client);
-  assert(cs.reconnectDeadline === null, "A client that is already disconnected disconnected again");
-  cs.disconnectedAt = m.now;
-  const seconds = grace ?? cs.session.seconds;
-  cs.reconnectDeadline = m.now + seconds;
-  m.emit({ event: "client-away", client, seconds });
-  // Limit disconnected clients per host, so that a host can't retain more state by breaking connections than
-  // by keeping them open.
-  const ofHost = m.away.add(cs, cs.session.host);
-  for (const ts of cs.wantsWhat) m.suspended.touch(ts);
-  if (ofHost.size > m.awayPerHost) m.away.giveUp(ofHost.values().next().value as ClientState, m.now);
+  /** @param perHost Maximum number of clients per host that may wait to reconnect. */
+  constructor(m: SchedulerMachine, changedResults: Pick<ChangedResults, "askAgain">, perHost: number) {
+    this.#m = m;
+    this.#changedResults = changedResults;
+    this.#perHost = perHost;
+  }
+
+  /** Number of clients. */
+  get size(): number {
+    return this.#byEnd.size;
+  }
+
+  /**
+   * Handles a broken client connection. A client that has no session to resume is removed.
+   *
+   * @param grace Seconds that the client has to reconnect. Default: those of its session.
+   */
+  disconnect(client: ClientId, grace?: number): Afterwards {
+    const m = this.#m;
+    const cs = m.clients.get(client);
+    if (cs === undefined) return;
+    if (cs.session === null || cs.session.seconds <= 0) return removeClient(m, client);
+    assert(cs.reconnectDeadline === null, "A client that is already disconnected disconnected again");
+    cs.disconnectedAt = m.now;
+    const seconds = grace ?? cs.session.seconds;
+    cs.reconnectDeadline = m.now + seconds;
+    m.emit({ event: "client-away", client, seconds });
+    this.#byEnd.push(cs);
+    const ofHost = (this.#byHost.get(cs.session.host) ?? new Set<ClientState>()).add(cs);
+    this.#byHost.set(cs.session.host, ofHost);
+    for (const ts of cs.wantsWhat) this.suspended.touch(ts);
+    // Limit disconnected clients per host, so that a host can't retain more state by breaking connections
+    // than by keeping them open.
+    if (ofHost.size > this.#perHost) this.#endGrace(ofHost.values().next().value as ClientState, m.now);
+  }
+
+  /**
+   * Resumes the session of a client that reconnects, possibly before its old connection was seen to break.
+   * The refusal is the same for every cause, so that an unauthenticated peer learns nothing from it.
+   */
+  resume({ ask, client, proof, owner, mayOnlyLook = false }: ResumeClient): void {
+    const m = this.#m;
+    const cs = m.clients.get(client);
+    const session = cs?.session ?? null;
+    // Refuse a client that was demoted to read-only meanwhile: it would still receive results and errors.
+    const isDemoted = mayOnlyLook && cs?.mayOnlyLook === false;
+    if (cs === undefined || session?.proof !== proof || session.owner !== owner || isDemoted) {
+      const refusal = `Cannot resume the session of client "${client}": it is unknown, or has expired`;
+      return m.answer(ask, { op: "resume-client", heard: 0, refusal });
+    }
+    this.forget(cs);
+    cs.reconnectDeadline = null;
+    for (const ts of cs.wantsWhat) this.suspended.touch(ts);
+    cs.lastSeen = m.now;
+    cs.returns++;
+    cs.mayOnlyLook = mayOnlyLook;
+    // Rewind to the last completely handled message. The client sends all later messages again.
+    cs.lastHandled = cs.lastAcknowledged = cs.lastComplete;
+    m.answer(ask, { op: "resume-client", heard: cs.lastComplete });
+    m.emit({ event: "client-back", client });
+    if (session.isJournaled === true) m.outbox.sendToClient(cs, { op: "durable", number: cs.lastDurable });
+    sendWantedKeys(m, cs);
+    this.#changedResults.askAgain(cs);
+  }
+
+  forget(cs: ClientState): void {
+    const wasListed = this.#byEnd.remove(cs);
+    assert(
+      wasListed === (cs.reconnectDeadline !== null),
+      "A client's `reconnectDeadline` disagrees with the set of disconnected clients",
+    );
+    if (!wasListed || cs.session === null) return;
+    const ofHost = this.#byHost.get(cs.session.host);
+    if (ofHost?.delete(cs) === true && ofHost.size === 0) this.#byHost.delete(cs.session.host);
+  }
+
+  /** Time at which the next grace period expires. */
+  get deadline(): number { // hot: per batch
+    return endOf(this.#byEnd.peek());
+  }
+
+  tick(now: number): void { // hot: per batch
+    if (now < this.deadline) return;
+    const expired: ClientState[] = [];
+    while (this.deadline <= now) expired.push(this.#byEnd.pop() as ClientState);
+    for (const cs of expired) this.#byEnd.push(cs);
+    for (const cs of expired) settle(this.#m, this.#expire(cs, now));
+  }
+
+  /**
+   * Releases one batch of the keys of a client whose grace period has expired, and removes the client with
+   * the last batch. Its deadline stays in the past until then, so other stimuli are handled between batches.
+   */
+  #expire(cs: ClientState, now: number): Afterwards {
+    const m = this.#m;
+    assert(cs.reconnectDeadline !== null, "The grace period of a connected client expired");
+    // Do nothing if the client is already removed. That can happen if it has the same name as the internal
+    // client of a variable, queue or dataset, and another client's expiry has just deleted that object.
+    if (cs.hasLeft) return;
+    m.begin(`client-gone-${now}`, now);
+    this.#endGrace(cs, now);
+    m.journal?.clientChanged(cs);
+    cs.session = null; // too late to reconnect
+    const keys: Key[] = [];
+    for (const { key } of cs.wantsWhat) {
+      if (keys.length === KEYS_PER_BATCH) return releaseKeys(m, cs, keys);
+      keys.push(key);
+    }
+    return removeClient(m, cs.id);
+  }
+
+  /** Ends a client's grace period now. The client stays here, as expired, until it is removed. */
+  #endGrace(cs: ClientState, now: number): void {
+    this.forget(cs);
+    cs.reconnectDeadline = now;
+    this.#byEnd.push(cs);
+  }
+
+  setBack(seconds: number): void {
+    for (const cs of this) {
+      cs.disconnectedAt -= seconds;
+      if (cs.reconnectDeadline !== null) cs.reconnectDeadline -= seconds;
+    }
+  }
+
+  validate(check: Check): void {
+    const { clients } = this.#m;
+    for (const cs of this) {
+      check(clients.get(cs.id) === cs, `client ${cs.id} is disconnected, but not registered`);
+    }
+    for (const cs of clients.values()) {
+      const isConsistent = this.#byEnd.has(cs) === (cs.reconnectDeadline !== null);
+      check(isConsistent, `client ${cs.id} has an inconsistent disconnected state`);
+    }
+  }
+
+  /** The clients, in no particular order. */
+  [Symbol.iterator](): Iterator<ClientState> {
+    return this.#byEnd.values();
+  }
 }
 
-/**
- * Resumes the session of a client that reconnects, possibly before its old connection was seen to break. The
- * refusal is the same for every cause, so that an unauthenticated peer learns nothing from it.
- */
-export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void {
-  const { ask, client, proof, owner, mayOnlyLook = false } = stimulus;
-  const cs = m.clients.get(client);
-  const session = cs?.session ?? null;
-  // Refuse a client that was demoted to read-only meanwhile: it would still receive results and errors.
-  const isDemoted = mayOnlyLook && cs?.mayOnlyLook === false;
-  if (cs === undefined || session?.proof !== proof || session.owner !== owner || isDemoted) {
-    const refusal = `Cannot resume the session of client "${client}": it is unknown, or has expired`;
-    return m.answer(ask, { op: "resume-client", heard: 0, refusal });
-  }
-  assert(
-    m.away.has(cs) === (cs.reconnectDeadline !== null),
-    "A reconnecting client's `reconnectDeadline` disagrees with the set of disconnected clients",
-  );
-  m.away.delete(cs);
-  cs.reconnectDeadline = null;
-  for (const ts of cs.wantsWhat) m.suspended.touch(ts);
-  cs.lastSeen = m.now;
-  cs.returns++;
-  cs.mayOnlyLook = mayOnlyLook;
-  // Rewind to the last completely handled message. The client sends all later messages again.
-  cs.lastHandled = cs.lastAcknowledged = cs.lastComplete;
-  m.answer(ask, { op: "resume-client", heard: cs.lastComplete });
-  m.emit({ event: "client-back", client });
-  if (session.isJournaled === true) m.outbox.sendToClient(cs, { op: "durable", number: cs.lastDurable });
-  sendWantedKeys(m, cs);
-  askAgain(m, cs);
+function endOf(cs: ClientState | undefined): number {
+  return cs?.reconnectDeadline ?? Infinity;
 }
 
 /**
@@ -95,30 +202,4 @@ function statusOf(m: SchedulerMachine, ts: TaskState): StillWanted["status"] {
   if (ts.state === State.MEMORY) return m.journal?.isReportedLater(ts) === true ? "pending" : "finished";
   if (ts.isDeferred) return "finished";
   return ts.state === State.ERRED ? "error" : "pending";
-}
-
-/** Returns the disconnected clients whose grace period has expired. */
-export function expiredClients(m: SchedulerMachine, now: number): readonly ClientState[] { // hot: per batch
-  return now < m.away.deadline ? NONE : m.away.due(now);
-}
-
-/**
- * Releases one batch of the keys of a client whose grace period has expired, and removes the client with the
- * last batch. Its deadline stays in the past until then, so other stimuli are handled between batches.
- */
-export function expireClient(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
-  assert(cs.reconnectDeadline !== null, "The grace period of a connected client expired");
-  // Do nothing if the client is already removed. That can happen if it has the same name as the internal
-  // client of a variable, queue or dataset, and another client's expiry has just deleted that object.
-  if (cs.hasLeft) return;
-  m.begin(`client-gone-${now}`, now);
-  m.away.giveUp(cs, now);
-  m.journal?.clientChanged(cs);
-  cs.session = null; // too late to reconnect
-  const keys: Key[] = [];
-  for (const { key } of cs.wantsWhat) {
-    if (keys.length === KEYS_PER_BATCH) return releaseKeys(m, cs, keys);
-    keys.push(key);
-  }
-  return removeClient(m, cs.id);
 }

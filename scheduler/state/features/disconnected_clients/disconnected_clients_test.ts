@@ -3,7 +3,7 @@ import type { ClientId, Key } from "../../../../protocol/messages/types/field_va
 import type { ClientReport } from "../../../../protocol/messages/streams/scheduler_to_client.ts";
 import { A, ALICE, SchedulerFixture } from "../../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { SchedulerStateOptions } from "../../model/scheduler_machine.ts";
+import type { SchedulerStateOptions } from "../../scheduler_state.ts";
 
 const CAROL = "carol" as ClientId;
 const SESSION = { proof: "hash of a secret", owner: "her certificate", host: "10.0.0.9", seconds: 30 };
@@ -66,7 +66,7 @@ Deno.test("A reconnected client gets the status of exactly the keys that it want
     { op: "resumed" },
   ]);
   carol.finish("slow");
-  assertEquals(carol.state.hasClient(CAROL), true);
+  assertEquals(carol.state.view.clients.has(CAROL), true);
 });
 
 Deno.test("A reconnected client keeps the keys of a Python graph that still waits for a worker", () => {
@@ -125,7 +125,7 @@ Deno.test("The keys of a client that does not reconnect in time are released in 
     return carol.state.tasks.size;
   });
   assertEquals(left, [1500, 500, 0]);
-  assertEquals(carol.state.hasClient(CAROL), false);
+  assertEquals(carol.state.view.clients.has(CAROL), false);
   assertEquals(typeof carol.back(), "string");
 });
 
@@ -144,7 +144,7 @@ Deno.test("A host can have no more disconnected clients than its connection limi
   carol.join(far, { ...SESSION, host: "10.0.0.10" });
   for (const client of [CAROL, far, dan, eve]) carol.leave(client);
   carol.state.tick(carol.now);
-  assertEquals([CAROL, far, dan, eve].map((client) => carol.state.hasClient(client)), [
+  assertEquals([CAROL, far, dan, eve].map((client) => carol.state.view.clients.has(client)), [
     false,
     true,
     true,
@@ -171,22 +171,22 @@ Deno.test("A client's grace period ends on time although the clock was set back"
   const left = carol.now - 1 + SESSION.seconds - carol.now;
   carol.state.tick(500);
   carol.state.tick(500 + left);
-  assertEquals(carol.state.hasClient(CAROL), true);
+  assertEquals(carol.state.view.clients.has(CAROL), true);
   carol.state.tick(500 + left + 2);
-  assertEquals(carol.state.hasClient(CAROL), false);
+  assertEquals(carol.state.view.clients.has(CAROL), false);
 });
 
 Deno.test("Disconnected clients don't slow down the others", () => {
   const carol = new Carol();
   carol.leave();
-  const { away } = carol.state.machine;
-  away[Symbol.iterator] = () => {
+  const { disconnectedClients } = carol.state.machine.features;
+  disconnectedClients[Symbol.iterator] = () => {
     throw new Error("Somebody looks through all of them");
   };
   carol.state.tick(carol.now);
-  Reflect.deleteProperty(away, Symbol.iterator);
+  Reflect.deleteProperty(disconnectedClients, Symbol.iterator);
   carol.state.tick(carol.now + SESSION.seconds);
-  assertEquals(carol.state.hasClient(CAROL), false);
+  assertEquals(carol.state.view.clients.has(CAROL), false);
 });
 
 Deno.test("A client disconnects, reconnects or expires without a scan of all disconnected clients", () => {
@@ -206,9 +206,9 @@ Deno.test("A client disconnects, reconnects or expires without a scan of all dis
   for (const [i, client] of others.toReversed().entries()) {
     carol.state.handle([{ op: "client-away", client: CAROL }], carol.now);
     carol.back();
-    assertEquals(carol.state.hasClient(client), true);
+    assertEquals(carol.state.view.clients.has(client), true);
     carol.state.tick(carol.now = start + 2 * (i + 1));
-    assertEquals(carol.state.hasClient(client), false);
+    assertEquals(carol.state.view.clients.has(client), false);
   }
   assert(looks < 200 * others.length, `${looks} looks`);
 });
@@ -223,7 +223,7 @@ Deno.test("Reconnected and expired clients don't count towards their host's limi
   carol.leave(eve);
   carol.state.tick(carol.now);
   carol.leave(fay);
-  assertEquals([CAROL, dan, eve, fay].filter((client) => !carol.state.hasClient(client)), [eve]);
+  assertEquals([CAROL, dan, eve, fay].filter((client) => !carol.state.view.clients.has(client)), [eve]);
 });
 
 Deno.test("A client's reconnects are counted, so that extensions know it may have missed messages", () => {

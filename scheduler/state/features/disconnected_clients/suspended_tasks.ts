@@ -3,25 +3,24 @@
  * called suspended. The set is updated incrementally, and costs nothing while all clients are connected.
  */
 
-import type { DisconnectedClients } from "../../model/disconnected_clients.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 
 /** The suspended tasks. Whoever changes a task's state, clients or waiters must call `touch`. */
 export class SuspendedTasks {
-  readonly #away: DisconnectedClients;
+  readonly #disconnected: { readonly size: number };
   readonly #tasks = new Set<TaskState>();
   /** Tasks whose membership may be out of date. */
   readonly #touched = new Set<TaskState>();
   /** Tasks that joined or left since the last `takeChanged`. */
   #changed = new Set<TaskState>();
 
-  constructor(away: DisconnectedClients) {
-    this.#away = away;
+  constructor(disconnected: { readonly size: number }) {
+    this.#disconnected = disconnected;
   }
 
   /** Whether any task is suspended or could be. */
   get isActive(): boolean { // hot: per transition
-    return this.#away.size > 0 || this.#tasks.size > 0;
+    return this.#disconnected.size > 0 || this.#tasks.size > 0;
   }
 
   /** Whether {@linkcode SuspendedTasks.takeChanged} may return tasks. */

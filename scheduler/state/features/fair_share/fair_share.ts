@@ -18,6 +18,7 @@ import { assert } from "../../../../internal/assert.ts";
 import type { ClientState } from "../../model/client_state.ts";
 import type { Rank, TaskState } from "../../model/task_state.ts";
 import { isRootish } from "../../model/task_classification.ts";
+import type { FairShareHooks, Place } from "../../model/feature_hooks.ts";
 
 /**
  * Maximum number of `PriorityLine`s (task orders, one per user priority) that are remembered, and of graph
@@ -44,14 +45,6 @@ interface Lead {
   readonly end: number;
 }
 
-/** The position of a graph in the task order. */
-export interface Place {
-  /** Returns the priority of the task at index `order` in the graph. */
-  priority(order: number): Rank;
-  /** Reserves positions for the graph's `count` tasks. The client's next graph starts after them. */
-  occupy(count: number): void;
-}
-
 /** The part of the scheduler's state that {@linkcode FairShare} reads. */
 interface Work {
   /** Whether no task runs or is queued. */
@@ -59,7 +52,7 @@ interface Work {
 }
 
 /** Assigns priorities to graphs, so that clients share the cluster fairly. */
-export class FairShare {
+export class FairShare implements FairShareHooks {
   readonly #work: Work;
   /** The task order for each user priority (`urgency`). */
   readonly #lines = new Map<number, PriorityLine>();
@@ -75,7 +68,6 @@ export class FairShare {
     this.#work = work;
   }
 
-  /** Lets the first tasks of a client run ahead of `parent`, the task that opened the client. */
   giveLead(cs: ClientState, parent: TaskState): void {
     const { runId, urgency, generation, order } = parent;
     const end = Math.min(order, 0);
@@ -84,19 +76,10 @@ export class FairShare {
     this.#leads.set(parent, lead).set(cs, lead);
   }
 
-  /** Returns the default `urgency` of a client's tasks: that of the task that opened the client, or 0. */
   urgencyOf(cs: ClientState): number {
     return this.#leads.get(cs)?.urgency ?? 0;
   }
 
-  /**
-   * Finds the position for a graph.
-   *
-   * @param urgency Negated user priority of its tasks.
-   * @param generation Generation that the graph starts if it goes at the end of the line.
-   * @param isJoined Whether the graph overlaps the other graphs of its generation, as Python graphs do,
-   * instead of following them.
-   */
   place(
     cs: ClientState,
     urgency: number,
@@ -119,9 +102,7 @@ export class FairShare {
     };
   }
 
-  /**
-   * Records that a task ended. This updates the estimate of how far execution has advanced in the task order.
-   */
+  /** Updates the estimate of how far execution has advanced in the task order. */
   ended(ts: TaskState): void { // hot: per task
     const { urgency, generation, order } = ts;
     // Ignore subtasks that jumped the queue, because they have no position in the regular order.
@@ -129,7 +110,6 @@ export class FairShare {
     this.#lineOf(urgency).noteEnd(generation, order, isRootish(ts));
   }
 
-  /** Records that a client released an unfinished task, so that its next graph need not wait behind it. */
   gaveUp(cs: ClientState, { urgency }: TaskState): void {
     this.#lineOf(urgency).ends.delete(cs);
   }

@@ -173,7 +173,7 @@ Deno.test("A rate counts retries, outlives its tasks for one period, and is then
   f.advance(20);
   f.finish("b");
   f.advance(21);
-  assertEquals([...f.state.machine.limiters], []);
+  assertEquals([...f.state.machine.features.limiters], []);
 });
 
 Deno.test("A task with a limit is not sent ahead, and gives up its place in line when it loses an input", () => {

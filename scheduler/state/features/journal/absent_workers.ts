@@ -76,7 +76,11 @@ export function absentWorkers(m: SchedulerMachine): WorkerState[] {
  * Returns the absent workers whose address or name a new worker takes. If one of them is not the new worker's
  * to remove, refuses the new worker, and returns undefined.
  */
-export function replacedWorkers(m: SchedulerMachine, { ask, worker }: AddWorker): WorkerState[] | undefined {
+export function replacedWorkers(
+  m: SchedulerMachine,
+  { ask, worker }: AddWorker,
+  rejoinDeadline: number,
+): WorkerState[] | undefined {
   const replaced = [...new Set([m.workers.get(worker.address), m.workersByName.named(worker.name)])]
     .filter((ws): ws is WorkerState => ws !== undefined && ws.backlog !== null);
   const foreign = replaced.find(({ info: { owner = null } }) => owner !== null && owner !== worker.owner);
@@ -84,7 +88,7 @@ export function replacedWorkers(m: SchedulerMachine, { ask, worker }: AddWorker)
   const [what, value] = foreign.address === worker.address
     ? ["address", worker.address]
     : ["name", worker.name];
-  const seconds = Math.max(Math.ceil(m.rejoinDeadline - m.now), 1);
+  const seconds = Math.max(Math.ceil(rejoinDeadline - m.now), 1);
   m.answer(ask, {
     op: "add-worker",
     refusal:

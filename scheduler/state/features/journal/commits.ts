@@ -20,7 +20,6 @@ import { freeResult } from "../../dispatch/worker_accounting.ts";
 import type { ClientState } from "../../model/client_state.ts";
 import type { Journal } from "../../model/journal.ts";
 import type { FactChange, FactId, FactKind, FactValue } from "../../model/journal_facts.ts";
-import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { TaskDetails } from "../../model/task_details.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
@@ -28,6 +27,7 @@ import { CommandGate } from "./command_gate.ts";
 import { clientFact, schedulerFact, workerFact } from "./peer_facts.ts";
 import { RepeatedRequests } from "./repeated_requests.ts";
 import { TaskPages } from "./task_pages.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
 
 /** Seconds from a change to the start of its commit, if nobody waits for it. */
 const COMMIT_DELAY = 0.25;
@@ -65,7 +65,7 @@ export class Commits implements Journal {
   /** Whether new tasks come from the journal itself. */
   isRestoring = false;
 
-  readonly #m: SchedulerMachine;
+  readonly #m: JournaledMachine;
   readonly #id: string;
   readonly #pages: TaskPages;
   #next = new Commit(1);
@@ -76,7 +76,7 @@ export class Commits implements Journal {
   #failure: string | undefined = undefined;
 
   /** @param id The scheduler's id, which stays the same across restarts. */
-  constructor(m: SchedulerMachine, id: string) {
+  constructor(m: JournaledMachine, id: string) {
     this.#m = m;
     this.#id = id;
     this.#pages = new TaskPages(m);
@@ -241,6 +241,7 @@ export class Commits implements Journal {
     for (const ask of commit.asks) this.#answer(ask);
   }
 
+  /** Shifts the time of the next commit after the clock was set back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.#dueAt -= seconds;
   }

@@ -4,67 +4,104 @@
  */
 
 import { assert } from "../../../../internal/assert.ts";
-import type { SingleStimulus } from "../../stimuli.ts";
 import type { Effects } from "../../model/effects.ts";
 import type { FactChange } from "../../model/journal_facts.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { JournalStimulus } from "../../model/stimulus.ts";
-import { rejoinWorker } from "./absent_workers.ts";
+import type { AddWorker, OpenJournal, Request } from "../../model/stimulus.ts";
+import {
+  absentWorkers,
+  REJOIN_SECONDS,
+  rejoinWorker,
+  removeAbsent,
+  replacedWorkers,
+} from "./absent_workers.ts";
 import type { Commits } from "./commits.ts";
 import { openJournal } from "./restore.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
+import { settle } from "../../transitions/transitions.ts";
+import type { Feature } from "../../model/feature_hooks.ts";
 
 /** Connects a state machine to its journal, if it has one. */
-export class JournalHandler {
-  readonly #m: SchedulerMachine;
+export class JournalHandler implements Feature {
+  readonly #m: JournaledMachine;
+  readonly #clientTtl: number | undefined;
   #commits: Commits | undefined = undefined;
   #lastCommit: FactChange[] | undefined = undefined;
+  /** Time at which the workers that the journal lists are removed, unless they have rejoined. */
+  #rejoinDeadline = Infinity;
 
-  constructor(m: SchedulerMachine) {
+  /**
+   * @param clientTtl Seconds that clients have to reconnect after a restart. Default: as their sessions say.
+   */
+  constructor(m: JournaledMachine, clientTtl: number | undefined) {
     this.#m = m;
+    this.#clientTtl = clientTtl;
   }
 
-  /** Time at which the next commit starts, in seconds since the epoch; `Infinity` if none is planned. */
+  /** Gives the machine a journal, and restores the state that it describes. */
+  open(stimulus: OpenJournal): void {
+    const m = this.#m;
+    this.#commits = openJournal(m, stimulus, this.#clientTtl);
+    if (absentWorkers(m).length > 0) this.#rejoinDeadline = m.now + REJOIN_SECONDS;
+  }
+
+  /** Prepares the last commit. `keepsPeers`: whether clients and workers wait for the next scheduler. */
+  close(keepsPeers: boolean): void {
+    assert(this.#commits !== undefined, "A scheduler without a journal was told to close it");
+    if (!keepsPeers) forgetPeers(this.#m, this.#commits);
+    this.#lastCommit = this.#commits.takeChanges();
+  }
+
+  /** Handles the end of the commit in progress. */
+  commitEnded(failure: string | undefined): void {
+    this.#commits?.end(failure);
+  }
+
+  /**
+   * Answers the stimulus with the id `ask` once the present state is committed; at once without a journal.
+   */
+  answerAfterCommit(ask: number): void {
+    if (this.#commits === undefined) this.#m.answer(ask, { op: "wait-for-commit" });
+    else this.#commits.answerAfterCommit(ask);
+  }
+
+  /** Returns whether an extension must handle a request. If not, the request has been answered. */
+  admits(request: Request): boolean {
+    return this.#commits?.requests.admit(request) ?? true;
+  }
+
+  /** Handles a worker that has kept its results and tasks from before a restart. */
+  rejoin(stimulus: AddWorker): void {
+    rejoinWorker(this.#m, stimulus, this.#commits?.gate);
+  }
+
+  /** Removes the absent workers whose address or name a new worker takes. Returns false if it was refused. */
+  makeRoomFor(stimulus: AddWorker): boolean {
+    const m = this.#m;
+    const replaced = replacedWorkers(m, stimulus, this.#rejoinDeadline);
+    for (const ws of replaced ?? []) settle(m, removeAbsent(m, ws, m.now));
+    return replaced !== undefined;
+  }
+
+  /** Time at which the next commit starts, or the wait for absent workers ends. */
   get deadline(): number { // hot: per batch
-    return this.#commits?.deadline ?? Infinity;
+    return Math.min(this.#rejoinDeadline, this.#commits?.deadline ?? Infinity);
   }
 
-  /** Handles a stimulus if it concerns the journal. Otherwise returns it, for the ordinary handlers. */
-  handle(stimulus: SingleStimulus | JournalStimulus, now: number): SingleStimulus | undefined {
-    const [m, commits] = [this.#m, this.#commits];
-    switch (stimulus.op) {
-      case "open-journal":
-        m.begin(`open-journal-${now}`, now);
-        this.#commits = openJournal(m, stimulus);
-        break;
-      case "commit-ended":
-        m.begin(`commit-${now}`, now);
-        commits?.end(stimulus.failure);
-        break;
-      case "wait-for-commit":
-        if (commits === undefined) m.answer(stimulus.ask, { op: "wait-for-commit" });
-        else commits.answerAfterCommit(stimulus.ask);
-        break;
-      case "plugin-changed":
-        commits?.record("plugin", stimulus.change.id, stimulus.change.value);
-        break;
-      case "close-journal":
-        assert(commits !== undefined, "A scheduler without a journal was told to close it");
-        if (!stimulus.keepsPeers) forgetPeers(m, commits);
-        this.#lastCommit = commits.takeChanges();
-        break;
-      case "add-worker":
-        if (stimulus.isRejoining !== true) return stimulus;
-        m.begin(`rejoin-worker-${now}`, now);
-        rejoinWorker(m, stimulus, commits?.gate);
-        break;
-      case "request":
-        if (commits === undefined) return stimulus;
-        m.begin(`${stimulus.request.op}-${now}`, now);
-        return commits.requests.admit(stimulus) ? stimulus : undefined;
-      default:
-        return stimulus;
+  /** Removes the workers that have not rejoined in time. */
+  tick(now: number): void { // hot: per batch
+    if (now < this.#rejoinDeadline) return;
+    const m = this.#m;
+    this.#rejoinDeadline = Infinity;
+    for (const ws of absentWorkers(m)) {
+      m.emit({ event: "worker-absent", worker: ws.address, seconds: REJOIN_SECONDS });
+      settle(m, removeAbsent(m, ws, now));
     }
-    return undefined;
+  }
+
+  setBack(seconds: number): void {
+    this.#rejoinDeadline -= seconds;
+    this.#commits?.setBack(seconds);
   }
 
   /** Returns the changes of the commit that starts now, if one does. */

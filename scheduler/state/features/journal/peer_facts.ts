@@ -1,11 +1,11 @@
 /** Converts the scheduler's counters, clients and workers to facts, and back. */
 
 import { ClientState } from "../../model/client_state.ts";
-import { clientAway } from "../disconnected_clients/disconnected_clients.ts";
 import { enlistWorker } from "../../handlers/worker_membership.ts";
 import type { ClientFact, SchedulerFact, StoredFacts, WorkerFact } from "../../model/journal_facts.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
 
 /**
  * A restart skips this many run ids and counts of freed keys. Workers and clients may know values that the
@@ -37,14 +37,17 @@ export function clientFact(cs: ClientState | undefined): ClientFact | null {
   return { proof, owner, host, seconds, handled: cs.lastComplete };
 }
 
-/** Restores the clients, as if their connections had just broken. */
-export function restoreClients(m: SchedulerMachine, facts: StoredFacts): void {
+/**
+ * Restores the clients, as if their connections had just broken. `grace`: seconds that they have to
+ * reconnect.
+ */
+export function restoreClients(m: JournaledMachine, facts: StoredFacts, grace: number | undefined): void {
   for (const { id: [client], value: { proof, owner, host, seconds, handled } } of facts.of("client")) {
     const cs = new ClientState(client, m.now, { proof, owner, host, seconds, isJournaled: true });
     cs.lastHandled = cs.lastAcknowledged = handled;
     cs.lastComplete = cs.lastDurable = handled;
     m.clients.set(client, cs);
-    clientAway(m, { op: "client-away", client }, m.restoredClientTtl);
+    m.features.disconnectedClients.disconnect(client, grace);
   }
 }
 

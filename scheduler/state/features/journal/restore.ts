@@ -6,14 +6,14 @@ import { removeClient } from "../../handlers/client_stimuli.ts";
 import { wantTask } from "../../handlers/graph.ts";
 import { ClientState } from "../../model/client_state.ts";
 import { StoredFacts } from "../../model/journal_facts.ts";
-import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { OpenJournal } from "../../model/stimulus.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import { runTransitions } from "../../transitions/transitions.ts";
-import { listExpectations, REJOIN_SECONDS } from "./absent_workers.ts";
+import { listExpectations } from "./absent_workers.ts";
 import { Commits } from "./commits.ts";
 import { restoreClients, restoreCounters, restoreWorkers } from "./peer_facts.ts";
 import { restoreTasks } from "./restore_tasks.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
 
 /** Name of the pseudo-client that keeps all tasks while it is not yet known which are needed. */
 const RESTORING = "restoring-journal" as ClientId;
@@ -21,9 +21,14 @@ const RESTORING = "restoring-journal" as ClientId;
 /**
  * Gives an empty machine a journal, and the state that the journal's facts describe.
  *
+ * @param clientTtl Seconds that the clients have to reconnect. Default: those of their sessions.
  * @throws {AssertionError} If the facts contradict each other.
  */
-export function openJournal(m: SchedulerMachine, { id, facts: all }: OpenJournal): Commits {
+export function openJournal(
+  m: JournaledMachine,
+  { id, facts: all }: OpenJournal,
+  clientTtl: number | undefined,
+): Commits {
   assert(
     m.journal === null && m.tasks.size === 0,
     "A journal is opened by a scheduler that is already running",
@@ -35,29 +40,28 @@ export function openJournal(m: SchedulerMachine, { id, facts: all }: OpenJournal
   journal.record("scheduler", [], null); // starts a first commit, which writes this fact anew
   if (own === undefined) return journal;
 
-  restoreClients(m, facts);
+  restoreClients(m, facts, clientTtl);
   restoreWorkers(m, facts);
   m.takeAnswers(); // drops the events of these steps: no connection was made or broken
   journal.isRestoring = true;
   restoreTasks(m, facts);
   journal.isRestoring = false;
   const frees = restoreCounters(m, own.value);
-  for (const { id: [limit], value } of facts.of("rate")) m.limiters.restore(limit, value.nextAt);
+  for (const { id: [limit], value } of facts.of("rate")) m.features.limiters.restore(limit, value.nextAt);
   journal.requests.restore(facts);
   m.extensions.restore(m, facts);
-  m.taskMemory.add(m.tasks.values()); // also beyond the limit: this work was accepted
-  const clients = m.away.size;
+  m.features.taskMemory.add(m.tasks.values()); // also beyond the limit: this work was accepted
+  const clients = m.features.disconnectedClients.size;
   startNeededTasks(m);
 
   m.outbox.take(); // the lists below replace these messages
   for (const ws of m.workers.values()) listExpectations(m, ws, frees);
-  if (m.workers.size > 0) m.rejoinDeadline = m.now + REJOIN_SECONDS;
   m.emit({ event: "journal-restored", tasks: m.tasks.size, clients, workers: m.workers.size });
   return journal;
 }
 
 /** Starts the tasks that are wanted, and forgets those that only lost clients wanted. */
-function startNeededTasks(m: SchedulerMachine): void {
+function startNeededTasks(m: JournaledMachine): void {
   const keeper = new ClientState(RESTORING, m.now);
   keeper.isHolder = true;
   m.clients.set(RESTORING, keeper);

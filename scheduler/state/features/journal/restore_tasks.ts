@@ -10,13 +10,12 @@ import { addReplica, addToProcessing } from "../../dispatch/worker_accounting.ts
 import { wantTask } from "../../handlers/graph.ts";
 import { ActorLost } from "../../model/errors.ts";
 import type { ProgressFact, StoredFacts, TaskHistoryFact, TasksFact } from "../../model/journal_facts.ts";
-import { joinSpans } from "../../model/spans.ts";
-import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { TaskFailure } from "../../model/task_details.ts";
 import { State, type TaskState, tickOf } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
 import { restoredFailure, restoredOptions } from "./option_facts.ts";
 import { restoreFlags } from "./result_facts.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
 
 /** The tasks of a page, in the order of its facts. */
 interface RestoredPage {
@@ -26,7 +25,7 @@ interface RestoredPage {
 }
 
 /** Creates all tasks. Those without a result, an error or an assignment are left in the state `released`. */
-export function restoreTasks(m: SchedulerMachine, facts: StoredFacts): void {
+export function restoreTasks(m: JournaledMachine, facts: StoredFacts): void {
   const progressOf = new Map(facts.of("progress").map(({ id: [page], value }) => [page, value]));
   const pages = facts.of("tasks").toSorted((a, b) => a.id[0] - b.id[0]).map(({ id: [page], value }) => {
     const progress = progressOf.get(page);
@@ -40,7 +39,7 @@ export function restoreTasks(m: SchedulerMachine, facts: StoredFacts): void {
   for (const page of pages) restoreAssignments(m, page);
 }
 
-function createTasks(m: SchedulerMachine, page: TasksFact): TaskState[] {
+function createTasks(m: JournaledMachine, page: TasksFact): TaskState[] {
   const options = page.optionSets.map(restoredOptions);
   const tasks = page.keys.map((key, i) => {
     const [hash, work] = [at(page.functionHashes, at(page.functions, i)), at(page.arguments, i)];
@@ -49,12 +48,12 @@ function createTasks(m: SchedulerMachine, page: TasksFact): TaskState[] {
     m.sequence = at(page.numbers, i);
     return m.addTask(key, spec, group, at(page.priorities, i), at(options, at(page.options, i)));
   });
-  joinSpans(m, tasks, []);
+  m.spans.join(tasks, [], m.now);
   return tasks;
 }
 
 function restoreOutcomes(
-  m: SchedulerMachine,
+  m: JournaledMachine,
   { tasks, definitions, progress }: RestoredPage,
   byNumber: ReadonlyMap<number, TaskState>,
 ): void {
@@ -78,19 +77,19 @@ function restoreOutcomes(
   }
 }
 
-function restoreHistory(m: SchedulerMachine, ts: TaskState, history: TaskHistoryFact): void {
+function restoreHistory(m: JournaledMachine, ts: TaskState, history: TaskHistoryFact): void {
   ts.retries = history.retries;
   ts.failures = history.failures;
   ts.suspicious = history.deaths;
   ts.lost = history.lost;
   ts.isActor = history.isActor;
   ts.producesData = history.producesData;
-  if (history.retryAt !== null) m.pauses.add(ts, history.retryAt);
+  if (history.retryAt !== null) m.features.retries.delay(ts, history.retryAt);
   if (history.failure !== null) fail(m, ts, restoredFailure(history.failure));
 }
 
 /** Restores a result on those of its holders that can rejoin. */
-function restoreResult(m: SchedulerMachine, ts: TaskState, addresses: readonly Address[]): void {
+function restoreResult(m: JournaledMachine, ts: TaskState, addresses: readonly Address[]): void {
   const [first = null] = addresses;
   const holders = addresses.flatMap((address) => m.workers.get(address) ?? []);
   // An actor lives on its first holder. The others have only a handle to it.
@@ -102,31 +101,31 @@ function restoreResult(m: SchedulerMachine, ts: TaskState, addresses: readonly A
   } else if (ts.isData) ts.lost = { key: ts.key, worker: first };
 }
 
-function fail(m: SchedulerMachine, ts: TaskState, failure: TaskFailure): void {
+function fail(m: JournaledMachine, ts: TaskState, failure: TaskFailure): void {
   ts.failure = failure;
   ts.setState(State.ERRED);
   m.failures.add(ts);
 }
 
-function restoreAssignments(m: SchedulerMachine, { tasks, progress }: RestoredPage): void {
+function restoreAssignments(m: JournaledMachine, { tasks, progress }: RestoredPage): void {
   for (const [i, ts] of tasks.entries()) {
     const address = progress.peers[at(progress.assignedTo, i)]?.[0];
     if (address === undefined) continue;
     if (ts.limit !== null) {
-      m.limiters.restorePermit(ts, ts.limit, progress.started?.includes(ts.sequence) ?? false);
+      m.features.limiters.restorePermit(ts, ts.limit, progress.started?.includes(ts.sequence) ?? false);
     }
     const ws = m.workers.get(address as Address);
     if (ws !== undefined && ts.dependencies.list.every(({ state }) => state === State.MEMORY)) {
       assign(m, ts, ws);
     } else {
       // The run is given up, but it may have just started.
-      m.limiters.noteStart(ts, m.now);
-      m.limiters.remove(ts);
+      m.features.limiters.noteStart(ts, m.now);
+      m.features.limiters.remove(ts);
     }
   }
 }
 
-function assign(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+function assign(m: JournaledMachine, ts: TaskState, ws: WorkerState): void {
   ts.setState(State.PROCESSING);
   ts.readyAt = tickOf(m.now);
   for (const input of ts.dependencies.list) input.addWaiter(ts);

@@ -114,7 +114,7 @@ Deno.test("openJournal keeps only the fire-and-forget work of a client that can'
   f.say(updateGraph([["input"], ["kept", ["input"]], ["dropped", [], "g"]]), BOB);
   f.say({ op: "client-desires-keys", client: "fire-and-forget", keys: ["kept"] }, BOB);
   commitAndRestart(f);
-  assertEquals(f.state.snapshot().tasks.map(({ key }) => key).sort(), ["input", "kept"]);
+  assertEquals(f.state.view.snapshot().tasks.map(({ key }) => key).sort(), ["input", "kept"]);
   assertEquals(f.facts.filter(({ kind }) => kind === "function").map(({ id }) => id), [["f"]]);
 });
 
@@ -310,7 +310,7 @@ function reconnect(f: JournalFixture): void {
 
 /** Returns what a restart must preserve. Where an unfinished task waits or runs may change. */
 function describe(f: JournalFixture): unknown {
-  const tasks = f.state.snapshot().tasks.map((task) => {
+  const tasks = f.state.view.snapshot().tasks.map((task) => {
     const { key, priority, dependencies, whoWants, whoHas, retries, suspicious } = task;
     const state = ["memory", "erred", "released"].includes(task.state) ? task.state : "pending";
     const [inputs, wanters] = [dependencies.toSorted(), whoWants.toSorted()];

@@ -14,11 +14,11 @@ import type {
   TaskOptionsFact,
   TasksFact,
 } from "../../model/journal_facts.ts";
-import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { TaskDetails } from "../../model/task_details.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import { failureFact, optionsFact } from "./option_facts.ts";
 import { flagsOf } from "./result_facts.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
 
 /** Number of task numbers per page. It is part of the file format. */
 export const PAGE_TASKS = 64;
@@ -52,11 +52,11 @@ class Page {
 
 /** The pages of all tasks, and which of them have changed. */
 export class TaskPages {
-  readonly #m: SchedulerMachine;
+  readonly #m: JournaledMachine;
   readonly #pages = new Map<number, Page>();
   #changed: Page[] = [];
 
-  constructor(m: SchedulerMachine) {
+  constructor(m: JournaledMachine) {
     this.#m = m;
   }
 
@@ -173,11 +173,13 @@ function definitionsOf(entries: readonly Entry[]): TasksFact {
   };
 }
 
-function progressOf(m: SchedulerMachine, entries: readonly Entry[]): ProgressFact {
+function progressOf(m: JournaledMachine, entries: readonly Entry[]): ProgressFact {
   const peers = new Distinct<readonly string[]>();
   const types = new Distinct<Uint8Array>();
   const tasks = entries.map(({ ts }) => ts);
-  const started = tasks.filter((ts) => m.limiters.of(ts)?.hasStarted(ts)).map(({ sequence }) => sequence);
+  const started = tasks.filter((ts) => m.features.limiters.of(ts)?.hasStarted(ts)).map(({ sequence }) =>
+    sequence
+  );
   return {
     wantedBy: tasks.map(({ whoWants }) => peers.indexOf(whoWants, clientIds)),
     heldBy: tasks.map((ts) => ts.state === State.MEMORY ? holdersIndex(peers, ts) : -1),
@@ -209,7 +211,7 @@ function holdersIndex(peers: Distinct<readonly string[]>, { key, whoHas }: TaskS
   return peers.indexOf({ list: whoHas.list.filter(({ handedOver }) => !handedOver.has(key)) }, addresses);
 }
 
-function historyOf(m: SchedulerMachine, { ts, details }: Entry): TaskHistoryFact | null { // hot: per task
+function historyOf(m: JournaledMachine, { ts, details }: Entry): TaskHistoryFact | null { // hot: per task
   const { retries, failures, suspicious: deaths, isActor, producesData } = ts;
   const lost = ts.lost === null ? null : { key: ts.lost.key, worker: ts.lost.worker };
   // A restart derives the errors of dependents, but it would cancel one that has lost an input.
@@ -218,5 +220,14 @@ function historyOf(m: SchedulerMachine, { ts, details }: Entry): TaskHistoryFact
   const isUsual = failures === 0 && deaths === 0 && failure === null && lost === null && !producesData &&
     isActor === details.isActor;
   if (isUsual) return null;
-  return { retries, failures, deaths, retryAt: m.pauses.endOf(ts), failure, lost, isActor, producesData };
+  return {
+    retries,
+    failures,
+    deaths,
+    retryAt: m.features.retries.endOf(ts),
+    failure,
+    lost,
+    isActor,
+    producesData,
+  };
 }

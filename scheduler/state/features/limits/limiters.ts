@@ -4,40 +4,32 @@
 
 import { Heap } from "../../../../internal/collections/heap.ts";
 import { StringMap } from "../../../../internal/collections/string_map.ts";
-import type { ClientId } from "../../../../protocol/messages/types/field_validators.ts";
-import type { TaskLimit } from "../../../../protocol/messages/types/task_limit.ts";
-import type { Journal } from "../../model/journal.ts";
 import { Limiter } from "./limiter.ts";
 import type { LimitSpec } from "../../model/task_details.ts";
 import type { TaskState } from "../../model/task_state.ts";
-
-/** Returns the scheduler's form of a limit that `client` gave. Journals store the `id`: keep its form. */
-export function limitSpecOf(limit: TaskLimit, client: ClientId): LimitSpec {
-  const { name, rate, concurrency } = limit;
-  const numbers = `${rate?.join("/") ?? ""} ${concurrency ?? ""}`;
-  return {
-    name,
-    rate,
-    concurrency,
-    numbers,
-    id: name === undefined ? `own ${numbers} ${client}` : `named ${name}`,
-  };
-}
+import type { Feature } from "../../model/feature_hooks.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import { settle } from "../../transitions/transitions.ts";
 
 /** The limiters that have tasks, or whose past starts still count. */
-export class Limiters implements Iterable<Limiter> {
+export class Limiters implements Feature, Iterable<Limiter> {
   readonly #byId: Map<string, Limiter> = new StringMap();
   readonly #byTime = new Heap<Limiter>((left, right) => left.dueAt < right.dueAt);
-  readonly #owner: { readonly journal: Journal | null };
+  readonly #m: SchedulerMachine;
 
-  /** @param owner Has the journal that stores the rates, once that is open. */
-  constructor(owner: { readonly journal: Journal | null }) {
-    this.#owner = owner;
+  constructor(m: SchedulerMachine) {
+    this.#m = m;
   }
 
   /** Time at which {@linkcode Limiters.grant} has something to do; `-Infinity` after a change. */
   get deadline(): number { // hot: per task
     return this.#byTime.peek()?.dueAt ?? Infinity;
+  }
+
+  tick(now: number): void { // hot: per batch
+    if (now < this.deadline) return;
+    this.#m.begin(`limit-${now}`, now);
+    settle(this.#m); // grants the permits
   }
 
   /** Whether a task waits for a permit. */
@@ -73,7 +65,7 @@ export class Limiters implements Iterable<Limiter> {
   noteStart(ts: TaskState, at: number): void {
     const limiter = this.of(ts);
     if (limiter?.noteStart(ts, at) !== true) return;
-    this.#owner.journal?.taskChanged(ts);
+    this.#m.journal?.taskChanged(ts);
     this.#store(limiter);
     this.#schedule(limiter, -Infinity);
   }
@@ -98,14 +90,14 @@ export class Limiters implements Iterable<Limiter> {
       else if (limiter.expiresAt > now) this.#schedule(limiter, limiter.expiresAt);
       else {
         this.#byId.delete(limiter.id);
-        this.#owner.journal?.record("rate", [limiter.id], null);
+        this.#m.journal?.record("rate", [limiter.id], null);
       }
     }
     return granted;
   }
 
   #store(limiter: Limiter): void {
-    const { journal } = this.#owner;
+    const { journal } = this.#m;
     if (journal === null || limiter.rates.length === 0) return;
     journal.recordLater("rate", [limiter.id], () => ({ nextAt: limiter.resumesAt }));
   }
@@ -116,7 +108,6 @@ export class Limiters implements Iterable<Limiter> {
     this.#byTime.push(limiter);
   }
 
-  /** Shifts all times after the clock was set back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     for (const limiter of this) limiter.setBack(seconds);
   }

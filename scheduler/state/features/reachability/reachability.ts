@@ -8,6 +8,9 @@ import { assert } from "../../../../internal/assert.ts";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
+import type { Feature, ReachabilityHooks, Reader } from "../../model/feature_hooks.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import { takeDetour } from "./unreachable_inputs.ts";
 
 /**
  * Seconds for which a failed fetch between two peers is remembered. After that, fetching is tried again,
@@ -16,9 +19,6 @@ import type { WorkerState } from "../../model/worker_state.ts";
 const FAILURE_TTL_SECONDS = 300;
 /** Number of peers that must fail to reach a worker before no worker is told to fetch from it. */
 const REPORTERS_MIN = 2;
-
-/** A peer that fetches results: a worker, or the scheduler itself (null). */
-export type Reader = WorkerState | null;
 
 /** Why a reader can't fetch from a holder. */
 interface Failure {
@@ -29,16 +29,25 @@ interface Failure {
 }
 
 /** The recent fetch failures between the workers of a scheduler. */
-export class Reachability {
+export class Reachability implements ReachabilityHooks, Feature {
+  readonly #m: SchedulerMachine;
   readonly #failures = new Map<WorkerState, Map<Reader, Failure>>();
   /** Earliest expiry time of any failure. */
   #end = Infinity;
 
-  /** Whether every worker can fetch from every other, as far as known. */
+  constructor(m: SchedulerMachine) {
+    this.#m = m;
+  }
+
   isFullyConnected(now: number): boolean { // hot: per task
     if (this.#failures.size === 0) return true;
     if (now >= this.#end) this.#expire(now);
     return this.#failures.size === 0;
+  }
+
+  reroutes(ts: TaskState): boolean { // hot: per task
+    if (this.isFullyConnected(this.#m.now) && ts.unreachableHolders === null) return false;
+    return takeDetour(this.#m, ts);
   }
 
   /** Records that `reader` can't fetch from `holder`. Returns whether this failure is new. */
@@ -54,13 +63,11 @@ export class Reachability {
     return isNew;
   }
 
-  /** Forgets a worker that left. */
   forget(ws: WorkerState): void {
     this.#failures.delete(ws);
     for (const holder of this.#failures.keys()) this.#remove(holder, ws);
   }
 
-  /** Returns why `reader` can't fetch from `holder`; undefined if it can. */
   failure(reader: Reader, holder: WorkerState): string | undefined {
     const failures = this.#failures.get(holder);
     if (failures === undefined || reader === holder) return undefined;
@@ -77,23 +84,15 @@ export class Reachability {
     return reasons.size < REPORTERS_MIN ? undefined : reasons.values().next().value;
   }
 
-  /** Whether `reader` has a result, or can fetch it from a worker. */
   canHave(reader: Reader, { whoHas }: TaskState): boolean {
     for (const holder of whoHas) if (this.failure(reader, holder) === undefined) return true;
     return false;
   }
 
-  /** Addresses of the workers from which `reader` can fetch a result. */
   holders(reader: Reader, { whoHas }: TaskState): Address[] {
     return [...whoHas].filter((ws) => this.failure(reader, ws) === undefined).map(({ address }) => address);
   }
 
-  /** Whether any worker can't fetch from `holder`. */
-  hasFetchFailures(holder: WorkerState): boolean {
-    return this.#failures.has(holder);
-  }
-
-  /** Returns why results of `holder` can't be fetched; undefined if everybody can. */
   reason(holder: WorkerState): string | undefined {
     return this.#failures.get(holder)?.values().next().value?.reason;
   }
@@ -105,7 +104,6 @@ export class Reachability {
     return peers.size;
   }
 
-  /** Shifts expiry times after the clock was set back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.#end -= seconds;
     for (const failures of this.#failures.values()) {

@@ -1,8 +1,10 @@
 import { assertEquals } from "@std/assert";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
-import { Reachability, type Reader } from "./reachability.ts";
+import type { Reachability } from "./reachability.ts";
+import type { Reader } from "../../model/feature_hooks.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
+import { SchedulerDriver } from "../../../../tests/support/scheduler/scheduler_driver.ts";
 
 /** Workers a to e, and the scheduler itself. */
 const READERS: Readonly<Record<string, Reader>> = Object.fromEntries([
@@ -15,7 +17,7 @@ const worker = (name: string): WorkerState => READERS[name] as WorkerState;
 
 /** Notes failures, such as `"a-b"` if a can't fetch from b, a second after each other. */
 function reachWith(failures: string): Reachability {
-  const reach = new Reachability();
+  const reach = new SchedulerDriver().machine.features.reachability;
   for (const [i, pair] of failures.split(" ").entries()) {
     const [reader = "", holder = ""] = pair.split("-");
     reach.add(READERS[reader] as Reader, worker(holder), pair, i);
@@ -78,7 +80,7 @@ Deno.test("Reachability forgets each failure after five minutes, and those of a 
   leaving.forget(worker("b"));
   assertEquals(failuresOf(leaving), ["d-e: d-e"]);
   leaving.forget(worker("d"));
-  assertEquals([leaving.isFullyConnected(0), leaving.hasFetchFailures(worker("e"))], [true, false]);
+  assertEquals([leaving.isFullyConnected(0), leaving.reason(worker("e")) !== undefined], [true, false]);
 });
 
 Deno.test("Reachability reports whether a failure is new, and from where a result can be fetched", () => {
@@ -92,7 +94,10 @@ Deno.test("Reachability reports whether a failure is new, and from where a resul
   assertEquals(["a", "b"].map((name) => reach.canHave(worker(name), held)), [true, true]);
   assertEquals(["a", "b"].map((name) => reach.holders(worker(name), held).join("")), ["c", "bc"]);
   assertEquals([reach.reason(worker("b")), reach.reason(worker("c"))], ["again", undefined]);
-  assertEquals([reach.hasFetchFailures(worker("b")), reach.hasFetchFailures(worker("c"))], [true, false]);
+  assertEquals([reach.reason(worker("b")) !== undefined, reach.reason(worker("c")) !== undefined], [
+    true,
+    false,
+  ]);
 });
 
 Deno.test("Reachability never assumes that the scheduler's own network is broken", () => {

@@ -7,18 +7,18 @@
 import { assert } from "../../../../internal/assert.ts";
 import { InputUnreachable } from "../../model/errors.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { decideOtherWorker } from "../../placement/placement.ts";
+import { decideOtherWorker, decideWorker } from "../../placement/placement.ts";
 import { hasFreeThread } from "../../placement/start_time.ts";
 import { threadsInUse } from "../../placement/worker_load.ts";
-import type { Reader } from "./reachability.ts";
-import type { Unreachable } from "../../model/stimulus.ts";
+import type { Reader } from "../../model/feature_hooks.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import { expiryText, type WorkerState } from "../../model/worker_state.ts";
 import { poolOf } from "../../model/task_classification.ts";
 import { possibleWorkers } from "../../placement/constraints.ts";
+import { place, refuse, stopWaitingForWorker } from "../../transitions/assign_and_finish.ts";
 
 /** How a task with unreachable inputs can run. */
-export type Detour =
+type Detour =
   /** The task can run on one of these workers. */
   | { readonly workers: Set<WorkerState> }
   /** The task can run after these inputs are recomputed elsewhere. */
@@ -26,17 +26,37 @@ export type Detour =
   /** The task can't run, and fails on this worker with this error. */
   | { readonly worker: WorkerState; readonly error: InputUnreachable };
 
+/** Reroutes a ready task, if it needs that. Returns whether normal placement must be skipped. */
+export function takeDetour(m: SchedulerMachine, ts: TaskState): boolean {
+  // Don't place the task yet: one of its inputs is being recomputed for another task.
+  if (ts.waitingOn.size > 0) return true;
+  const detour = findDetour(m, ts);
+  if (detour === null) return false;
+  if ("again" in detour) {
+    for (const input of detour.again) computeAgain(m, input);
+    return true;
+  }
+  const ws = "workers" in detour ? decideWorker(m, ts, detour.workers) : detour.worker;
+  if (ws === null) return false;
+  stopWaitingForWorker(ts);
+  if ("error" in detour) refuse(m, ts, ws, detour.error);
+  else place(m, ts, ws);
+  return true;
+}
+
 /** Returns how a ready task can run; null if it needs no rerouting, or no worker may run it now. */
-export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
+function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
   assert(ts.waitingOn.size === 0, "Cannot reroute a task that is still waiting for inputs");
   const doubtful = [...ts.dependencies].filter((dts) =>
-    [...dts.whoHas].every((ws) => m.reach.hasFetchFailures(ws))
+    [...dts.whoHas].every((ws) => m.features.reachability.reason(ws) !== undefined)
   );
   if (doubtful.length === 0 && ts.unreachableHolders === null) return null;
   const allowed = allowedWorkers(m, ts);
   const [first] = allowed;
   if (first === undefined) return null;
-  const able = allowed.filter((ws) => [...ts.dependencies].every((dts) => m.reach.canHave(ws, dts)));
+  const able = allowed.filter((ws) =>
+    [...ts.dependencies].every((dts) => m.features.reachability.canHave(ws, dts))
+  );
   const isOtherFree = allowed.some((ws) => !able.includes(ws) && hasFreeThread(ws));
   // A worker that holds an unreachable input is the last choice, because other workers could not fetch the
   // new result from it either. But it is better than waiting for busy workers, whose tasks may never end.
@@ -128,21 +148,21 @@ function allowedWorkers(m: SchedulerMachine, ts: TaskState): WorkerState[] {
 }
 
 function unreachableInputs(m: SchedulerMachine, ts: TaskState, ws: WorkerState): TaskState[] {
-  return [...ts.dependencies].filter((dts) => !m.reach.canHave(ws, dts));
+  return [...ts.dependencies].filter((dts) => !m.features.reachability.canHave(ws, dts));
 }
 
 /** Whether a result and the inputs that it needs can be recomputed on a worker that `reader` can reach. */
 export function canComputeAgain(m: SchedulerMachine, ts: TaskState, reader: Reader): boolean {
   if (ts.isData) return false;
   const maker = allowedWorkers(m, ts).find((ws) =>
-    isNew(ts, ws) && m.reach.failure(reader, ws) === undefined
+    isNew(ts, ws) && m.features.reachability.failure(reader, ws) === undefined
   );
   if (maker === undefined) return false;
   const needed = new Set([ts]);
   for (const one of needed) { // also visits tasks added during the loop
     const isPossible = !one.isData && !one.hasLostDependencies && one.state !== State.ERRED;
     if (!isPossible || !allowedWorkers(m, one).some((ws) => isNew(one, ws))) return false;
-    for (const dts of one.dependencies) if (!m.reach.canHave(maker, dts)) needed.add(dts);
+    for (const dts of one.dependencies) if (!m.features.reachability.canHave(maker, dts)) needed.add(dts);
   }
   return true;
 }
@@ -160,25 +180,12 @@ export function computeAgain(m: SchedulerMachine, ts: TaskState): void {
   m.recommendations.add(ts, State.RELEASED);
 }
 
-/** Handles results that the scheduler can't fetch from a worker, and so can't relay to clients either. */
-export function handleUnreachable(m: SchedulerMachine, ws: WorkerState, { keys, reason }: Unreachable): void {
-  assert(!ws.hasLeft, "The scheduler reported a removed worker as unreachable");
-  if (m.reach.add(null, ws, reason, m.now)) {
-    m.emit({ event: "worker-unreachable", worker: ws.address, reason });
-  }
-  for (const key of keys) {
-    const ts = m.tasks.get(key);
-    if (ts === undefined || ts.state !== State.MEMORY || m.reach.canHave(null, ts)) continue;
-    if (canComputeAgain(m, ts, null)) computeAgain(m, ts);
-  }
-}
-
 function errorOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): InputUnreachable {
   const [input] = unreachableInputs(m, ts, ws);
   assert(input !== undefined, "A task fails for an unreachable input, but its worker can fetch all inputs");
   const [holder] = input.whoHas;
   assert(holder !== undefined, "An unreachable input has no holder");
-  const reason = m.reach.failure(ws, holder);
+  const reason = m.features.reachability.failure(ws, holder);
   assert(reason !== undefined, "An unreachable input has no recorded fetch failure");
   return new InputUnreachable(
     ts.key,

@@ -60,7 +60,7 @@ Deno.test("A task runs on a third worker if its own can't fetch an input", () =>
   assertEquals(fixture.state.takeEvents(), [
     { event: "worker-unreachable", worker: A, reason: `worker ${first} can't reach worker ${A}` },
   ]);
-  assertEquals(fixture.state.whoHas(keys("x")).get("x" as Key), [A]);
+  assertEquals(fixture.state.view.tasks.whoHas(keys("x")).get("x" as Key), [A]);
 });
 
 Deno.test("An input that the only other worker can't fetch is computed there", () => {
@@ -143,7 +143,7 @@ Deno.test("A worker that can't reach several others is the one to blame", () => 
   fixture.copy(D, "x");
   fixture.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
   for (const holder of [A, C, D]) fail(fixture, B, holder);
-  const { reach, workers } = fixture.state.machine;
+  const { features: { reachability: reach }, workers } = fixture.state.machine;
   const [a, c] = [workers.get(A), workers.get(C)];
   assert(a !== undefined && c !== undefined);
   assertEquals([reach.failure(a, c), reach.failure(null, a)], [undefined, undefined]);
@@ -153,7 +153,10 @@ Deno.test("A worker's fetch failure is ignored for results that it was not told 
   const fixture = withResultOnA([B, C]);
   fixture.state.takeEvents();
   assertEquals(fail(fixture, B), [`${B} free-keys x`]);
-  assertEquals([fixture.state.takeEvents(), fixture.state.machine.reach.isFullyConnected(fixture.now)], [
+  assertEquals([
+    fixture.state.takeEvents(),
+    fixture.state.machine.features.reachability.isFullyConnected(fixture.now),
+  ], [
     [],
     true,
   ]);
@@ -211,7 +214,7 @@ Deno.test("Tasks that others overtook on their worker leave it, if only that has
   fixture.client(ALICE, updateGraph([["v"], ["w"]], { workers: [A] })); // they begin first, and don't end
   const [a, b] = [A, B].map((address) => fixture.state.workers.get(address));
   assert(a !== undefined && b !== undefined);
-  fixture.state.machine.reach.add(b, a, "no way", fixture.now);
+  fixture.state.machine.features.reachability.add(b, a, "no way", fixture.now);
   assertEquals(wait(fixture), [`${A} recall-tasks y z`]);
   for (const key of keys("y", "z")) {
     const run_id = fixture.state.tasks.get(key)?.runId ?? -1;
@@ -233,7 +236,7 @@ function withStuckTask(isGiven: boolean): SchedulerFixture {
   fixture.client(ALICE, updateGraph([["y", ["x"]]], { workers: [C], allow_other_workers: true }));
   const [a, b] = [A, B].map((address) => fixture.state.workers.get(address));
   assert(a !== undefined && b !== undefined);
-  fixture.state.machine.reach.add(b, a, "no way", fixture.now);
+  fixture.state.machine.features.reachability.add(b, a, "no way", fixture.now);
   return fixture;
 }
 
@@ -350,7 +353,7 @@ Deno.test("An input is not computed again where the task that needs it can't fet
   fixture.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
   const [b, c] = [B, C].map((address) => fixture.state.workers.get(address));
   assert(b !== undefined && c !== undefined);
-  fixture.state.machine.reach.add(b, c, "no way", fixture.now);
+  fixture.state.machine.features.reachability.add(b, c, "no way", fixture.now);
   fail(fixture, B);
   assertEquals([fixture.stateOf("x"), fixture.stateOf("y")], ["memory", "erred"]);
 });
@@ -366,7 +369,7 @@ Deno.test("Single inputs are computed again, if possible for a worker that has a
     const [a, b, c, d] = [A, B, C, D].map((address) => fixture.state.workers.get(address));
     assert(a !== undefined && b !== undefined && c !== undefined && d !== undefined);
     for (const [reader, holder] of [[b, a], [c, a], [c, d]] as const) {
-      fixture.state.machine.reach.add(reader, holder, "no way", fixture.now);
+      fixture.state.machine.features.reachability.add(reader, holder, "no way", fixture.now);
     }
     fixture.client(ALICE, updateGraph([["y", ["x", "w"], "g"]], { workers: [B, C] }));
     const found = ["x", "w"].filter((key) =>
@@ -388,7 +391,7 @@ Deno.test("A task prefers a worker that can fetch its input to the unreachable h
   const fixture = withResultOnA([B, C]);
   const [a, b] = [A, B].map((address) => fixture.state.workers.get(address));
   assert(a !== undefined && b !== undefined);
-  fixture.state.machine.reach.add(b, a, "no way", fixture.now);
+  fixture.state.machine.features.reachability.add(b, a, "no way", fixture.now);
   fixture.client(ALICE, updateGraph([["y", ["x"]]]));
   assertEquals(placeOf(fixture, "y"), C);
 });
@@ -399,7 +402,7 @@ Deno.test("Several tasks that need an input again have it computed once, and the
   fixture.client(ALICE, updateGraph([["y", ["x", "go"]], ["z", ["x", "go"]]], { workers: [B] }));
   const [a, b] = [A, B].map((address) => fixture.state.workers.get(address));
   assert(a !== undefined && b !== undefined);
-  fixture.state.machine.reach.add(b, a, "no way", fixture.now);
+  fixture.state.machine.features.reachability.add(b, a, "no way", fixture.now);
   assertEquals(fixture.finish("go").filter((line) => line.includes("compute-task")), [`${B} compute-task x`]);
   fixture.finish("x");
   assertEquals([placeOf(fixture, "y"), placeOf(fixture, "z")], [B, B]);
@@ -410,7 +413,9 @@ Deno.test("A task avoids a worker that others can't reach, also if that has only
   fixture.give(D, "w");
   const [a, b, d] = [A, B, D].map((address) => fixture.state.workers.get(address));
   assert(a !== undefined && b !== undefined && d !== undefined);
-  for (const holder of [a, d]) fixture.state.machine.reach.add(b, holder, "no way", fixture.now);
+  for (const holder of [a, d]) {
+    fixture.state.machine.features.reachability.add(b, holder, "no way", fixture.now);
+  }
   fixture.client(ALICE, updateGraph([["y", ["x", "w"]]]));
   assertEquals(placeOf(fixture, "y"), C);
 });

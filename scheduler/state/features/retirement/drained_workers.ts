@@ -1,11 +1,10 @@
 /**
- * Handles workers that were drained (`retire.ts`) but are still registered. Results that they get from then
+ * Handles workers that were drained but are still registered. Results that they get from then
  * on are not moved to other workers.
  */
 
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { TaskState } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
 import { poolOf } from "../../model/task_classification.ts";
 import { isPossibleWorker, possibleWorkers } from "../../placement/constraints.ts";
 
@@ -15,17 +14,12 @@ import { isPossibleWorker, possibleWorkers } from "../../placement/constraints.t
  */
 const SEARCHED_MAX = 1000;
 
-/** Whether a worker is about to leave, and its draining has finished. */
-export function isDrained(m: SchedulerMachine, ws: WorkerState): boolean { // hot: per task
-  return ws.status === "closing_gracefully" && !m.retirements.has(ws);
-}
-
 /**
  * Whether a task that finished on a drained worker must run again elsewhere. Its result will be lost when the
  * worker leaves. If the task depends on a scattered value, that value may be released by then, so the result
  * could not be recomputed. If the task is an actor, its state would be lost.
  */
-export function mustRunElsewhere(m: SchedulerMachine, ts: TaskState): boolean {
+export function wouldBeLost(m: SchedulerMachine, ts: TaskState): boolean {
   return (ts.isActor || dependsOnScatteredValue(ts)) && hasOtherWorker(m, ts);
 }
 

@@ -351,7 +351,7 @@ Deno.test("A draining worker retires even if the caller stops waiting for the an
   const [fixture, ask] = retiringA(B);
   fixture.state.handle([{ op: "forget", ask }], fixture.now++);
   fixture.worker(B, { op: "add-keys", keys: keys("x", "y"), stimulus_id: "s" });
-  assertEquals(fixture.state.hasWorker(A), false);
+  assertEquals(fixture.state.view.workers.has(A), false);
 });
 
 Deno.test("retire notifies the worker, and replicates each new result to the worker with the fewest incoming bytes", () => {
@@ -392,7 +392,7 @@ Deno.test("retire ignores replicas that are reported by a worker that was not as
   assertEquals(fixture.worker(other, copied), [`${other} remove-replicas x`]);
   fixture.worker(x, copied);
   fixture.worker(other, { ...copied, keys: keys("y") });
-  assertEquals([retired(fixture, ask), fixture.state.machine.retireRequests.size], [[A], 0]);
+  assertEquals([retired(fixture, ask), [...fixture.state.machine.features.retirements]], [[A], []]);
   const events = fixture.state.takeEvents().filter(({ event }) => event === "worker-retired");
   assertEquals(events, [{ event: "worker-retired", worker: A, close: false, stimulusId: "retire" }]);
 });
@@ -409,7 +409,7 @@ for (const late of ["running", "paused"] as const) {
     const [fixture, ask] = retiringA(B);
     fixture.worker(A, status(late));
     fixture.state.tick(fixture.now += 3);
-    assertEquals([retired(fixture, ask), fixture.state.hasWorker(A)], [undefined, true]);
+    assertEquals([retired(fixture, ask), fixture.state.view.workers.has(A)], [undefined, true]);
     fixture.worker(B, { op: "add-keys", keys: keys("x", "y"), stimulus_id: "s" });
     fixture.state.tick(fixture.now += 3);
     assertEquals(retired(fixture, ask), [A]);
@@ -556,12 +556,12 @@ Deno.test("retire counts a result as incoming once, from the request until it ar
     { op: "add-keys", keys: keys("x"), stimulus_id: "s" },
     fixture.now,
   );
-  assertEquals([coming(), fixture.state.machine.retirements.size], [[], 2]);
+  assertEquals([coming(), [...fixture.state.machine.features.retirements].length], [[], 2]);
   fixture.state.retire({ workers: [receiver] }, fixture.now);
   assertEquals(coming(), [100]);
   fixture.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
   fixture.state.tick(fixture.now + 2);
-  assertEquals([coming(), fixture.state.machine.retirements.size], [[], 0]);
+  assertEquals([coming(), [...fixture.state.machine.features.retirements].length], [[], 0]);
 });
 
 Deno.test("retire gives up on a receiver that keeps pausing and fetches nothing", () => {

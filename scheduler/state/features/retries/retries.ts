@@ -9,6 +9,8 @@ import type { TaskErred } from "../../../../protocol/messages/streams/worker_to_
 import { decodeError } from "../../../../protocol/values/errors/remote_error.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
+import type { Feature, RetryHooks } from "../../model/feature_hooks.ts";
+import { settle } from "../../transitions/transitions.ts";
 
 /** A task that is waiting out its retry delay. */
 interface RetryDelay {
@@ -18,17 +20,34 @@ interface RetryDelay {
   heapIndex: number;
 }
 
-/** Tasks that are waiting out their retry delay. Their state is `waiting`. */
-export class RetryDelays {
+/** Decides on retries, and keeps the tasks that are waiting out their delay. Their state is `waiting`. */
+export class Retries implements RetryHooks, Feature {
+  readonly #m: SchedulerMachine;
   readonly #byTime: Heap<RetryDelay> = new Heap((left, right) => left.at < right.at);
   readonly #byTask = new Map<TaskState, RetryDelay>();
+  #deadline = Infinity;
 
-  /** Number of tasks that are waiting out their retry delay. */
-  get size(): number { // hot: per task
-    return this.#byTask.size;
+  constructor(m: SchedulerMachine) {
+    this.#m = m;
   }
 
-  #deadline = Infinity;
+  mayRetry(ts: TaskState, failure: TaskErred): boolean {
+    assert(ts.state === State.PROCESSING, "A task to retry is not in the state `processing`");
+    if (ts.retries === 0) return false;
+    const { retryPolicy: policy } = ts;
+    if (policy !== null) {
+      if (policy.errors !== undefined && !isAmong(policy.errors, failure)) return false;
+      const seconds = retryDelayOf(policy, ts.key, ts.failures);
+      if (seconds > 0) this.delay(ts, this.#m.now + seconds);
+    }
+    ts.retries--;
+    return true;
+  }
+
+  /** Number of tasks that are waiting out their retry delay. */
+  get size(): number {
+    return this.#byTask.size;
+  }
 
   /** Time at which the next task may run; `Infinity` if none waits. */
   get deadline(): number { // hot: per batch
@@ -40,8 +59,8 @@ export class RetryDelays {
   }
 
   /** Whether a task is waiting out its retry delay. */
-  has(ts: TaskState): boolean {
-    return this.#byTask.has(ts);
+  isDelayed(ts: TaskState): boolean { // hot: per task
+    return this.#byTask.size > 0 && this.#byTask.has(ts);
   }
 
   /** Returns the time at which a task's retry delay ends; null if it has none. */
@@ -50,62 +69,44 @@ export class RetryDelays {
   }
 
   /** Delays a task until the time `at`. */
-  add(ts: TaskState, at: number): void {
+  delay(ts: TaskState, at: number): void {
     assert(!this.#byTask.has(ts), () => `Task "${ts.key}" already has a retry delay`);
-    const pause = { ts, at, heapIndex: -1 };
-    this.#byTask.set(ts, pause);
-    this.#byTime.push(pause);
+    const delay = { ts, at, heapIndex: -1 };
+    this.#byTask.set(ts, delay);
+    this.#byTime.push(delay);
     assert(this.#byTime.size === this.#byTask.size, "The heap and the map of delayed retries differ in size");
     this.#findDeadline();
   }
 
   /** Removes a task that is being forgotten. */
-  remove(ts: TaskState): void {
-    const pause = this.#byTask.get(ts);
-    if (pause === undefined) return;
+  remove(ts: TaskState): void { // hot: per task
+    const delay = this.#byTask.size > 0 ? this.#byTask.get(ts) : undefined;
+    if (delay === undefined) return;
     this.#byTask.delete(ts);
-    assert(this.#byTime.remove(pause), "A delayed retry is missing from the heap");
+    assert(this.#byTime.remove(delay), "A delayed retry is missing from the heap");
     this.#findDeadline();
   }
 
-  /** Removes and returns the tasks that may run now. */
-  takeDue(now: number): readonly TaskState[] { // hot: per batch
-    const due: TaskState[] = [];
-    while (this.deadline <= now) {
-      const ts = this.#byTime.pop()?.ts as TaskState;
+  /** Starts the tasks whose delay has expired. */
+  tick(now: number): void { // hot: per batch
+    if (now < this.#deadline) return;
+    const m = this.#m;
+    m.begin(`retry-${now}`, now);
+    const ready: TaskState[] = [];
+    while (this.#deadline <= now) {
+      const { ts } = this.#byTime.pop() as RetryDelay;
       this.#byTask.delete(ts);
-      due.push(ts);
+      if (ts.state === State.WAITING && ts.waitingOn.size === 0) ready.push(ts);
       this.#findDeadline();
     }
-    return due;
+    m.recommendAll(ready, State.PROCESSING);
+    settle(m);
   }
 
-  /** Shifts retry times after the clock was set back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
-    for (const pause of this.#byTask.values()) pause.at -= seconds;
+    for (const delay of this.#byTask.values()) delay.at -= seconds;
     this.#findDeadline();
   }
-}
-
-/** Returns whether a failed task is retried. If so, uses up one retry, and schedules the delay, if any. */
-export function mayRetry(m: SchedulerMachine, ts: TaskState, failure: TaskErred): boolean {
-  assert(ts.state === State.PROCESSING, "A task to retry is not in the state `processing`");
-  if (ts.retries === 0) return false;
-  const { retryPolicy: policy } = ts;
-  if (policy !== null) {
-    if (policy.errors !== undefined && !isAmong(policy.errors, failure)) return false;
-    const seconds = retryDelayOf(policy, ts.key, ts.failures);
-    if (seconds > 0) m.pauses.add(ts, m.now + seconds);
-  }
-  ts.retries--;
-  return true;
-}
-
-/** Starts the tasks whose retry delay has expired. */
-export function startDueRetries(m: SchedulerMachine, now: number): void {
-  m.begin(`retry-${now}`, now);
-  const due = m.pauses.takeDue(now).filter((ts) => ts.state === State.WAITING && ts.waitingOn.size === 0);
-  m.recommendAll(due, State.PROCESSING);
 }
 
 /** Whether the name of an error, of its class or of a superclass is in `names`. */

@@ -54,7 +54,7 @@ Deno.test("A task that waits to run again can be cancelled, and submitted anew",
   const fixture = fixtureWith({});
   fixture.fail("x");
   fixture.client(ALICE, { op: "client-releases-keys", keys: ["x", "y"] as Key[] });
-  assertEquals([fixture.stateOf("x"), fixture.state.machine.pauses.size], ["unknown", 0]);
+  assertEquals([fixture.stateOf("x"), fixture.state.machine.features.retries.size], ["unknown", 0]);
   fixture.client(ALICE, updateGraph([["x"]]));
   assertEquals(fixture.stateOf("x"), "processing");
 });

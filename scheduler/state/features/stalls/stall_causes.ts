@@ -1,13 +1,13 @@
 /**
  * Finds the tasks that can make no progress, each with the cause and the cure. To report a new kind of stall,
- * yield it from {@linkcode stalledTasks}, and set `m.stranded.hasChanged` where it can begin.
+ * yield it from {@linkcode stalledTasks}, and call the hook `scheduleCheck` where it can begin.
  */
 
 import { bytesText } from "../../../../internal/units.ts";
 import { MEMORY_CURE } from "../../model/errors.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { poolOf } from "../../model/task_classification.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
+import type { TaskState } from "../../model/task_state.ts";
 import { reasonOf } from "./unrunnable_tasks.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
 import { haveSameConstraints, isPossibleWorker } from "../../placement/constraints.ts";
@@ -25,9 +25,6 @@ export interface Cause {
   /** What the user can do, as a sentence without the full stop. */
   readonly cure: string;
 }
-
-/** Number of times that a task must lose its work with a worker before it counts as stalled. */
-const INTERRUPTIONS_MIN = 2;
 
 /** Returns the cause of a task that waits for a worker. */
 export function waiting(reason: string, cure: string): Cause {
@@ -57,25 +54,11 @@ const INTERRUPTED: Cause = {
     "into shorter tasks. Otherwise see the workers' logs",
 };
 
-/** Returns the cause of a task whose workers are killed at a memory limit of `limit` bytes. */
-function killedAt(limit: number): Cause {
+/** Returns the cause of a task whose workers keep leaving. `limit`: the bytes that the last one exceeded. */
+export function interruptedAt(limit: number | undefined): Cause {
+  if (limit === undefined) return INTERRUPTED;
   const reason = `its workers are killed for exceeding their memory limit of ${bytesText(limit)}`;
   return { ...INTERRUPTED, reason, cure: MEMORY_CURE };
-}
-
-/** Records that a worker left while it was running these tasks, or held their only results. */
-export function noteInterrupted(
-  { stranded }: SchedulerMachine,
-  ws: WorkerState,
-  tasks: Iterable<TaskState>,
-): void {
-  for (const ts of tasks) {
-    const count = (stranded.interruptions.get(ts) ?? 0) + 1;
-    stranded.interruptions.set(ts, count);
-    if (count < INTERRUPTIONS_MIN) continue;
-    stranded.interrupted.set(ts, ws.hasExceededMemory ? ws.info.memory_limit ?? 0 : undefined);
-    stranded.hasChanged = true;
-  }
 }
 
 /** Returns why a worker can start no task although it stays in the cluster; undefined if it can. */
@@ -84,13 +67,8 @@ export function blockOf(ws: WorkerState): Cause | undefined {
   return ws.nthreads === 0 ? NO_THREADS : undefined;
 }
 
-/** Yields the tasks that can make no progress now. A task can have several causes. */
+/** Yields the tasks that no worker starts now. A task can have several causes. */
 export function* stalledTasks(m: SchedulerMachine): Generator<readonly [TaskState, Cause], void, undefined> {
-  for (const [ts, limit] of m.stranded.interrupted) {
-    const isUnfinished = ts.state !== State.RELEASED && ts.state < State.MEMORY;
-    if (isUnfinished) yield [ts, limit === undefined ? INTERRUPTED : killedAt(limit)];
-    else m.stranded.interrupted.delete(ts);
-  }
   for (const { workers, unrunnable, queued } of m.pools) {
     let last: readonly [TaskState, Cause] | undefined; // tasks of a graph share their constraints
     const withCause = (ts: TaskState) => {

@@ -1,6 +1,6 @@
 /**
  * Warns a client when its job can make no progress, which it could not otherwise tell from a slow job. A task
- * must be stalled at two consecutive checks, and a client hears each reason once while the stall lasts.
+ * must be stalled at two consecutive checks, and a client is told each reason once while the stall lasts.
  * `stall_causes.ts` finds the tasks.
  */
 
@@ -8,55 +8,113 @@ import { assert } from "../../../../internal/assert.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../../model/client_state.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { TaskState } from "../../model/task_state.ts";
+import { State, type TaskState } from "../../model/task_state.ts";
 import { EXAMINED_MAX, missingWorker } from "./unrunnable_tasks.ts";
-import { blockOf, type Cause, EXPIRED, stalledTasks, waiting } from "./stall_causes.ts";
+import { blockOf, type Cause, EXPIRED, interruptedAt, stalledTasks, waiting } from "./stall_causes.ts";
+import { endExpiredStalls } from "../../handlers/expired_workers.ts";
+import type { Feature, StallWarningHooks } from "../../model/feature_hooks.ts";
+import { settle } from "../../transitions/transitions.ts";
+import type { WorkerState } from "../../model/worker_state.ts";
 
 /** Seconds between two checks. */
 const CHECK_SECONDS = 3;
 /** Maximum number of warnings to one client per check. */
 const WARNINGS_MAX = 5;
 
-const NONE: readonly never[] = [];
+/** Number of times that a task must lose its work with a worker before it counts as stalled. */
+const INTERRUPTIONS_MIN = 2;
 
-/**
- * Schedules a check if a stall may have begun, and makes the check when it is due. Returns the tasks that are
- * stalled by expired certificates, for which the caller must do more than warn.
- */
-export function warnOfStalls(m: SchedulerMachine, now: number): readonly TaskState[] { // hot: per batch
-  const { stranded } = m;
-  if (stranded.checkAt === Infinity ? !stranded.hasChanged : now < stranded.checkAt) return NONE;
-  const isFirst = stranded.checkAt === Infinity;
-  const stalls = [...stalledTasks(m).take(EXAMINED_MAX)];
-  const lasting = stalls.filter(([ts]) => stranded.tasks.has(ts));
-  if (isFirst) forgetEnded(m, lasting);
-  else warn(m, lasting.filter(([, cause]) => cause !== EXPIRED), now);
-  // Keep checking while a worker is blocked: nothing else reports that the other workers ran out of work.
-  const isOpen = isFirst || lasting.length < stalls.length || m.workers.values().some(blockOf);
-  stranded.checkAt = isOpen ? now + CHECK_SECONDS : Infinity;
-  stranded.hasChanged = false;
-  stranded.tasks = new Set(stalls.map(([ts]) => ts));
-  return isFirst ? NONE : lasting.flatMap(([ts, cause]) => cause === EXPIRED ? [ts] : []);
-}
+/** Searches for stalled tasks whenever a stall may have begun, and warns their clients. */
+export class StallWarnings implements StallWarningHooks, Feature {
+  /** Time of the next check, in seconds since the epoch; `Infinity` if nothing has changed. */
+  deadline: number = Infinity;
+  readonly #m: SchedulerMachine;
+  /** Whether a stall may have begun since the last check. */
+  #hasChanged = false;
+  /** Stalled tasks that the last check found. */
+  #tasks: ReadonlySet<TaskState> = new Set();
+  /** How often each task has lost its work because a worker left. */
+  readonly #interruptions = new WeakMap<TaskState, number>();
+  /**
+   * Tasks to which that happened repeatedly, each with the memory limit that its last worker exceeded, if it
+   * did. The next check removes those that have ended.
+   */
+  readonly #interrupted = new Map<TaskState, number | undefined>();
+  /** The reasons that the last check found, by client. */
+  #warned: ReadonlyMap<ClientState, ReadonlySet<string>> = new Map();
 
-/** Forgets the warnings to clients whose stalls ended while no checks were running. */
-function forgetEnded(m: SchedulerMachine, lasting: Iterable<readonly [TaskState, Cause]>): void {
-  const stalled = warningsOf(m, lasting);
-  m.stranded.warned = new Map(m.stranded.warned.entries().filter(([cs]) => stalled.has(cs)));
-}
+  constructor(m: SchedulerMachine) {
+    this.#m = m;
+  }
 
-/** Sends the warnings whose reasons are new since the last check. */
-function warn(m: SchedulerMachine, stalls: Iterable<readonly [TaskState, Cause]>, now: number): void {
-  const warned = new Map<ClientState, ReadonlySet<string>>();
-  for (const [cs, texts] of warningsOf(m, stalls)) {
-    warned.set(cs, new Set(texts.keys()));
-    const known = m.stranded.warned.get(cs);
-    for (const [, text] of texts.entries().filter(([reason]) => !known?.has(reason)).take(WARNINGS_MAX)) {
-      m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [now, text] });
-      m.emit({ event: "client-waits", client: cs.id, text });
+  scheduleCheck(): void {
+    this.#hasChanged = true;
+  }
+
+  workerLeft(ws: WorkerState, assigned: readonly TaskState[], lost: readonly TaskState[]): void {
+    const running = assigned.filter(({ key }) => Object.hasOwn(ws.executing, key));
+    for (const ts of running.concat(lost.slice(0, EXAMINED_MAX))) {
+      const count = (this.#interruptions.get(ts) ?? 0) + 1;
+      this.#interruptions.set(ts, count);
+      if (count < INTERRUPTIONS_MIN) continue;
+      this.#interrupted.set(ts, ws.hasExceededMemory ? ws.info.memory_limit ?? 0 : undefined);
+      this.scheduleCheck();
     }
   }
-  m.stranded.warned = warned;
+
+  tick(now: number): void { // hot: per batch
+    if (this.deadline === Infinity ? this.#hasChanged : now >= this.deadline) this.#check(now);
+  }
+
+  #check(now: number): void {
+    const m = this.#m;
+    const isFirst = this.deadline === Infinity;
+    const stalls = [...this.#stalls().take(EXAMINED_MAX)];
+    const lasting = stalls.filter(([ts]) => this.#tasks.has(ts));
+    if (isFirst) this.#forgetEnded(lasting);
+    else this.#warn(lasting.filter(([, cause]) => cause !== EXPIRED), now);
+    // Keep checking while a worker is blocked: nothing else reports that the other workers ran out of work.
+    const isOpen = isFirst || lasting.length < stalls.length || m.workers.values().some(blockOf);
+    this.deadline = isOpen ? now + CHECK_SECONDS : Infinity;
+    this.#hasChanged = false;
+    this.#tasks = new Set(stalls.map(([ts]) => ts));
+    const expired = isFirst ? [] : lasting.flatMap(([ts, cause]) => cause === EXPIRED ? [ts] : []);
+    if (expired.length > 0) settle(m, endExpiredStalls(m, expired, now));
+  }
+
+  *#stalls(): Generator<readonly [TaskState, Cause], void, undefined> {
+    for (const [ts, limit] of this.#interrupted) {
+      const isUnfinished = ts.state !== State.RELEASED && ts.state < State.MEMORY;
+      if (isUnfinished) yield [ts, interruptedAt(limit)];
+      else this.#interrupted.delete(ts);
+    }
+    yield* stalledTasks(this.#m);
+  }
+
+  /** Forgets the warnings to clients whose stalls ended while no checks were running. */
+  #forgetEnded(lasting: Iterable<readonly [TaskState, Cause]>): void {
+    const stalled = warningsOf(this.#m, lasting);
+    this.#warned = new Map(this.#warned.entries().filter(([cs]) => stalled.has(cs)));
+  }
+
+  /** Sends the warnings whose reasons are new since the last check. */
+  #warn(stalls: Iterable<readonly [TaskState, Cause]>, now: number): void {
+    const m = this.#m;
+    const warned = new Map<ClientState, ReadonlySet<string>>();
+    for (const [cs, texts] of warningsOf(m, stalls)) {
+      warned.set(cs, new Set(texts.keys()));
+      const known = this.#warned.get(cs);
+      for (const [, text] of texts.entries().filter(([reason]) => !known?.has(reason)).take(WARNINGS_MAX)) {
+        m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [now, text] });
+        m.emit({ event: "client-waits", client: cs.id, text });
+      }
+    }
+    this.#warned = warned;
+  }
+
+  setBack(seconds: number): void {
+    this.deadline -= seconds;
+  }
 }
 
 /** Returns the texts of the warnings, by client and reason. */
@@ -71,7 +129,7 @@ function warningsOf(
     const texts = found.get(cs) ?? new Map<string, string>();
     if (!texts.has(reason)) found.set(cs, texts.set(reason, `${heading}: ${what}, as ${reason}. ${cure}`));
   };
-  for (const [cs, count] of m.stranded.graphs) {
+  for (const [cs, count] of m.promised.graphs) {
     assert(!cs.hasLeft, "A removed client still has waiting graphs");
     const what = count === 1 ? "a graph has no tasks yet" : `${count} graphs have no tasks yet`;
     note(cs, what, waiting(missingWorker("python"), "Start one"));

@@ -1,6 +1,6 @@
 /**
  * The tasks that no worker can run, and the Python graphs that no worker can turn into tasks. They start as
- * soon as a suitable worker joins. `handlers/stall_warnings.ts` warns their clients.
+ * soon as a suitable worker joins. `stall_warnings.ts` warns their clients.
  */
 
 import { assert } from "../../../../internal/assert.ts";
@@ -8,55 +8,12 @@ import { StringMap } from "../../../../internal/collections/string_map.ts";
 import type { WaitingFacts } from "../../../../protocol/messages/types/cluster_info.ts";
 import { type Runtime, WORKER_FOR } from "../../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
-import type { ClientState } from "../../model/client_state.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { Pool } from "../../model/worker_pool.ts";
-import type { GraphsWait } from "../../model/stimulus.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 
 /** Maximum number of waiting tasks that one check examines. */
 export const EXAMINED_MAX = 10_000;
-
-/** State of the warnings about tasks and graphs that make no progress. */
-export class StallWarnings {
-  /** Time of the next check, in seconds since the epoch; `Infinity` if nothing has changed. */
-  checkAt = Infinity;
-  /** Whether a stall may have begun since the last check. */
-  hasChanged = false;
-  /** Stalled tasks that the last check found. */
-  tasks: ReadonlySet<TaskState> = new Set();
-  /** Number of waiting graphs, by client. */
-  readonly graphs: Map<ClientState, number> = new Map();
-  /** How often each task has lost its work because a worker left. */
-  readonly interruptions: WeakMap<TaskState, number> = new WeakMap();
-  /**
-   * Tasks to which that happened repeatedly, each with the memory limit that its last worker exceeded, if it
-   * did. The next check removes those that have ended.
-   */
-  readonly interrupted: Map<TaskState, number | undefined> = new Map();
-  /** The reasons that the last check found, by client. */
-  warned: ReadonlyMap<ClientState, ReadonlySet<string>> = new Map();
-}
-
-/** Records how many of a client's graphs are waiting for a Python worker, and their keys. */
-export function noteGraphs(m: SchedulerMachine, stimulus: GraphsWait): void {
-  const { client, count, keys = [], cancelled = [] } = stimulus;
-  const cs = m.clients.get(client);
-  if (cs === undefined) return;
-  for (const key of cancelled) m.promised.cancel(key, cs);
-  for (const key of keys) {
-    if (m.tasks.has(key)) continue;
-    m.promised.add(key, cs);
-    if (m.awaitedKeys.delete(key)) m.appearedKeys.push(key);
-  }
-  if (count === 0) {
-    m.stranded.graphs.delete(cs);
-  } else {
-    assert(count > 0, "The number of waiting graphs is negative");
-    m.stranded.graphs.set(cs, count);
-    m.stranded.hasChanged = true;
-  }
-}
 
 /** Yields the tasks that no worker may run, and the queued tasks of pools that have no workers. */
 export function* unrunnableTasks(m: SchedulerMachine): Generator<TaskState, void, undefined> {
@@ -84,7 +41,7 @@ export function unrunnableByReason(m: SchedulerMachine): WaitingFacts[] {
     return found;
   };
   for (const ts of unrunnableTasks(m).take(EXAMINED_MAX)) countOf(reasonOf(m, ts)).tasks++;
-  for (const count of m.stranded.graphs.values()) countOf(missingWorker("python")).graphs += count;
+  for (const count of m.promised.graphs.values()) countOf(missingWorker("python")).graphs += count;
   return Array.from(counts, ([reason, found]) => ({ reason, ...found }));
 }
 

@@ -15,7 +15,7 @@ class Fixture extends SchedulerFixture {
   }
 
   get waiting() {
-    return this.state.stranded;
+    return this.state.view.tasks.unrunnable;
   }
 }
 

@@ -10,7 +10,7 @@
 
 import { assert } from "../../../../internal/assert.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { COST_MULTIPLIERS, levelOf } from "./stealing_costs.ts";
+import { COST_MULTIPLIERS, levelOf, MoveTotals } from "./stealing_costs.ts";
 import { poolOf } from "../../model/task_classification.ts";
 import type { TaskGroup } from "../../model/task_group.ts";
 import { secondsBetween, type TaskState, tickOf } from "../../model/task_state.ts";
@@ -29,6 +29,8 @@ import { obstacleOf, possibleWorkers } from "../../placement/constraints.ts";
 import { overtakes, Plan, startTime } from "../../placement/start_time.ts";
 import { canRunElsewhere } from "../reachability/unreachable_inputs.ts";
 import { occupancy, threadsInUse } from "../../placement/worker_load.ts";
+import { StealingSchedule } from "./stealing_schedule.ts";
+import type { Feature } from "../../model/feature_hooks.ts";
 
 /** A task is recalled only if it would wait this number of seconds, because a recall takes three messages. */
 const WAIT_SECONDS_MIN = 0.005;
@@ -44,16 +46,37 @@ const COMPARISONS_PER_STEP = 8;
  */
 const SCANS_UNTIL_KEPT = 3;
 
-/** Runs a scan if the load is uneven and one is due. Called at the end of each batch of stimuli. */
-export function stealTasks(m: SchedulerMachine, now: number): void { // hot: per batch
-  const { stealing } = m;
-  if (m.stealingInterval === Infinity || !m.pools.some(isUneven)) return stealing.stop();
-  const kind = stealing.begin(now);
-  if (kind === null) return;
-  m.begin(`steal-${now}`, now);
-  const scan = new Scan(m, kind === "periodic");
-  for (const pool of m.pools) if (isUneven(pool)) scan.run(pool);
-  stealing.end(now, kind, scan.steps, scan.hasMovableTasks);
+/** Runs a scan after a batch of stimuli, if the load is uneven and a scan is due. */
+export class WorkStealing implements Feature {
+  /** Totals of the tasks that were recalled so far. */
+  readonly moves: MoveTotals = new MoveTotals();
+  readonly #m: SchedulerMachine;
+  readonly #schedule: StealingSchedule;
+
+  constructor(m: SchedulerMachine) {
+    this.#m = m;
+    this.#schedule = new StealingSchedule(m.stealingInterval);
+  }
+
+  get deadline(): number { // hot: per batch
+    return this.#schedule.deadline;
+  }
+
+  tick(now: number): void { // hot: per batch
+    const m = this.#m;
+    const schedule = this.#schedule;
+    if (m.stealingInterval === Infinity || !m.pools.some(isUneven)) return schedule.stop();
+    const kind = schedule.begin(now);
+    if (kind === null) return;
+    m.begin(`steal-${now}`, now);
+    const scan = new Scan(m, kind === "periodic", schedule.scans, this.moves);
+    for (const pool of m.pools) if (isUneven(pool)) scan.run(pool);
+    schedule.end(now, kind, scan.steps, scan.hasMovableTasks);
+  }
+
+  setBack(seconds: number): void {
+    this.#schedule.setBack(seconds);
+  }
 }
 
 /** Whether some tasks wait on a worker of this pool, and another worker might start them earlier. */
@@ -79,12 +102,17 @@ class Scan {
   hasMovableTasks = false;
   readonly #m: SchedulerMachine;
   readonly #isPeriodic: boolean;
+  /** Number of periodic scans so far. */
+  readonly #scans: number;
+  readonly #moves: MoveTotals;
   readonly #plan = new Plan();
   #recalls = 0;
 
-  constructor(m: SchedulerMachine, isPeriodic: boolean) {
+  constructor(m: SchedulerMachine, isPeriodic: boolean, scans: number, moves: MoveTotals) {
     this.#m = m;
     this.#isPeriodic = isPeriodic;
+    this.#scans = scans;
+    this.#moves = moves;
   }
 
   /** Recalls tasks within one pool, first from the workers with the most work. */
@@ -103,11 +131,11 @@ class Scan {
   /** Counts the tasks that a worker may still give back where they are expected to go. */
   #planRecentRecalls(victim: WorkerState): void {
     this.steps += 1 + victim.recalled.size;
-    for (const [ts, { to, scan }] of victim.recalled) {
-      const isKept = victim.pool.runtime === "deno" && this.#m.stealing.scans - scan >= SCANS_UNTIL_KEPT;
-      if (to === null || isKept) continue;
+    for (const [ts, move] of victim.recalled) {
+      if (move === null) continue;
+      if (victim.pool.runtime === "deno" && this.#scans - move.scan >= SCANS_UNTIL_KEPT) continue;
       this.#plan.remove(ts, victim);
-      this.#plan.add(ts, to);
+      this.#plan.add(ts, move.to);
       this.hasMovableTasks = true;
     }
   }
@@ -127,15 +155,17 @@ class Scan {
       let thief = start < shortestWait(m, ts, victim)
         ? null
         : clearlyEarlier(m, ts, start, thieves, this.#plan);
-      if (thief !== null && !m.reach.isFullyConnected(m.now) && !canRunElsewhere(m, ts, victim)) thief = null;
+      if (
+        thief !== null && !m.features.reachability.isFullyConnected(m.now) && !canRunElsewhere(m, ts, victim)
+      ) thief = null;
       this.#plan.add(ts, thief ?? victim);
       this.hasMovableTasks ||= start > 0;
       if (thief === null) {
         stays.set(ts.group, stayed + 1);
         continue;
       }
-      victim.addRecalled(ts, { to: thief, scan: m.stealing.scans });
-      m.moves.add(levelOf(m, ts), ts.group.prefix.duration);
+      victim.addRecalled(ts, { to: thief, scan: this.#scans });
+      this.#moves.add(levelOf(m, ts), ts.group.prefix.duration);
       chosen.add(ts);
       this.#recalls++;
     }
@@ -163,7 +193,7 @@ class Scan {
 
   /**
    * Returns some workers that could take a task. Those that can't fetch its inputs count, too, because the
-   * inputs can often be recomputed within their reach (`placement/unreachable_inputs.ts`).
+   * inputs can often be recomputed within their reach (`../reachability/`).
    */
   #thieves(ts: TaskState, victim: WorkerState): WorkerState[] {
     const m = this.#m;

@@ -36,7 +36,7 @@ Deno.test("Tasks that wait behind another move to an idle worker once they were 
     `${B} register-functions f`,
     `${B} compute-task z`,
   ]);
-  assertEquals(fixture.state.processing().get(A), ["v", "w", "x", "y"]);
+  assertEquals(fixture.state.view.workers.processing().get(A), ["v", "w", "x", "y"]);
   assertEquals(wait(fixture), [], "y may be on its way");
   assertEquals(wait(fixture), [`${A} recall-tasks x`], "y has begun");
 });
@@ -47,9 +47,9 @@ Deno.test("A task that was given back late stays where it runs now", () => {
   const late = givenBack(fixture, "y");
   fixture.worker(A, givenBack(fixture, "y"));
   fixture.removeWorker(B);
-  assertEquals(fixture.state.processing().get(A), ["x", "y"]);
+  assertEquals(fixture.state.view.workers.processing().get(A), ["x", "y"]);
   assertEquals(fixture.worker(A, late), []);
-  assertEquals(fixture.state.processing().get(A), ["x", "y"]);
+  assertEquals(fixture.state.view.workers.processing().get(A), ["x", "y"]);
 });
 
 Deno.test("A worker is asked once for a task, and keeps one that it has begun", () => {
@@ -67,7 +67,7 @@ Deno.test("A Python worker keeps a task that it has begun, and one that it does 
   wait(fixture);
   const respond = (state: string | null) => {
     fixture.worker(A, { op: "steal-response", key: "y" as Key, state, stimulus_id: "steal" });
-    return [A, B].map((address) => fixture.state.processing().get(address)?.join(" "));
+    return [A, B].map((address) => fixture.state.view.workers.processing().get(address)?.join(" "));
   };
   assertEquals(respond("executing"), ["x y", ""]);
   assertEquals(respond(null), ["x", "y"]);
@@ -100,14 +100,14 @@ Deno.test("A worker without a thread gets tasks only if there is no other, and g
   const threads = (nthreads: number) =>
     fixture.worker(A, { op: "worker-threads", nthreads, stimulus_id: "held" });
   threads(0);
-  assertEquals(fixture.state.totalNthreads, 0);
+  assertEquals(fixture.state.view.workers.totalNthreads, 0);
   fixture.client(ALICE, updateGraph([["x"]]));
   assertEquals(fixture.stateOf("x"), "processing");
   fixture.addWorker(B);
   assertEquals(fixture.client(ALICE, updateGraph([["y"]])).at(-1), `${B} compute-task y`);
   assertEquals(fixture.finish("y")[0], `${A} recall-tasks x`);
   threads(99);
-  assertEquals(fixture.state.ncores().get(A), 1, "no more than it registered with");
+  assertEquals(fixture.state.view.workers.ncores().get(A), 1, "no more than it registered with");
 });
 
 Deno.test("A task that was given back when nobody is idle any more goes to another worker that takes tasks", () => {
@@ -136,7 +136,7 @@ Deno.test("A task that was given back goes to a worker that can have its inputs"
     const [a, b] = [A, unable].map((address) => fixture.state.workers.get(address));
     if (y === undefined || a === undefined || b === undefined) throw new TypeError("they are known");
     y.restrictions = null;
-    fixture.state.machine.reach.add(b, a, "no way", fixture.now);
+    fixture.state.machine.features.reachability.add(b, a, "no way", fixture.now);
     const able = unable === B ? C : B;
     assertEquals(fixture.worker(A, givenBack(fixture, "y")), [
       `${able} register-functions f`,

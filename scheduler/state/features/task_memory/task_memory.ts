@@ -17,9 +17,10 @@ import { NO_PROGRAM, type ProgramId, programOf } from "../../../../protocol/mess
 import { schedulerFull } from "../../../../protocol/messages/types/scheduler_full.ts";
 import { Pickled } from "../../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../../model/client_state.ts";
-import type { SchedulerEvent } from "../../model/effects.ts";
 import { TaskGroup } from "../../model/task_group.ts";
 import type { MemoryAccount, TaskState } from "../../model/task_state.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { Admission, Check, Feature, TaskMemoryHooks } from "../../model/feature_hooks.ts";
 
 /** Part of the memory that other programs leave which one program may fill. */
 const SHARE = 0.8;
@@ -66,24 +67,9 @@ interface SharedBytes {
   users: number;
 }
 
-/** The part of the scheduler's state that {@linkcode TaskMemory} uses. */
-interface Host {
-  readonly now: number;
-  readonly journal: object | null;
-  readonly extensions: { functionBody(hash: FunctionHash): Uint8Array | undefined };
-  emit(event: SchedulerEvent): void;
-}
-
-/**
- * Decides about the new tasks of one message, in turn. Returns an empty string if there is room for `bytes`
- * more, and otherwise the reason for refusing them. A task with a function also needs room for that, and for
- * the group that its key selects.
- */
-export type Admission = (bytes: number, hash?: FunctionHash, key?: Key) => string;
-
 /** The memory that tasks take in the scheduler, by program. */
-export class TaskMemory {
-  readonly #host: Host;
+export class TaskMemory implements TaskMemoryHooks, Feature {
+  readonly #m: SchedulerMachine;
   readonly #limit: number;
   #used = 0;
   /**
@@ -96,18 +82,16 @@ export class TaskMemory {
   #lastEventAt = -Infinity;
 
   /** @param limit Bytes for the tasks of all programs. */
-  constructor(host: Host, limit: number) {
-    this.#host = host;
+  constructor(m: SchedulerMachine, limit: number) {
+    this.#m = m;
     this.#limit = limit;
   }
 
-  /** Returns the bytes of a task that has not run. */
   estimate(key: Key, argumentBytes: number, dependencies: number): number { // hot: per task
-    const records = this.#host.journal === null ? TASK_BYTES : TASK_BYTES + JOURNAL_BYTES;
+    const records = this.#m.journal === null ? TASK_BYTES : TASK_BYTES + JOURNAL_BYTES;
     return records + key.length + argumentBytes + dependencies * DEPENDENCY_BYTES;
   }
 
-  /** Begins to admit the new tasks of a message. They must be added before the next message. */
   admission(cs: ClientState): Admission { // hot: per graph
     const own = this.#accounts.get(programOf(cs.id))?.bytes ?? 0;
     const most = this.#mostFor(own);
@@ -140,23 +124,18 @@ export class TaskMemory {
         `${bytesText(this.#limit)} for all programs`,
     );
     this.#refusals.set(cs, reason);
-    const { now } = this.#host;
+    const { now } = this.#m;
     if (Math.abs(now - this.#lastEventAt) >= EVENT_INTERVAL) {
       this.#lastEventAt = now;
-      this.#host.emit({ event: "tasks-refused", client: cs.id, reason });
+      this.#m.emit({ event: "tasks-refused", client: cs.id, reason });
     }
     return reason;
   }
 
-  /**
-   * Returns why a client's tasks were last refused; undefined if none ever was. That is the likely cause if
-   * the client names an unknown task: it sends on until it hears of a refusal.
-   */
   lastRefusal(cs: ClientState): string | undefined {
     return this.#refusals.get(cs);
   }
 
-  /** Counts new tasks, once their dependencies are linked. */
   add(tasks: Iterable<TaskState>): void {
     let submitter: ClientId | null = null;
     let account: MemoryAccount | undefined;
@@ -189,19 +168,14 @@ export class TaskMemory {
 
   #bytesOf(shared: Shared): number {
     if (shared instanceof TaskGroup) return GROUP_BYTES;
-    const bytes = typeof shared === "string" ? this.#host.extensions.functionBody(shared) : shared;
+    const bytes = typeof shared === "string" ? this.#m.extensions.functionBody(shared) : shared;
     return bytes?.byteLength || 1; // an account ends when it has no bytes
   }
 
-  /** Whether the program of a task has room for `bytes` more. */
   hasRoom({ account }: TaskState, bytes: number): boolean { // hot: per task
     return account === null || account.bytes + bytes <= this.#mostFor(account.bytes);
   }
 
-  /**
-   * Counts the error of a task that has just failed, or drops it if its program has no room. Report the error
-   * to the task's clients first.
-   */
   keepError(ts: TaskState): void {
     if (ts.failure !== null && hasOwnError(ts) && !this.hasRoom(ts, FAILURE_BYTES)) {
       ts.failure = { ...ts.failure, exception: ERROR_NOT_KEPT, traceback: null };
@@ -209,7 +183,6 @@ export class TaskMemory {
     this.recount(ts);
   }
 
-  /** Counts a task again, because its error or the copy of its result has changed. */
   recount(ts: TaskState): void { // hot: per task
     let { argumentBytes } = ts;
     for (const buffer of buffersOf(ts)) argumentBytes -= buffer.byteLength;
@@ -218,7 +191,6 @@ export class TaskMemory {
     this.#setBytes(ts, this.estimate(ts.key, argumentBytes, dependencies) + outcome);
   }
 
-  /** Stops counting a forgotten task. */
   remove(ts: TaskState): void { // hot: per task
     if (ts.account === null) return;
     this.#release(ts.group);
@@ -247,11 +219,11 @@ export class TaskMemory {
     if (account.bytes === 0) this.#accounts.delete(account.program);
   }
 
-  /** Checks that exactly `tasks` and what they share are counted. */
-  validate(tasks: Iterable<TaskState>, check: (condition: boolean, what: string) => void): void {
+  /** Checks that exactly the known tasks and what they share are counted. */
+  validate(check: Check): void {
     const sums = new Map<MemoryAccount | null, number>();
     const shared = new Set<Shared>();
-    for (const ts of tasks) {
+    for (const ts of this.#m.tasks.values()) {
       sums.set(ts.account, (sums.get(ts.account) ?? 0) + ts.countedBytes);
       for (const one of [ts.group, ...buffersOf(ts)]) shared.add(one);
       if (ts.group.function !== null) shared.add(ts.group.function);

@@ -7,7 +7,13 @@ import { isSchedulerFull } from "../../../../protocol/messages/types/scheduler_f
 import { encodeMsgpack } from "../../../../protocol/msgpack/encode.ts";
 import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { SHIPPED_OPTIONS } from "../../../../tests/support/scheduler/scheduler_driver.ts";
-import { A, ALICE, BOB, keys, SchedulerFixture } from "../../../../tests/support/scheduler/scheduler_fixture.ts";
+import {
+  A,
+  ALICE,
+  BOB,
+  keys,
+  SchedulerFixture,
+} from "../../../../tests/support/scheduler/scheduler_fixture.ts";
 import {
   pythonGraph,
   taskFinished,
@@ -145,7 +151,7 @@ Deno.test("TaskMemory reports errors that do not fit, but does not keep them at 
 
 Deno.test("TaskMemory admits a million tasks in a heap of 2 GiB", () => {
   const s = new SchedulerFixture({ taskMemory: defaultTaskMemory(2 * 2 ** 30) });
-  const { taskMemory, clients } = machineOf(s.state);
+  const { features: { taskMemory }, clients } = machineOf(s.state);
   const alice = clients.get(ALICE);
   assert(alice !== undefined && Number.isFinite(SHIPPED_OPTIONS.taskMemory));
   assertEquals(taskMemory.admission(alice)(1e6 * taskMemory.estimate("k".repeat(50) as Key, 50, 0)), "");

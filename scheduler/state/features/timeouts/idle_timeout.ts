@@ -3,22 +3,34 @@
  */
 
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { Feature, IdleTimeoutHooks } from "../../model/feature_hooks.ts";
 
-/** Time at which the idle timeout expires; `Infinity` if it is not running. */
-export function idleDeadline(m: SchedulerMachine): number {
-  return m.idleSince === null ? Infinity : m.idleSince + m.idleTimeout;
-}
+/** Emits one `idle` event when no task has been waiting or running for the timeout. */
+export class IdleTimeout implements IdleTimeoutHooks, Feature {
+  since: number | null = null;
+  readonly #m: SchedulerMachine;
+  readonly #seconds: number;
 
-/** Tracks since when no task is waiting or running, and emits one `idle` event when the timeout expires. */
-export function checkIdle(m: SchedulerMachine, now: number): void {
-  if (m.idleTimeout === Infinity) return;
-  if (!m.isIdle) {
-    m.idleSince = null;
-    return;
+  /** @param seconds The timeout; `Infinity` for none. */
+  constructor(m: SchedulerMachine, seconds: number) {
+    this.#m = m;
+    this.#seconds = seconds;
   }
-  m.idleSince ??= now;
-  if (now < idleDeadline(m)) return;
-  m.emit({ event: "idle", seconds: m.idleTimeout });
-  // Disable the deadline, so that the event is emitted only once. New work resets `idleSince`.
-  m.idleSince = Infinity;
+
+  get deadline(): number { // hot: per batch
+    return this.since === null ? Infinity : this.since + this.#seconds;
+  }
+
+  tick(now: number): void { // hot: per batch
+    if (this.#seconds === Infinity) return;
+    this.since = this.#m.isIdle ? this.since ?? now : null;
+    if (now < this.deadline) return;
+    this.#m.emit({ event: "idle", seconds: this.#seconds });
+    // Disable the deadline, so that the event is emitted only once. New work resets it.
+    this.since = Infinity;
+  }
+
+  setBack(seconds: number): void {
+    if (this.since !== null) this.since -= seconds;
+  }
 }

@@ -5,50 +5,107 @@
 
 import { assert } from "../../../../internal/assert.ts";
 import { StringSet } from "../../../../internal/collections/string_map.ts";
-import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
-import type { FreeWait, SchedulerMachine, Wait } from "../../model/scheduler_machine.ts";
+import type { Address, Key } from "../../../../protocol/messages/types/field_validators.ts";
+import type { Runtime } from "../../../../protocol/messages/types/run_spec.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { FREED_SECONDS, isFreeing } from "../../dispatch/worker_accounting.ts";
 import type { WaitForWorkers, WaitUntilFreed } from "../../model/stimulus.ts";
+import type { Feature, WorkerWaitHooks } from "../../model/feature_hooks.ts";
 
-/** Answers immediately if enough workers are running or the timeout is zero; otherwise starts to wait. */
-export function waitForWorkers(m: SchedulerMachine, stimulus: WaitForWorkers, now: number): void {
-  const { ask, count, among, timeout, runtime } = stimulus;
-  assert(!m.waits.has(ask), () => `Two wait-for-workers requests have the id ${ask}`);
-  assert(!m.freeWaits.has(ask), "A wait-for-workers request has the id of a wait-until-freed request");
-  const deadline = timeout === null ? Infinity : now + timeout;
-  const wait: Wait = { count, among: among === null ? null : new StringSet(among), runtime, deadline };
-  if (!answered(m, ask, wait, now)) m.waits.set(ask, wait);
+/** A request that waits for workers. */
+interface Wait {
+  /** Number of running workers to wait for. */
+  readonly count: number;
+  /** Addresses, names or hosts of the workers that count; null for all. */
+  readonly among: ReadonlySet<string> | null;
+  /** Runtime of the workers that count; undefined for all. */
+  readonly runtime: Runtime | undefined;
+  /** Deadline, in seconds since the epoch; `Infinity` for none. */
+  deadline: number;
 }
 
-/** Answers when a worker has confirmed that it freed the values, or after `FREED_SECONDS`. */
-export function waitUntilFreed(m: SchedulerMachine, stimulus: WaitUntilFreed, now: number): void {
-  const { ask, worker, keys } = stimulus;
-  assert(!m.freeWaits.has(ask), () => `Two wait-until-freed requests have the id ${ask}`);
-  assert(!m.waits.has(ask), "A wait-until-freed request has the id of a wait-for-workers request");
-  const wait: FreeWait = { worker, keys, deadline: now + FREED_SECONDS };
-  if (!answeredFree(m, ask, wait, now)) m.freeWaits.set(ask, wait);
+/** A request that waits until a worker has freed values. */
+interface FreeWait {
+  /** Address of the worker. */
+  readonly worker: Address;
+  /** Keys of the values. */
+  readonly keys: readonly Key[];
+  /** Deadline, in seconds since the epoch. */
+  deadline: number;
 }
 
-/** Earliest deadline of all waits; `Infinity` if there is none. */
-export function waitDeadline(m: SchedulerMachine): number { // hot: per batch
-  if (m.waits.size === 0 && m.freeWaits.size === 0) return Infinity;
-  let next = Infinity;
-  for (const { deadline } of m.waits.values()) next = Math.min(next, deadline);
-  for (const { deadline } of m.freeWaits.values()) next = Math.min(next, deadline);
-  assert(!Number.isNaN(next), "The deadline of a waiting request is NaN");
-  return next;
-}
+/** The waiting requests, by `ask` id. */
+export class WorkerWaits implements WorkerWaitHooks, Feature {
+  readonly #m: SchedulerMachine;
+  readonly #waits = new Map<number, Wait>();
+  readonly #freeWaits = new Map<number, FreeWait>();
+  /** Whether a worker has started running since `#waits` was last checked. */
+  #hasNewWorker = false;
 
-/** Answers the waits whose condition is met or whose deadline has passed. */
-export function answerWaits(m: SchedulerMachine, now: number): void { // hot: per batch
-  if (m.freeWaits.size > 0) {
-    for (const [ask, wait] of m.freeWaits) if (answeredFree(m, ask, wait, now)) m.freeWaits.delete(ask);
+  constructor(m: SchedulerMachine) {
+    this.#m = m;
   }
-  const hasChanged = m.hasNewRunningWorker;
-  m.hasNewRunningWorker = false;
-  if (m.waits.size === 0) return;
-  for (const [ask, wait] of m.waits) {
-    if ((hasChanged || now >= wait.deadline) && answered(m, ask, wait, now)) m.waits.delete(ask);
+
+  get isAnyWorkerAwaited(): boolean {
+    return this.#waits.values().some(({ among }) => among === null);
+  }
+
+  workerStarted(): void {
+    this.#hasNewWorker = true;
+  }
+
+  /** Answers immediately if enough workers are running or the timeout is zero; otherwise starts to wait. */
+  waitForWorkers({ ask, count, among, timeout, runtime }: WaitForWorkers, now: number): void {
+    this.#assertIsNew(ask);
+    const deadline = timeout === null ? Infinity : now + timeout;
+    const wait: Wait = { count, among: among === null ? null : new StringSet(among), runtime, deadline };
+    if (!answered(this.#m, ask, wait, now)) this.#waits.set(ask, wait);
+  }
+
+  /** Answers when a worker has confirmed that it freed the values, or after `FREED_SECONDS`. */
+  waitUntilFreed({ ask, worker, keys }: WaitUntilFreed, now: number): void {
+    this.#assertIsNew(ask);
+    const wait: FreeWait = { worker, keys, deadline: now + FREED_SECONDS };
+    if (!answeredFree(this.#m, ask, wait, now)) this.#freeWaits.set(ask, wait);
+  }
+
+  #assertIsNew(ask: number): void {
+    assert(
+      !this.#waits.has(ask) && !this.#freeWaits.has(ask),
+      () => `Two waiting requests have the id ${ask}`,
+    );
+  }
+
+  /** Removes a request whose caller no longer waits for the answer. */
+  forget(ask: number): void {
+    this.#waits.delete(ask);
+    this.#freeWaits.delete(ask);
+  }
+
+  get deadline(): number { // hot: per batch
+    if (this.#waits.size === 0 && this.#freeWaits.size === 0) return Infinity;
+    let next = Infinity;
+    for (const { deadline } of this.#waits.values()) next = Math.min(next, deadline);
+    for (const { deadline } of this.#freeWaits.values()) next = Math.min(next, deadline);
+    return next;
+  }
+
+  /** Answers the waits whose condition is met or whose deadline has passed. */
+  tick(now: number): void { // hot: per batch
+    const hasChanged = this.#hasNewWorker;
+    this.#hasNewWorker = false;
+    if (this.#waits.size === 0 && this.#freeWaits.size === 0) return;
+    for (const [ask, wait] of this.#freeWaits) {
+      if (answeredFree(this.#m, ask, wait, now)) this.#freeWaits.delete(ask);
+    }
+    for (const [ask, wait] of this.#waits) {
+      if ((hasChanged || now >= wait.deadline) && answered(this.#m, ask, wait, now)) this.#waits.delete(ask);
+    }
+  }
+
+  setBack(seconds: number): void {
+    for (const wait of this.#waits.values()) wait.deadline -= seconds;
+    for (const wait of this.#freeWaits.values()) wait.deadline -= seconds;
   }
 }
 
