@@ -11,7 +11,7 @@
  */
 
 import { runClient } from "./cli/client.ts";
-import { runProgram } from "./cli/run_as_process.ts";
+import { runProgram } from "./cli/program/run_as_process.ts";
 
 export { Client } from "./client/client.ts";
 export type { ClientOptions, OwnClusterOptions } from "./client/options/client_options.ts";

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { runRole } from "./cli/run_as_process.ts";
+import { runRole } from "./cli/program/run_as_process.ts";
 import { startScheduler } from "./cli/scheduler.ts";
 
 export {

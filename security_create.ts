@@ -10,7 +10,7 @@
  * @module
  */
 
-import { createCertificates } from "./cli/create_certificates.ts";
-import { runProgram } from "./cli/run_as_process.ts";
+import { createCertificates } from "./cli/certs/create_certificates.ts";
+import { runProgram } from "./cli/program/run_as_process.ts";
 
 if (import.meta.main) await runProgram("create", createCertificates);

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { runRole } from "./cli/run_as_process.ts";
+import { runRole } from "./cli/program/run_as_process.ts";
 import { startWorkers } from "./cli/worker.ts";
 import type {} from "./dask.ts"; // for `deno cache`, which then fetches all that tasks may load
 

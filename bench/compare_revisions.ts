@@ -8,7 +8,7 @@
  * FILE]`, in a git checkout. `NOW` defaults to the working tree. Exits with 1 if a median is slower.
  */
 
-import { choiceFrom, UsageError, wholeNumber } from "../cli/flags.ts";
+import { choiceFrom, UsageError, wholeNumber } from "../cli/flags/flags.ts";
 import { toolFlags } from "../tools/common/flags.ts";
 import { printLine } from "../tools/common/run.ts";
 import { makeCertificates } from "./clusters.ts";

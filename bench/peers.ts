@@ -9,7 +9,7 @@
  */
 
 import { dirname } from "node:path";
-import { wholeNumber } from "../cli/flags.ts";
+import { wholeNumber } from "../cli/flags/flags.ts";
 import { freePort } from "../tests/support/network/free_port.ts";
 import { TestProcess } from "../tests/support/processes.ts";
 import { installPackage } from "../tools/setup/debian.ts";

@@ -6,7 +6,7 @@
  */
 
 import { getHeapStatistics } from "node:v8";
-import { wholeNumber } from "../cli/flags.ts";
+import { wholeNumber } from "../cli/flags/flags.ts";
 import { Config } from "../runtime/config/config.ts";
 import {
   clientStreamParts,

@@ -1,18 +1,18 @@
 /** The client's command line: dispatches to the subcommands that inspect a cluster. */
 
-import { commandLine } from "./command_name.ts";
-import { UsageError } from "./flags.ts";
-import { printText, type RunningRole, VERSION } from "./run_as_process.ts";
-import type { Subcommand } from "./subcommand.ts";
-import { CACHE } from "./cache.ts";
-import { CHECK } from "./check_connection.ts";
-import { DASHBOARD } from "./dashboard.ts";
-import { DUMP } from "./dump.ts";
-import { EXPLAIN } from "./explain.ts";
-import { LOGS } from "./logs.ts";
-import { STORY } from "./story.ts";
-import { STATUS } from "./status.ts";
-import { TOP } from "./top.ts";
+import { commandLine } from "./program/command_name.ts";
+import { UsageError } from "./flags/flags.ts";
+import { printText, type RunningRole, VERSION } from "./program/run_as_process.ts";
+import type { Subcommand } from "./commands/subcommand.ts";
+import { CACHE } from "./commands/cache.ts";
+import { CHECK } from "./commands/check_connection.ts";
+import { DASHBOARD } from "./commands/dashboard.ts";
+import { DUMP } from "./commands/dump.ts";
+import { EXPLAIN } from "./commands/explain.ts";
+import { LOGS } from "./commands/logs.ts";
+import { STORY } from "./commands/story.ts";
+import { STATUS } from "./commands/status.ts";
+import { TOP } from "./commands/top.ts";
 
 /** Commands by name. The `dask` command has them too. */
 export const SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {

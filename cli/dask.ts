@@ -4,9 +4,9 @@
  */
 
 import { runtime } from "../internal/js_runtime_compat.ts";
-import { setCommandName } from "./command_name.ts";
-import { UsageError } from "./flags.ts";
-import { printText, runProgram, runRole, VERSION } from "./run_as_process.ts";
+import { setCommandName } from "./program/command_name.ts";
+import { UsageError } from "./flags/flags.ts";
+import { printText, runProgram, runRole, VERSION } from "./program/run_as_process.ts";
 
 /** A subcommand that sets up a cluster, or needs the code of its roles, which the client does not load. */
 interface SetupCommand {
@@ -20,7 +20,10 @@ const SETUP_COMMANDS: Readonly<Record<string, SetupCommand>> = {
   certs: {
     about: "Creates the certificates of a cluster, and a configuration file for each role.",
     run: (args) =>
-      runProgram("create", async () => (await import("./create_certificates.ts")).createCertificates(args)),
+      runProgram(
+        "create",
+        async () => (await import("./certs/create_certificates.ts")).createCertificates(args),
+      ),
   },
   scheduler: {
     about: "Starts a scheduler.",
@@ -34,7 +37,8 @@ const SETUP_COMMANDS: Readonly<Record<string, SetupCommand>> = {
   },
   journal: {
     about: "Shows what is in a scheduler's journal.",
-    run: (args) => runProgram("scheduler", async () => (await import("./journal.ts")).showJournal(args)),
+    run: (args) =>
+      runProgram("scheduler", async () => (await import("./commands/journal.ts")).showJournal(args)),
   },
 };
 

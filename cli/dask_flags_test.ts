@@ -2,7 +2,7 @@
 
 import { assert, assertMatch, assertThrows } from "@std/assert";
 import { loadVectors } from "../tests/support/protocol/vectors.ts";
-import { type Flags, parseFlags, UsageError } from "./flags.ts";
+import { type Flags, parseFlags, UsageError } from "./flags/flags.ts";
 import { SCHEDULER_FLAGS } from "./scheduler.ts";
 import { WORKER_FLAGS } from "./worker.ts";
 

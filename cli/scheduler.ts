@@ -14,15 +14,15 @@ import {
   protocolFrom,
   refusedFlag,
   wholeNumber,
-} from "./flags.ts";
-import { commandLine } from "./command_name.ts";
-import { CONFIG_FLAGS, roleConfigFromFlags } from "./config_flags.ts";
-import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host_flags.ts";
-import { httpFlags, httpFromFlags } from "./http_flags.ts";
-import { PID_FILE_FLAG, withPidFile } from "./pid_file.ts";
-import { PRELOAD_FLAGS, preloadFromFlags } from "./preload_flags.ts";
-import { printText, type RunningRole, VERSION } from "./run_as_process.ts";
-import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
+} from "./flags/flags.ts";
+import { commandLine } from "./program/command_name.ts";
+import { CONFIG_FLAGS, roleConfigFromFlags } from "./flags/config_flags.ts";
+import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./flags/host_flags.ts";
+import { httpFlags, httpFromFlags } from "./flags/http_flags.ts";
+import { PID_FILE_FLAG, withPidFile } from "./flags/pid_file.ts";
+import { PRELOAD_FLAGS, preloadFromFlags } from "./flags/preload_flags.ts";
+import { printText, type RunningRole, VERSION } from "./program/run_as_process.ts";
+import { securityFromFlags, TLS_FLAGS } from "./flags/security_flags.ts";
 
 /** The scheduler's flags, including Dask's unsupported ones. */
 export const SCHEDULER_FLAGS: Flags = {

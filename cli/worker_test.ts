@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { parseFlags, UsageError } from "./flags.ts";
+import { parseFlags, UsageError } from "./flags/flags.ts";
 import { portRange, resourcesFrom, sizesFromFlags, startWorkers, WORKER_FLAGS } from "./worker.ts";
 
 /** Numbers of workers and threads from `--nworkers` and `--nthreads`. */

@@ -13,8 +13,8 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { parseFlags, UsageError } from "../cli/flags.ts";
-import { table } from "../cli/table.ts";
+import { parseFlags, UsageError } from "../cli/flags/flags.ts";
+import { table } from "../cli/program/table.ts";
 import { asCompleted, Client, type Future } from "../mod.ts";
 import { type DemoCluster, startCluster } from "./demo/cluster.ts";
 import { textFiles } from "./demo/files.ts";

@@ -13,7 +13,7 @@ import { Deadline, type DeadlineOptions, orAborted } from "../internal/async/dea
 import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
 import type { UnfinishedTasks } from "../protocol/messages/requests/closing.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
-import { Credentials } from "../security/live/certificate_watcher.ts";
+import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
 import { type Adaptive, AdaptiveLoop, adaptiveSettings, type AdaptOptions } from "./adaptive.ts";
 import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";

@@ -10,7 +10,7 @@ import { CLOSES_ANYWAY } from "../protocol/messages/requests/membership.ts";
 import type { FieldsOf, Operation } from "../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
-import { Credentials } from "../security/live/certificate_watcher.ts";
+import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
 
 /** Milliseconds between polls of Python's scheduler while waiting for a worker to register. */

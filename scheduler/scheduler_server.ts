@@ -37,7 +37,7 @@ import { serve } from "../comm/rpc/handlers.ts";
 import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import { Server } from "../comm/rpc/server.ts";
-import { Credentials } from "../security/live/certificate_watcher.ts";
+import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/opentelemetry_api.ts";
 import { MetricsExporter } from "../runtime/telemetry/metrics_exporter.ts";

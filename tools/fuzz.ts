@@ -5,7 +5,7 @@
  * `deno task fuzz [--seed N] [--inputs N] [--live N] [--files]`
  */
 
-import { wholeNumber } from "../cli/flags.ts";
+import { wholeNumber } from "../cli/flags/flags.ts";
 import { setLogLevel } from "../runtime/config/logging.ts";
 import { runToEnd } from "../tests/support/processes.ts";
 import { coverageOf, describeCoverage } from "../tests/support/fuzz/coverage.ts";

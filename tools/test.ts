@@ -5,7 +5,7 @@
 
 import { delimiter, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { wholeNumber } from "../cli/flags.ts";
+import { wholeNumber } from "../cli/flags/flags.ts";
 import { MANUAL_PAGES } from "./docs/manual_pages.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./common/package.ts";
 import { toolFlags } from "./common/flags.ts";

@@ -18,7 +18,7 @@ import { systemClock } from "../internal/async/clock.ts";
 import { markup } from "../internal/html_template_tags.ts";
 import { bytesText } from "../internal/units.ts";
 import type { ClientAccess } from "../protocol/messages/types/access_grant.ts";
-import type { Credentials } from "../security/live/certificate_watcher.ts";
+import type { Credentials } from "../security/live/credentials.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
 import { identityOf, type ServedWorker } from "./operations.ts";
 import type { WorkerOptions } from "./driver/options.ts";

@@ -4,7 +4,7 @@
  */
 
 import { systemPlatform } from "../comm/core/injected_dependencies.ts";
-import { SchedulerSearch } from "../comm/core/scheduler_discovery.ts";
+import { SchedulerSearch } from "../comm/core/scheduler_search.ts";
 import { commSettings } from "../comm/core/options_from_config.ts";
 import { accessGuard } from "../comm/rpc/access_guard.ts";
 import { serve } from "../comm/rpc/handlers.ts";

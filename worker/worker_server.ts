@@ -32,7 +32,7 @@ import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import { SCHEDULER_TIMEOUT_FACTOR } from "../comm/rpc/liveness.ts";
 import type { Server } from "../comm/rpc/server.ts";
-import type { Credentials } from "../security/live/certificate_watcher.ts";
+import type { Credentials } from "../security/live/credentials.ts";
 import { OwnExpiry } from "../security/live/own_expiry.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
 import { Commands } from "./driver/scheduler_commands.ts";

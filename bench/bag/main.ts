@@ -8,7 +8,7 @@
 
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { Client } from "../../mod.ts";
 import { DUCKDB, installDuckDb } from "../../tools/setup/duckdb.ts";
 import { toolFlags } from "../../tools/common/flags.ts";

@@ -8,7 +8,7 @@
 
 import { assertEquals } from "@std/assert";
 import { createHash } from "node:crypto";
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import type { Point } from "../../examples/sweep/option.ts";
 import { runToEnd } from "../../tests/support/processes.ts";
 import { toolFlags } from "../../tools/common/flags.ts";

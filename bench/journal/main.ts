@@ -6,7 +6,7 @@
  */
 
 import { join } from "node:path";
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { makeCertificates } from "../clusters.ts";

@@ -5,7 +5,7 @@
  * `deno task bench network [--rounds N] [--ms N] [--cluster-ms N]`
  */
 
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { pythonWithDask } from "../../tools/suites/interop.ts";
 import { printLine } from "../../tools/common/run.ts";

@@ -8,7 +8,7 @@
  * than 5 % worse, or a figure more than 25 %.
  */
 
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { printLine, run } from "../../tools/common/run.ts";
 import { copyRevision, succeeded } from "../revisions.ts";

@@ -3,7 +3,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
 import { ClosedBeforeHandshake } from "../../comm/core/handshake.ts";
-import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_discovery.ts";
+import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_search.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline } from "../../internal/async/deadline.ts";

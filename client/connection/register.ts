@@ -3,7 +3,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import { isPython } from "../../comm/core/handshake.ts";
 import { sameHost } from "../../comm/core/host_resolution.ts";
-import type { SchedulerSearch } from "../../comm/core/scheduler_discovery.ts";
+import type { SchedulerSearch } from "../../comm/core/scheduler_search.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { DistributedError } from "../../internal/errors.ts";

@@ -2,7 +2,7 @@
 
 import { connect } from "../../comm/core/connect.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
+import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";

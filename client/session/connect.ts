@@ -5,8 +5,8 @@
 import { CONNECT_TIMEOUT } from "../../comm/core/connect.ts";
 import { defaultScheme } from "../../comm/core/plaintext_policy.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
-import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
-import { schedulerLocation, SchedulerSearch } from "../../comm/core/scheduler_discovery.ts";
+import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
+import { schedulerLocation, SchedulerSearch } from "../../comm/core/scheduler_search.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { applyErrorLength } from "../../comm/core/settings.ts";
 import { startWithRetries } from "../../comm/core/startup_retry.ts";

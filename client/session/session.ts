@@ -15,7 +15,7 @@ import { messageOf } from "../../internal/errors.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
-import { Credentials } from "../../security/live/certificate_watcher.ts";
+import { Credentials } from "../../security/live/credentials.ts";
 import { UnsharedFolders } from "../cache/unshared_folders.ts";
 import { ClientActivity } from "../connection/client_activity.ts";
 import { Driver } from "../connection/driver.ts";

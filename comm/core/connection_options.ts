@@ -9,7 +9,7 @@ import { ContradictionError } from "../../security/material/errors.ts";
 import type { ParsedAddress } from "./address.ts";
 import type { HandshakeInfo } from "./comm.ts";
 import type { FullConnectionLimits } from "./limits/limits.ts";
-import type { SchedulerRoute } from "./scheduler_ip_pinning.ts";
+import type { SchedulerRoute } from "./scheduler_route.ts";
 
 /** Retry policy for data requests (`distributed.comm.retry`). */
 export interface RequestRetries {

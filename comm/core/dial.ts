@@ -16,7 +16,7 @@ import type { Comm } from "./comm.ts";
 import { checkEncryption, type CommOptions } from "./connection_options.ts";
 import { DIAL_RESERVE, hasFreeDescriptors, OUT_OF_DESCRIPTORS } from "./descriptor_reserve.ts";
 import type { Attempt } from "./retry.ts";
-import { dialKnownFirst } from "./scheduler_ip_pinning.ts";
+import { dialKnownFirst } from "./scheduler_route.ts";
 import { openStreamComm } from "./stream_comm.ts";
 
 /**

@@ -7,7 +7,7 @@ import type { Comm, Listener } from "./comm.ts";
 import { connect, type ConnectOptions } from "./connect.ts";
 import { probeMachine, probePort } from "./tcp_probe.ts";
 import { listen, type ListenOptions } from "./listen.ts";
-import type { SchedulerRoute } from "./scheduler_ip_pinning.ts";
+import type { SchedulerRoute } from "./scheduler_route.ts";
 
 /** Opens and accepts connections. */
 export interface Network {

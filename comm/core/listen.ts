@@ -7,7 +7,7 @@ import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { addressHost, formatAddress, parseAddress, type ParsedAddress, type Scheme } from "./address.ts";
-import { Admission } from "./limits/rate_limit.ts";
+import { Admission } from "./limits/admission.ts";
 import type { FullConnectionLimits } from "./limits/limits.ts";
 import type { ByteStream, SocketAddress } from "../transport/byte_stream.ts";
 import type { Listener } from "./comm.ts";

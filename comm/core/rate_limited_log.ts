@@ -5,7 +5,7 @@
 import type { Logger } from "../../runtime/config/logging.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { addressHost } from "./address.ts";
-import { hostGroup } from "./limits/rate_limit.ts";
+import { hostGroup } from "./limits/admission.ts";
 
 /** Rate limit on log lines about one host. */
 const HOST: Rate = { burst: 200, perSecond: 10 };

@@ -11,7 +11,7 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import { dialTcp } from "../transport/tcp.ts";
 import { hostPort } from "../transport/tls/socket_to_stream.ts";
 import { DEFAULT_PORT, parseAddress } from "./address.ts";
-import { dialKnownFirst, type SchedulerRoute } from "./scheduler_ip_pinning.ts";
+import { dialKnownFirst, type SchedulerRoute } from "./scheduler_route.ts";
 
 /** Milliseconds between a failed attempt and the next one. */
 const PAUSE_MS = 250;

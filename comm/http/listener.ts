@@ -21,7 +21,7 @@ import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { type HttpRequest, serveHttp } from "./http1.ts";
 import { readHttpAddress } from "./options.ts";
-import { RequestPacer } from "./rate_limit.ts";
+import { RequestPacer } from "./request_rate_limiter.ts";
 
 const logger = getLogger("distributed.http");
 

@@ -11,7 +11,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { addressHost } from "../core/address.ts";
-import { hostGroup } from "../core/limits/rate_limit.ts";
+import { hostGroup } from "../core/limits/admission.ts";
 import type { Backlogs } from "./fairness/send_queue_limits.ts";
 import type { Comm } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";

@@ -11,7 +11,7 @@ import { CommClosed } from "../core/errors.ts";
 import { sharesEventLoop } from "../core/handshake.ts";
 import { NotAskedError } from "../core/tcp_probe.ts";
 import type { Platform } from "../core/injected_dependencies.ts";
-import type { SchedulerRoute } from "../core/scheduler_ip_pinning.ts";
+import type { SchedulerRoute } from "../core/scheduler_route.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

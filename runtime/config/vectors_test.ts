@@ -1,6 +1,6 @@
 import { assert, assertAlmostEquals, assertEquals, assertThrows } from "@std/assert";
 import { portRange } from "../../cli/worker.ts";
-import { UsageError } from "../../cli/flags.ts";
+import { UsageError } from "../../cli/flags/flags.ts";
 import { heartbeatInterval } from "../../scheduler/state/handlers/worker_membership.ts";
 import { parseMemoryLimit } from "../../worker/memory/memory_limit.ts";
 import { loadVectors, type Vector } from "../../tests/support/protocol/vectors.ts";

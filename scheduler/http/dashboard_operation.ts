@@ -5,7 +5,7 @@
  */
 
 import { accessRefusal, type Routes, text } from "../../comm/http/listener.ts";
-import { RequestPacer } from "../../comm/http/rate_limit.ts";
+import { RequestPacer } from "../../comm/http/request_rate_limiter.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { DashboardReply } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";

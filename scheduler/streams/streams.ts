@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { addressHost } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
-import { hostGroup } from "../../comm/core/limits/rate_limit.ts";
+import { hostGroup } from "../../comm/core/limits/admission.ts";
 import { resolveAddress } from "../../comm/core/host_resolution.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";

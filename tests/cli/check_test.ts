@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { checkConnection } from "../../cli/check_connection.ts";
+import { checkConnection } from "../../cli/commands/check_connection.ts";
 import { formatAddress } from "../../comm/core/address.ts";
 import { Scheduler, Security } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { statusText } from "../../cli/status.ts";
+import { statusText } from "../../cli/commands/status.ts";
 import { type Client, Config, type Future } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { EndlessTasks, spins, waits } from "../support/worker/endless_tasks.ts";

@@ -21,7 +21,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "comm/core/handshake.ts ClosedBeforeHandshake",
     "comm/core/tcp_probe.ts NotAskedError",
     "comm/core/retry.ts NoAnswer",
-    "comm/core/scheduler_discovery.ts Moved",
+    "comm/core/scheduler_search.ts Moved",
     "runtime/cache/entry_format.ts DamagedEntryError",
     "runtime/config/python_literal.ts NoLiteral",
     "protocol/framing/frames.ts FrameError",
@@ -32,7 +32,10 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "worker/worker_server.ts Restarted",
   ],
   "is matched by its code, which the manual lists": ["security/tls_errors.ts TlsRefusedError"],
-  "becomes an exit code or a status of HTTP": ["cli/flags.ts UsageError", "comm/http/http1.ts BadRequest"],
+  "becomes an exit code or a status of HTTP": [
+    "cli/flags/flags.ts UsageError",
+    "comm/http/http1.ts BadRequest",
+  ],
   "is sent, and arrives as a TaskError or an RpcError": [
     "bag/formats/common/reader.ts BadFileError",
     "runtime/plugins/plugin_set.ts RemovedEarly",

@@ -28,7 +28,7 @@ import {
   Worker,
   workerClient,
 } from "../../mod.ts";
-import { fetchExplanation } from "../../cli/explain.ts";
+import { fetchExplanation } from "../../cli/commands/explain.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";

@@ -1,7 +1,7 @@
 /** What `client.ts check` reports for every kind of certificate, at either end of a connection. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { checkConnection } from "../../cli/check_connection.ts";
+import { checkConnection } from "../../cli/commands/check_connection.ts";
 import { formatAddress } from "../../comm/core/address.ts";
 import { Scheduler } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";

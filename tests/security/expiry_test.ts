@@ -1,7 +1,7 @@
 /** Expiring and expired certificates on real roles: log, `identity`, metrics and connections. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { fetchStatus, statusText } from "../../cli/status.ts";
+import { fetchStatus, statusText } from "../../cli/commands/status.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { codeOf } from "../../internal/errors.ts";
 import { Client, Scheduler, type Security, Worker } from "../../mod.ts";

@@ -13,7 +13,7 @@ import {
 } from "../../mod.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
-import { Credentials } from "../../security/live/certificate_watcher.ts";
+import { Credentials } from "../../security/live/credentials.ts";
 import { pem } from "../../security/x509/pem.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";

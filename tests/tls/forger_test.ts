@@ -7,7 +7,7 @@ import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/a
 import { createPrivateKey, sign } from "node:crypto";
 import { connect } from "node:tls";
 import { Client, CommAuthError, Scheduler, Worker } from "../../mod.ts";
-import { checkConnection } from "../../cli/check_connection.ts";
+import { checkConnection } from "../../cli/commands/check_connection.ts";
 import { formatAddress } from "../../comm/core/address.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";

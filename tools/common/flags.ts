@@ -1,7 +1,7 @@
 /** Parses the command lines of tools and benchmarks. */
 
 import { fileURLToPath } from "node:url";
-import { type Flags, helpText, type ParsedFlags, parseFlags, UsageError } from "../../cli/flags.ts";
+import { type Flags, helpText, type ParsedFlags, parseFlags, UsageError } from "../../cli/flags/flags.ts";
 import { printLine } from "./run.ts";
 
 const ABOUT = "The comment at the top of that file describes it.";

@@ -7,7 +7,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import type { Flags } from "../../cli/flags.ts";
+import type { Flags } from "../../cli/flags/flags.ts";
 import { SCHEDULER_FLAGS } from "../../cli/scheduler.ts";
 import { WORKER_FLAGS } from "../../cli/worker.ts";
 import { builtIn, UNUSED } from "../../runtime/config/defaults.ts";

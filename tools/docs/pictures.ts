@@ -6,7 +6,7 @@
  */
 
 import type { Page } from "playwright-core";
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { currentConfig } from "../../runtime/config/load.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { Client, type Future, Scheduler } from "../../mod.ts";

@@ -1,6 +1,6 @@
 /** Runs seeds of the simulator: `deno task simulate [--seed N] [--runs N]`. `--help` lists further flags. */
 
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { parseProfile } from "../../tests/support/simulation/profile.ts";
 import { runSimulation, Simulation } from "../../tests/support/simulation/simulation.ts";
 import { SimulationFailure } from "../../testing/world/simulation_loop.ts";

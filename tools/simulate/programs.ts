@@ -3,7 +3,7 @@
  * Future: `deno task simulate programs [--seed N] [--runs N] [--live]`.
  */
 
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { Client } from "../../mod.ts";
 import { ProcessCluster, startWorkerProcess } from "../../tests/support/clusters/process_cluster.ts";
 import { runOnCluster } from "../../tests/support/programs/clients.ts";

@@ -9,8 +9,8 @@
  * processes' timing.
  */
 
-import { wholeNumber } from "../../cli/flags.ts";
-import { table } from "../../cli/table.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
+import { table } from "../../cli/program/table.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { type KillReport, runWithKills } from "../../tests/support/journal/kill_run.ts";
 import { type Workload, WORKLOADS } from "../../tests/support/journal/kill_workloads.ts";

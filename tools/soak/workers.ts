@@ -8,7 +8,7 @@
  * hangs, or memory grows.
  */
 
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { asCompleted, type Client, type Future } from "../../mod.ts";
 import { ProcessCluster, startWorkerProcess } from "../../tests/support/clusters/process_cluster.ts";
 import type { TestProcess } from "../../tests/support/processes.ts";

@@ -11,7 +11,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { pythonWithDask, QUICK_PYTHON } from "./interop.ts";
 import { root } from "../common/package.ts";

@@ -5,7 +5,7 @@
  */
 
 import { constants, setPriority } from "node:os";
-import { wholeNumber } from "../../cli/flags.ts";
+import { wholeNumber } from "../../cli/flags/flags.ts";
 import { SimulationFailure } from "../../testing/world/simulation_loop.ts";
 import { SERIES, type Series, USUAL } from "../../tests/support/simulation/seeds.ts";
 import { repeatCommand, runSimulation } from "../../tests/support/simulation/simulation.ts";

@@ -15,7 +15,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { LocalCaller } from "../../security/live/inproc_peer_check.ts";
+import { LocalCaller } from "../../security/live/inproc_caller.ts";
 import type { Actors } from "./actors.ts";
 import type { CallActor, TaskCalls } from "../executor/executor.ts";
 import type { TaskCredentials } from "./task_credentials.ts";

@@ -5,7 +5,7 @@ import { loadCommOptions, withConfigured } from "../../comm/core/options_from_co
 import type { Config } from "../../runtime/config/config.ts";
 import { freshConfig } from "../../runtime/config/load.ts";
 import { grantText } from "../../protocol/messages/types/access_grant.ts";
-import { Credentials, lastRead } from "../../security/live/certificate_watcher.ts";
+import { Credentials, lastRead } from "../../security/live/credentials.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
 import { certificateName } from "../../security/x509/certificate.ts";

@@ -4,10 +4,10 @@
  */
 
 import type { CommOptions } from "../../comm/core/connection_options.ts";
-import { SchedulerRoute } from "../../comm/core/scheduler_ip_pinning.ts";
+import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { configOf } from "../../runtime/config/load.ts";
-import { Credentials } from "../../security/live/certificate_watcher.ts";
+import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "./options.ts";
 import { TaskCredentials } from "../actors/task_credentials.ts";

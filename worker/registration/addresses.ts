@@ -20,7 +20,7 @@ import {
   plainTextNotice,
 } from "../../comm/core/plaintext_policy.ts";
 import { seconds } from "../../comm/core/retry.ts";
-import { type SchedulerLocation, schedulerLocation } from "../../comm/core/scheduler_discovery.ts";
+import { type SchedulerLocation, schedulerLocation } from "../../comm/core/scheduler_search.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";

@@ -4,7 +4,7 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { isTransientFailure } from "../../comm/core/errors.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
-import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_discovery.ts";
+import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_search.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { exponentialBackoff, retry } from "../../internal/async/retry.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

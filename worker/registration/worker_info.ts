@@ -8,7 +8,7 @@ import {
   type RegisterWorker,
 } from "../../protocol/messages/requests/membership.ts";
 import type { FieldsOf } from "../../protocol/messages/types/operation_table.ts";
-import type { Credentials } from "../../security/live/certificate_watcher.ts";
+import type { Credentials } from "../../security/live/credentials.ts";
 import type { ProcessUsage } from "../executor/executor.ts";
 import type { Store } from "../memory/store.ts";
 import { Metrics } from "../monitoring/heartbeat_metrics.ts";

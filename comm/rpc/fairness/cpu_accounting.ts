@@ -5,7 +5,7 @@
 
 import { addressHost } from "../../core/address.ts";
 import type { Comm } from "../../core/comm.ts";
-import { hostGroup } from "../../core/limits/rate_limit.ts";
+import { hostGroup } from "../../core/limits/admission.ts";
 
 const names = new WeakMap<Comm, string>();
 

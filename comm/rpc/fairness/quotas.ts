@@ -2,7 +2,7 @@
 
 import { addressHost } from "../../core/address.ts";
 import type { Comm } from "../../core/comm.ts";
-import { hostGroup } from "../../core/limits/rate_limit.ts";
+import { hostGroup } from "../../core/limits/admission.ts";
 import { type FullConnectionLimits, settingOf } from "../../core/limits/limits.ts";
 
 /**

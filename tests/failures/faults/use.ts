@@ -17,7 +17,7 @@ export const USE: Faults = {
         "tests/cluster/failure_log_test.ts",
         "A program that has finished but does not exit is warned that its client is still open",
       ],
-      ["comm/core/scheduler_discovery_test.ts", "SchedulerSearch logs after 3 s, then rarely"],
+      ["comm/core/scheduler_search_test.ts", "SchedulerSearch logs after 3 s, then rarely"],
       [
         "tests/api/large_arguments_test.ts",
         "Arguments that are large only in total cause one warning, however they are submitted",

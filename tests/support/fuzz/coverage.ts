@@ -10,7 +10,7 @@ const ROOT = new URL("../../../", import.meta.url);
  */
 const PARTS: readonly (readonly [part: string, places: readonly string[]])[] = [
   ["links", [
-    "comm/core/limits/rate_limit.ts",
+    "comm/core/limits/admission.ts",
     "comm/transport/byte_stream.ts",
     "comm/core/listen.ts",
     "comm/transport/tcp.ts",
