@@ -3,9 +3,9 @@
 import type { Stats } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { type Backend, type Entries, FileChangedError, StorageError } from "./backend.ts";
-import { infoOf, unlessMissing } from "./local_info.ts";
-import { searchFolder } from "./local_search.ts";
+import { type Backend, type Entries, FileChangedError, type FileInfo, StorageError } from "./backend.ts";
+import { infoOf, realPath, unlessMissing } from "./local_info.ts";
+import type { Pattern } from "./pattern.ts";
 
 const READ_BYTES = 1024 * 1024;
 /** The sticky bit of a mode. */
@@ -122,4 +122,54 @@ async function shareLike({ mode, gid }: Stats, file: FileHandle): Promise<void> 
   // If the user is not in the folder's group, the file keeps another group, which counts as "others".
   await file.chown(-1, gid).catch(() => shared = (shared & 0o006) * 0o011);
   await file.chmod(0o600 | shared).catch(() => {}); // some file systems, such as FAT, have no modes
+}
+
+/** Number of files whose status is requested at the same time. */
+const CONCURRENCY = 64;
+
+/** A folder to search. */
+interface Place {
+  readonly path: string;
+  /** The same, without symbolic links. */
+  readonly real: string;
+  readonly pattern: Pattern;
+}
+
+/**
+ * Yields the matching files below a folder. It follows links to folders, and yields the files of each real
+ * folder once, under a path with the fewest links.
+ */
+async function* searchFolder(path: string, pattern: Pattern): AsyncGenerator<FileInfo> {
+  const searched = new Set<string>();
+  const found = new Set<string>();
+  const linked: Place[] = [{ path, real: await realPath(path), pattern }];
+
+  async function* search({ path, real, pattern }: Place): AsyncGenerator<FileInfo> {
+    // With the state, because "**/current/*" matches other files through a link than under the real name.
+    const key = `${pattern.state} ${real}`;
+    if (searched.has(key)) return;
+    searched.add(key);
+    const entries = await unlessMissing(readdir(path, { withFileTypes: true })) ?? [];
+    const files: string[] = [];
+    for (const entry of entries.sort((a, b) => a.name < b.name ? -1 : 1)) {
+      const rest = pattern.after(entry.name);
+      if (!rest.isOpen && !rest.isMatched) continue;
+      const [below, realBelow] = [join(path, entry.name), join(real, entry.name)];
+      if (entry.isDirectory()) {
+        if (rest.isOpen) yield* search({ path: below, real: realBelow, pattern: rest });
+      } else if (entry.isSymbolicLink() && (await unlessMissing(stat(below)))?.isDirectory()) {
+        if (rest.isOpen) linked.push({ path: below, real: await realPath(below), pattern: rest });
+      } else if (rest.isMatched && !found.has(realBelow)) {
+        found.add(realBelow);
+        files.push(below);
+      }
+    }
+    for (let start = 0; start < files.length; start += CONCURRENCY) {
+      const some = files.slice(start, start + CONCURRENCY);
+      const all = await Promise.all(some.map((file) => unlessMissing(stat(file))));
+      for (const [i, stats] of all.entries()) if (stats?.isFile()) yield infoOf(some[i] as string, stats);
+    }
+  }
+
+  for (const place of linked) yield* search(place); // also visits the places that the search adds
 }

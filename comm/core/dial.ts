@@ -4,7 +4,7 @@ import { DistributedError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { dialTcp } from "../transport/tcp.ts";
-import { tlsTransport } from "../transport/tls/transport.ts";
+import { nodeTls } from "../transport/tls/node_tls.ts";
 import {
   DEFAULT_PORT,
   formatAddress,
@@ -99,7 +99,7 @@ async function dialStream(
     if (scheme !== "tls") return dialTcp({ hostname, port, signal });
     // Unreachable: `checkEncryption` has already rejected this case.
     if (context === undefined) throw new TypeError("Cannot connect over TLS: no certificates were given");
-    return tlsTransport.dial({ hostname, port, context, expect, signal, sni, onConnect });
+    return nodeTls.dial({ hostname, port, context, expect, signal, sni, onConnect });
   };
   const name = host === "" ? "127.0.0.1" : host;
   return await dialKnownFirst(route?.ipOf(address), name, dialOne, { signal, isProbe });

@@ -24,7 +24,7 @@ import { listenTcp } from "../transport/tcp.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "../transport/tls/link_local.ts";
 import type { TlsTransport } from "../transport/tls/tls_transport.ts";
 import { ACCEPT_RESERVE, hasFreeDescriptors, OUT_OF_DESCRIPTORS } from "./descriptor_reserve.ts";
-import { tlsTransport } from "../transport/tls/transport.ts";
+import { nodeTls } from "../transport/tls/node_tls.ts";
 
 const logger = getLogger("distributed.comm");
 const peers = PeerLog.warnings(logger);
@@ -102,7 +102,7 @@ export function listenForStreams(
   options: StreamListenOptions,
   take: (stream: ByteStream, accepted: Accepted) => Promise<boolean>,
 ): Promise<Listener> {
-  return listenBy(tlsTransport.listen, parsed, options, take);
+  return listenBy(nodeTls.listen, parsed, options, take);
 }
 
 /**
@@ -114,7 +114,7 @@ export function listenUnauthenticated(
   options: StreamListenOptions,
   take: (stream: ByteStream, accepted: Accepted) => Promise<boolean>,
 ): Promise<Listener> {
-  return listenBy(tlsTransport.listenUnauthenticated, parsed, options, take);
+  return listenBy(nodeTls.listenUnauthenticated, parsed, options, take);
 }
 
 async function listenBy(

@@ -18,7 +18,7 @@ import {
 } from "../../tests/support/network/comm_pair.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { recordingListener } from "../../tests/support/network/recording_listener.ts";
-import { tlsTransport } from "../transport/tls/transport.ts";
+import { nodeTls } from "../transport/tls/node_tls.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import type { Comm } from "./comm.ts";
 import { connect, type ConnectOptions } from "./connect.ts";
@@ -224,7 +224,7 @@ Deno.test("listen over TLS logs that a peer which disconnects right after TLS ma
   const { client } = await sidesOf("tls");
   const { context } = client;
   if (context === undefined) throw new Error("no certificates");
-  const stream = await tlsTransport.dial({ hostname: host, port, context });
+  const stream = await nodeTls.dial({ hostname: host, port, context });
   await stream.close();
   await log.line(
     / Refused a connection from .*: the peer closed the connection after the TLS handshake, before sending its first message: either it shut down, or it refuses our certificate "CN=.*"; its log has the reason$/,
@@ -399,7 +399,7 @@ Deno.test("a truncated message is distinguished from a graceful close over TLS, 
   const { client } = await tlsSides();
   const { host, port = 0 } = parseAddress(watch.address);
   assert(client.context !== undefined);
-  const stream = await tlsTransport.dial({ hostname: host, port, context: client.context });
+  const stream = await nodeTls.dial({ hostname: host, port, context: client.context });
   await stream.write(encodeFrames(encodeMessage(PYTHON_HANDSHAKE)));
   while (watch.comms.length === 0) await stream.read();
   await stream.write([bytes(20, 0, 0, 0, 0, 0, 0, 0, 1)]);

@@ -8,13 +8,12 @@ import { HOME, runtime } from "../../internal/js_runtime_compat.ts";
 import { systemFaultOf } from "../../internal/system_errors.ts";
 import { isKnownPipe } from "../../internal/user_files.ts";
 import type { ConfigLayer, UnreadPlace } from "./config.ts";
-import { DEFAULTS } from "./defaults.ts";
+import { builtIn, DEFAULTS, UNUSED } from "./defaults.ts";
 import { withNestedKeys } from "./dotted_keys.ts";
 import { ConfigError } from "./errors.ts";
-import { INHERITED, inheritedSettings } from "./inherited_settings.ts";
 import { type ConfigValue, interpretValue } from "./python_literal.ts";
 import { readSettingsFile } from "./settings_file.ts";
-import { type ConfigSection, emptySection, isSection } from "./settings_tree.ts";
+import { type ConfigSection, emptySection, isSection, plainPath } from "./settings_tree.ts";
 
 /**
  * Environment variables by name.
@@ -188,4 +187,49 @@ export function readVariables(env: ConfigEnvironment): ConfigLayer[] {
 /** Whether `path` may be read without a prompt. */
 export function mayRead(path: string): boolean {
   return runtime.may({ name: "read", path });
+}
+
+/** Environment variable in which Dask passes a parent's settings to a child (`dask.config.serialize`). */
+const INHERITED = "DASK_INTERNAL_INHERIT_CONFIG";
+
+/** A JSON string, or one of the words that Python's `json` writes for numbers that JSON lacks. */
+const STRING_OR_WORD = /"(?:[^"\\]|\\.)*"|Infinity|NaN/g;
+const AS_JSON: Readonly<Record<string, string>> = { Infinity: "1e999", NaN: "null" };
+
+/**
+ * Returns the settings that the parent's user chose. Dask sends all of its defaults too. Those are dropped,
+ * because some settings count as consent when they are given: `default-scheme: tcp` allows plain text, and
+ * `allow_websocket_origin: ["*"]` allows any host name.
+ *
+ * @param text Value of {@linkcode INHERITED}.
+ * @throws {ConfigError} If it is not a JSON object in base64.
+ */
+function inheritedSettings(text: string): ConfigSection {
+  const value = decodeInherited(text);
+  if (isSection(value)) return withoutDefaults(withNestedKeys(value), "");
+  throw new ConfigError(`The environment variable ${INHERITED} must be a JSON object in base64`);
+}
+
+function decodeInherited(text: string): unknown {
+  try {
+    const binary = atob(text.replaceAll("-", "+").replaceAll("_", "/"));
+    const json = new TextDecoder().decode(Uint8Array.from(binary, (char) => char.charCodeAt(0)));
+    return JSON.parse(json.replace(STRING_OR_WORD, (found) => AS_JSON[found] ?? found));
+  } catch {
+    return undefined; // the parser's message could quote a private key
+  }
+}
+
+function withoutDefaults(section: ConfigSection, prefix: string): ConfigSection {
+  return Object.fromEntries(
+    Object.entries(section).flatMap(([key, value]): [string, ConfigSection[string]][] => {
+      const path = `${prefix}${key}`;
+      if (UNUSED.some((unused) => plainPath(unused) === plainPath(path))) return [];
+      if (!isSection(value)) {
+        return JSON.stringify(value) === JSON.stringify(builtIn(path)) ? [] : [[key, value]];
+      }
+      const inner = withoutDefaults(value, `${path}.`);
+      return Object.keys(inner).length === 0 ? [] : [[key, inner]];
+    }),
+  );
 }

@@ -4,7 +4,7 @@ import { TextLineStream } from "@std/streams/text-line-stream";
 import { DistributedError } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { type FirstLine, fromLine, toLine } from "./messages.ts";
-import { endWithParent } from "./orphan_watch.ts";
+import { moduleUrl } from "../modules/import_module.ts";
 
 const encoder = new TextEncoder();
 
@@ -72,4 +72,33 @@ export class Parent {
   #line(message: unknown): Uint8Array {
     return encoder.encode(`${this.#mark}${toLine(message)}\n`);
   }
+}
+
+/**
+ * `POLL_MS` is the time between checks of the parent. `GRACE_MS` is the time that the main thread then gets
+ * to exit by itself before SIGKILL. Both are in milliseconds.
+ */
+const [POLL_MS, GRACE_MS] = [1000, 5000];
+
+/**
+ * Source of the watchdog thread. It is a string, so that the thread needs no read permission. `node:process`
+ * is imported lazily, because that takes as long as starting the thread.
+ */
+const SOURCE = `
+const parent = Deno.ppid;
+setInterval(async () => {
+  if (Deno.ppid === parent) return;
+  const { kill, pid } = await import("node:process");
+  setTimeout(() => kill(pid, "SIGKILL"), ${GRACE_MS});
+}, ${POLL_MS});`;
+
+/**
+ * Starts a thread that kills this process after its parent has exited, even if the main thread hangs and does
+ * not notice that stdin has closed. Does nothing on Windows, where the exit can't be detected this way.
+ */
+function endWithParent(): void {
+  if (Deno.build.os === "windows") return;
+  const thread = new Worker(moduleUrl(SOURCE), { type: "module" });
+  // Ignore errors in the watchdog thread. Left unhandled, they would end this process.
+  thread.addEventListener("error", (event) => event.preventDefault());
 }

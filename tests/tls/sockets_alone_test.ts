@@ -20,7 +20,7 @@ import { TestProcess } from "../support/processes.ts";
 import { CAN_COUNT, SocketCount } from "../support/network/sockets.ts";
 import { VERSIONS } from "../support/tls/lax_peers.ts";
 import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
-import { tlsTransport } from "../../comm/transport/tls/transport.ts";
+import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
 
 const MB = 2 ** 20;
 
@@ -299,7 +299,7 @@ for (const how of ["refused", "given up"]) {
     const context = await loadTlsContext(await (await TestCa.make()).security(), "client");
     const dial = async (): Promise<WeakRef<AbortSignal>> => {
       const end = new AbortController();
-      const dialling = tlsTransport.dial({ hostname: "127.0.0.1", port: 1, context, signal: end.signal });
+      const dialling = nodeTls.dial({ hostname: "127.0.0.1", port: 1, context, signal: end.signal });
       if (how === "given up") end.abort();
       await assertRejects(() => dialling);
       return new WeakRef(end.signal); // the listeners of the socket refer to it

@@ -2,6 +2,7 @@
 
 import {
   type FileMetaData,
+  parquetMetadata,
   parquetMetadataAsync,
   parquetSchema,
   type RowGroup,
@@ -11,14 +12,15 @@ import { taskMemory } from "../../../runtime/memory/task_memory.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { FileInfo, Storage } from "../../../storage/storage.ts";
 import { mapConcurrently } from "../common/concurrency.ts";
-import { FileBytes } from "./parquet_bytes.ts";
+import { FileBytes, type Range } from "./parquet_bytes.ts";
 import { type Chunk, ChunkReader, type Leaf, type PagePlace } from "./parquet_chunk.ts";
 import type { Field } from "../common/parquet_columns.ts";
 import { decodeColumn } from "./parquet_decode.ts";
-import { type FooterPart, locateGroups, readFooterPart } from "./parquet_footer.ts";
 import { VALUE_BYTES, VIEW_BYTES } from "./parquet_pages.ts";
 import { type Stored, takeSchema } from "./parquet_schema.ts";
 import { BadFileError } from "../common/reader.ts";
+import { structListHeader, ThriftReader } from "./thrift.ts";
+import { concatenate } from "../../../internal/bytes.ts";
 
 /** Small row groups are fetched together, while they lie within this many bytes. */
 const WINDOW_BYTES = 8 * 1024 * 1024;
@@ -252,4 +254,51 @@ function* windowsOf(groups: Iterable<Group>): Generator<Group[]> {
 /** Whether a column has a field that hyparquet would lose, because it assigns fields by name. */
 function hasProtoField({ children }: SchemaTree): boolean {
   return children.some((child) => child.element.name === "__proto__" || hasProtoField(child));
+}
+
+/** The field `row_groups` of `FileMetaData` in parquet.thrift. */
+const ROW_GROUPS = 4;
+/** A file ends with the length of its footer, and `PAR1`. */
+const TRAILER_BYTES = 8;
+
+/**
+ * Where a file describes a run of its row groups. A footer grows with its file, so the work would be quadratic
+ * if each task parsed all of it.
+ */
+interface FooterPart {
+  /** The footer before the list of row groups, the entries of the run, and the rest of the file. */
+  readonly ranges: readonly [Range, Range, Range];
+  /** Number of row groups in the run. */
+  readonly count: number;
+}
+
+/** Returns a function that locates the row groups from `first` up to `end`, given the whole footer. */
+async function locateGroups(
+  file: FileBytes,
+  { metadata_length: length }: FileMetaData,
+): Promise<(first: number, end: number) => FooterPart> {
+  const start = file.byteLength - TRAILER_BYTES - length;
+  const reader = new ThriftReader(await file.view(start, start + length));
+  reader.struct(ROW_GROUPS);
+  const before = { start, end: start + reader.offset };
+  const { length: count } = reader.list();
+  const bounds = [start + reader.offset];
+  while (bounds.length <= count) {
+    reader.struct();
+    bounds.push(start + reader.offset);
+  }
+  const after = { start: start + reader.offset, end: file.byteLength };
+  return (first, end) => ({
+    ranges: [before, { start: bounds[first] as number, end: bounds[end] as number }, after],
+    count: end - first,
+  });
+}
+
+/** Returns the metadata of a file as if it had only the row groups of `part`. */
+async function readFooterPart(file: FileBytes, { ranges, count }: FooterPart): Promise<FileMetaData> {
+  await file.hold(ranges);
+  const parts = await Promise.all(ranges.map(({ start, end }) => file.view(start, end)));
+  const footer = concatenate(parts.toSpliced(1, 0, Uint8Array.from(structListHeader(count))));
+  new DataView(footer.buffer).setUint32(footer.length - TRAILER_BYTES, footer.length - TRAILER_BYTES, true);
+  return parquetMetadata(footer.buffer);
 }

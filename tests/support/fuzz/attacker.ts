@@ -9,7 +9,7 @@ import { Multiplexer } from "../../../comm/transport/multiplexer.ts";
 import { Kind } from "../../../comm/transport/channel.ts";
 import { handshakeInfo } from "../../../comm/core/handshake.ts";
 import { dialTcp } from "../../../comm/transport/tcp.ts";
-import { tlsTransport } from "../../../comm/transport/tls/transport.ts";
+import { nodeTls } from "../../../comm/transport/tls/node_tls.ts";
 import { setLogLevel } from "../../../runtime/config/logging.ts";
 import type { RawMessage } from "../../../protocol/messages/types/field_validators.ts";
 import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
@@ -208,7 +208,7 @@ class Attacker {
     const where = { hostname, port: Number(port) };
     const context = this.#context;
     if (context === undefined || way === "TLS handshake") return await dialTcp(where);
-    return await tlsTransport.dial({ ...where, context });
+    return await nodeTls.dial({ ...where, context });
   }
 
   /** Sends what comes first on a link; the role hangs up, or waits for more. */
@@ -309,7 +309,7 @@ async function within(event: Promise<void>, ms: number): Promise<void> {
 /** What a TLS client says first. */
 async function clientHello(context: TlsContext): Promise<Uint8Array> {
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  const dialling = tlsTransport.dial({ hostname: "127.0.0.1", port: listener.addr.port, context });
+  const dialling = nodeTls.dial({ hostname: "127.0.0.1", port: listener.addr.port, context });
   dialling.catch(() => {}); // nobody answers
   using conn = await listener.accept();
   const buffer = new Uint8Array(4096);

@@ -11,7 +11,7 @@ import { loadTlsContext, type TlsContext } from "../../../security/live/tls_cont
 import { Security } from "../../../security/security.ts";
 import type { ByteStream } from "../../../comm/transport/byte_stream.ts";
 import { dialTcp } from "../../../comm/transport/tcp.ts";
-import { tlsTransport } from "../../../comm/transport/tls/transport.ts";
+import { nodeTls } from "../../../comm/transport/tls/node_tls.ts";
 
 /** Kinds of links, each with an address to listen on. */
 export const SCHEMES: Readonly<Record<"tcp" | "tls" | "inproc", string>> = {
@@ -95,7 +95,7 @@ export class RawPeer implements Disposable {
     const { host, port = 0 } = parseAddress(address);
     const where = { hostname: host, port };
     return new RawPeer(
-      context === undefined ? await dialTcp(where) : await tlsTransport.dial({ ...where, context }),
+      context === undefined ? await dialTcp(where) : await nodeTls.dial({ ...where, context }),
     );
   }
 
