@@ -41,7 +41,7 @@ async function startRole(
 async function main(): Promise<number> {
   // `ssh` may forward Ctrl-C. Ignore it: the process that owns the cluster handles it.
   Deno.addSignalListener("SIGINT", () => {});
-  const parent = await Parent.meet();
+  const parent = await Parent.connect();
   const answer = (message: RemoteAnswer) => parent.send(message);
   const task = parent.task as RemoteTask;
   if (task.silenceLogs !== false) silenceLogs(task.silenceLogs);

@@ -13,7 +13,7 @@ import { asksForDashboard, asksForHttp } from "../comm/http/options.ts";
 import { metricsNamespace } from "../comm/http/prometheus_prefix.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
 import type { CommOptions } from "../comm/core/connection_options.ts";
-import { PeerLog } from "../comm/core/rate_limited_log.ts";
+import { RateLimitedLog } from "../comm/core/rate_limited_log.ts";
 import { plainTextNotice } from "../comm/core/plaintext_policy.ts";
 import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
 import { loadCommOptions } from "../comm/core/options_from_config.ts";
@@ -207,7 +207,7 @@ export class SchedulerShell {
       request: (request, signal) => driver.request(request, signal),
       identity: (nWorkers) => this.identity(nWorkers),
     });
-    const log = PeerLog.warnings(logger, clock);
+    const log = RateLimitedLog.warnings(logger, clock);
     const describe = this.#observers.describe.bind(this.#observers);
     const watch = new PeerLiveness(pool.liveness, peers);
     const fanOut = this.#fanOutRequests = new FanOutRequests({

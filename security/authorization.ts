@@ -47,7 +47,7 @@ const PATTERNS = ["uri", "dns", "ou", "cn", "fingerprint"] as const;
 const FIELDS: readonly string[] = [...PATTERNS, "role", "access"];
 
 /** The compiled form of {@linkcode Authorization}. */
-export class Rules {
+export class AuthorizationRules {
   readonly #rules: readonly CompiledRule[];
 
   /** Compiles rules that {@linkcode checkAuthorization} has validated. */

@@ -1,6 +1,11 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { TestCa, type TestCertificateOptions } from "../tests/support/pki/pki.ts";
-import { type Authorization, type CertificateRule, checkAuthorization, Rules } from "./authorization.ts";
+import {
+  type Authorization,
+  AuthorizationRules,
+  type CertificateRule,
+  checkAuthorization,
+} from "./authorization.ts";
 import { SecurityError } from "./material/errors.ts";
 import { fingerprint256, parseCertificate } from "./x509/certificate.ts";
 
@@ -10,10 +15,10 @@ async function certificate(options: TestCertificateOptions) {
 }
 
 function roleOf(rules: Authorization["rules"], cert: Awaited<ReturnType<typeof certificate>>) {
-  return new Rules(checkAuthorization({ rules })).grant(cert)?.role;
+  return new AuthorizationRules(checkAuthorization({ rules })).grant(cert)?.role;
 }
 
-Deno.test("Rules match a URI with * within one part of its path only", async () => {
+Deno.test("AuthorizationRules match a URI with * within one part of its path only", async () => {
   const cert = await certificate({ uris: ["spiffe://acme/ns/a/worker"] });
   const matches = (uri: string) => roleOf([{ uri, role: "worker" }], cert) === "worker";
   const patterns = [
@@ -29,7 +34,7 @@ Deno.test("Rules match a URI with * within one part of its path only", async () 
   assertEquals(patterns.map(matches), [true, true, true, false, false, false, false, false]);
 });
 
-Deno.test("Rules match a DNS name without regard to case and * between its dots only", async () => {
+Deno.test("AuthorizationRules match a DNS name without regard to case and * between its dots only", async () => {
   const cert = await certificate({ dnsNames: ["other", "W1.Workers.acme.example"] });
   const matches = (dns: string) => roleOf([{ dns, role: "worker" }], cert) === "worker";
   assertEquals(
@@ -40,7 +45,7 @@ Deno.test("Rules match a DNS name without regard to case and * between its dots 
   );
 });
 
-Deno.test("Rules match OU, CN and fingerprint, all that a rule names", async () => {
+Deno.test("AuthorizationRules match OU, CN and fingerprint, all that a rule names", async () => {
   const cert = await certificate({
     subject: [["O", "acme"], ["OU", "batch"], ["OU", "night"], ["CN", "w (1)"]],
   });
@@ -59,9 +64,10 @@ Deno.test("Rules match OU, CN and fingerprint, all that a rule names", async () 
   assertEquals(role({}), "worker");
 });
 
-Deno.test("Rules: * matches at least one character, and a byte order mark counts as a character", async () => {
+Deno.test("AuthorizationRules: * matches at least one character, and a byte order mark counts as a character", async () => {
   const granted = async (rule: Omit<CertificateRule, "role">, options: TestCertificateOptions) =>
-    new Rules({ rules: [{ ...rule, role: "worker" }] }).grant(await certificate(options)) !== undefined;
+    new AuthorizationRules({ rules: [{ ...rule, role: "worker" }] }).grant(await certificate(options)) !==
+      undefined;
   assertEquals(await granted({ uri: "spiffe://acme/worker/*" }, { uris: ["spiffe://acme/worker/"] }), false);
   assertEquals(await granted({ cn: "worker-*" }, { subject: [["CN", "worker-"]] }), false);
   assertEquals(await granted({ cn: "worker-*" }, { subject: [["CN", "worker-a.b/c"]] }), true);
@@ -76,9 +82,9 @@ Deno.test("checkAuthorization copies the rules, so that later changes to the rec
   assertEquals(checked, { rules: [{ cn: "ann", role: "client" }] });
 });
 
-Deno.test("Rules apply the first match, and a client's default access is submit", async () => {
+Deno.test("AuthorizationRules apply the first match, and a client's default access is submit", async () => {
   const cert = await certificate({ subject: [["CN", "ann"]] });
-  const rules = new Rules({
+  const rules = new AuthorizationRules({
     rules: [
       { cn: "bob", role: "scheduler" },
       { cn: "a*", role: "client", access: "observe" },
@@ -86,8 +92,11 @@ Deno.test("Rules apply the first match, and a client's default access is submit"
     ],
   });
   assertEquals(rules.grant(cert), { role: "client", access: "observe" });
-  assertEquals(new Rules({ rules: [{ role: "client" }] }).grant(cert), { role: "client", access: "submit" });
-  assertEquals(new Rules({ rules: [{ cn: "bob", role: "client" }] }).grant(cert), undefined);
+  assertEquals(new AuthorizationRules({ rules: [{ role: "client" }] }).grant(cert), {
+    role: "client",
+    access: "submit",
+  });
+  assertEquals(new AuthorizationRules({ rules: [{ cn: "bob", role: "client" }] }).grant(cert), undefined);
 });
 
 for (
@@ -118,7 +127,7 @@ for (
   });
 }
 
-Deno.test("Rules with several stars do not backtrack", async () => {
+Deno.test("AuthorizationRules with several stars do not backtrack", async () => {
   const cert = await certificate({ uris: [`spiffe://acme/${"a-".repeat(5000)}x`] });
   assertEquals(roleOf([{ uri: "spiffe://acme/*-*-*-*-prod", role: "worker" }], cert), undefined);
   assertEquals(roleOf([{ uri: "spiffe://acme/*-*-*-*-x", role: "worker" }], cert), "worker");

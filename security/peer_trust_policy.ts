@@ -1,10 +1,10 @@
 /**
  * Decides which peers a role accepts after the TLS layer has verified them, by revocation and authorization,
- * for both new and open connections. A `Trust` is immutable: a reload creates a new one.
+ * for both new and open connections. A `PeerTrustPolicy` is immutable: a reload creates a new one.
  */
 
 import type { Grant } from "../protocol/messages/types/access_grant.ts";
-import type { Rules } from "./authorization.ts";
+import type { AuthorizationRules } from "./authorization.ts";
 import type { RefusalKind } from "./tls_errors.ts";
 import { findPath, type PathRequirements } from "./x509/path_validation.ts";
 import type { Revocation } from "./revocation.ts";
@@ -31,16 +31,16 @@ export interface Admitted {
  * Decides which peers are accepted, from the trusted CAs, the revoked certificates and the authorization
  * rules.
  */
-export class Trust {
+export class PeerTrustPolicy {
   /** The trusted CAs. */
   readonly cas: readonly Certificate[];
   /** Revoked certificates. */
   readonly revocation: Revocation;
   /** Authorization rules; undefined if every certificate may do everything, as in Dask. */
-  readonly rules: Rules | undefined;
+  readonly rules: AuthorizationRules | undefined;
 
   /** Combines parts that were already validated. */
-  constructor(cas: readonly Certificate[], revocation: Revocation, rules: Rules | undefined) {
+  constructor(cas: readonly Certificate[], revocation: Revocation, rules: AuthorizationRules | undefined) {
     this.cas = cas;
     this.revocation = revocation;
     this.rules = rules;

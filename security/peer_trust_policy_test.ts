@@ -2,10 +2,10 @@ import { assertEquals } from "@std/assert";
 import type { Grant } from "../protocol/messages/types/access_grant.ts";
 import { captureLog } from "../tests/support/logs.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";
-import { type Authorization, Rules } from "./authorization.ts";
+import { type Authorization, AuthorizationRules } from "./authorization.ts";
 import { OpenConnections } from "./live/open_connections.ts";
 import { parseLists, Revocation } from "./revocation.ts";
-import { Trust } from "./peer_trust_policy.ts";
+import { PeerTrustPolicy } from "./peer_trust_policy.ts";
 import { parseCertificate } from "./x509/certificate.ts";
 
 const DAY_MS = 86_400_000;
@@ -13,17 +13,17 @@ const DAY_MS = 86_400_000;
 const NOW = new Date(Date.now() + 60_000);
 const NOTHING = new Revocation([], []);
 
-function rules(...given: Authorization["rules"]): Rules {
-  return new Rules({ rules: given });
+function rules(...given: Authorization["rules"]): AuthorizationRules {
+  return new AuthorizationRules({ rules: given });
 }
 
-Deno.test("Trust.admit refuses new peers when the revocation list has expired, but Trust.keep does not", async () => {
+Deno.test("PeerTrustPolicy.admit refuses new peers when the revocation list has expired, but PeerTrustPolicy.keep does not", async () => {
   const ca = await TestCa.make();
   const leaf = parseCertificate((await ca.issue("somebody")).cert);
   const nextUpdate = new Date(NOW.getTime() + DAY_MS);
   const lists = parseLists(await ca.crl([], { nextUpdate }), "x");
   const root = parseCertificate(ca.pem);
-  const trust = new Trust([root], new Revocation(lists, []), undefined);
+  const trust = new PeerTrustPolicy([root], new Revocation(lists, []), undefined);
   const admitted = { grant: undefined, path: [leaf, root] };
   assertEquals(trust.admit([leaf], { now: NOW, purpose: "client" }), admitted);
   const later = new Date(NOW.getTime() + 2 * DAY_MS);
@@ -42,7 +42,7 @@ Deno.test("OpenConnections.recheck closes connections whose CA or rule was remov
   const cas = [parseCertificate(ca.pem)];
   const submit: Grant = { role: "client", access: "submit" };
   const ann = parseCertificate((await ca.issue("ann")).cert);
-  const ended = (trust: Trust, grant: Grant | undefined): string => {
+  const ended = (trust: PeerTrustPolicy, grant: Grant | undefined): string => {
     const connections = new OpenConnections();
     let reason = "";
     const forget = connections.add({
@@ -57,16 +57,17 @@ Deno.test("OpenConnections.recheck closes connections whose CA or rule was remov
     assertEquals([...connections.peers()], []);
     return reason;
   };
-  assertEquals(ended(new Trust(cas, NOTHING, undefined), undefined), "");
+  assertEquals(ended(new PeerTrustPolicy(cas, NOTHING, undefined), undefined), "");
   assertEquals(
-    ended(new Trust([parseCertificate(other.pem)], NOTHING, undefined), undefined),
+    ended(new PeerTrustPolicy([parseCertificate(other.pem)], NOTHING, undefined), undefined),
     'its certificate "CN=ann,O=test" does not lead to the CA in "tlsCaFile" any more',
   );
   assertEquals(
-    ended(new Trust(cas, new Revocation([], [ann.serial]), undefined), undefined),
+    ended(new PeerTrustPolicy(cas, new Revocation([], [ann.serial]), undefined), undefined),
     `its certificate "CN=ann,O=test" is revoked by "tlsRevoked" (serial ${ann.serial})`,
   );
-  const by = (given: Rules, before: Grant | undefined) => ended(new Trust(cas, NOTHING, given), before);
+  const by = (given: AuthorizationRules, before: Grant | undefined) =>
+    ended(new PeerTrustPolicy(cas, NOTHING, given), before);
   assertEquals(
     by(rules({ cn: "bob", role: "client" }), submit),
     'no rule of "authorization" fits its certificate "CN=ann,O=test"',

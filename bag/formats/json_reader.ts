@@ -2,7 +2,7 @@
 
 import { messageOf } from "../../internal/errors.ts";
 import { concatenate } from "../../internal/bytes.ts";
-import { type FileInfo, type Storage } from "../../storage/storage.ts";
+import type { FileInfo, Storage } from "../../storage/storage.ts";
 import { contentOf } from "./common/content_cursors.ts";
 import type { Split } from "./common/format.ts";
 import { parseJson } from "./common/json.ts";

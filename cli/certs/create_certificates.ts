@@ -16,7 +16,11 @@ import { toHex } from "../../internal/bytes.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { needsDeno } from "../../internal/js_runtime_compat.ts";
 import { shellWord } from "../../internal/shell_word.ts";
-import { Authority, CA_LIFETIMES, type Pair } from "../../security/material/certificate_authority.ts";
+import {
+  CA_LIFETIMES,
+  CertificateAuthority,
+  type Pair,
+} from "../../security/material/certificate_authority.ts";
 import { type Certificate, parseCertificate } from "../../security/x509/certificate.ts";
 import { textOf } from "../../security/material/pem.ts";
 import {
@@ -165,7 +169,7 @@ async function createAll(folder: string, wanted: WantedCluster, force: boolean):
 
   // Add a random id to the CA's name, so that a new CA can be told apart from an old one.
   const id = toHex(crypto.getRandomValues(new Uint8Array(3)));
-  const authority = await Authority.make([["O", name], ["CN", `${name} CA ${id}`]], days);
+  const authority = await CertificateAuthority.make([["O", name], ["CN", `${name} CA ${id}`]], days);
   const files = filesOf("ca", { cert: authority.cert, key: await authority.key() });
   const credentials = {} as Record<Role, Credentials>;
   for (const [base, kept] of earlier) {
@@ -363,7 +367,7 @@ function filesOf(name: string, { cert, key }: Pair): NewFile[] {
 }
 
 /** Loads the CA that an earlier run wrote to `folder`. */
-async function authorityOf(folder: string, days: number): Promise<Authority> {
+async function authorityOf(folder: string, days: number): Promise<CertificateAuthority> {
   const read = async (name: string): Promise<string> => {
     try {
       return await Deno.readTextFile(`${folder}/${name}`);
@@ -376,7 +380,7 @@ async function authorityOf(folder: string, days: number): Promise<Authority> {
   };
   const [pem, key] = [await read("ca.pem"), await read("ca.key")];
   try {
-    return await Authority.load(pem, key, days);
+    return await CertificateAuthority.load(pem, key, days);
   } catch (cause) {
     throw new Error(`Cannot sign with "${folder}/ca.pem" and "${folder}/ca.key": ${messageOf(cause)}`, {
       cause,

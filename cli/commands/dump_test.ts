@@ -17,22 +17,22 @@ Deno.test("status, story and explain work from a dump after the cluster is gone"
     const { client, scheduler, security } = cluster;
     const done = client.submit(() => 1);
     await done.result();
-    const needy = client.with({ resources: { GPU: 1 } }).submit(() => 2);
-    const later = client.submit((x: number) => x, needy);
+    const needsGpu = client.with({ resources: { GPU: 1 } }).submit(() => 2);
+    const later = client.submit((x: number) => x, needsGpu);
     await client.schedulerInfo();
-    Object.assign(keys, { done: done.key, needy: needy.key, later: later.key });
+    Object.assign(keys, { done: done.key, needsGpu: needsGpu.key, later: later.key });
     const commOptions = await loadCommOptions(security, "client");
     const address = scheduler.address as CommandTarget["address"];
     await Deno.writeTextFile(path, asciiJson(await fetchDump({ address, commOptions, timeoutMs: 60_000 })));
   }
-  const { done, needy, later } = keys as Record<"done" | "needy" | "later", Key>;
+  const { done, needsGpu, later } = keys as Record<"done" | "needsGpu" | "later", Key>;
   const dump = await readDump(path);
   assertMatch(statusText(dump.status), /^Workers {4}1, with 1 thread$/m);
   assertEquals(storyIn(dump, done).map(([, from, to]) => `${from} ${to}`).at(-1), "processing memory");
   const [first] = storyIn(dump, done);
   assertEquals(storyIn(dump, first?.[4] ?? "").map(([key]) => key).includes(done), true);
   assertEquals(placeIn(dump, done), { state: "memory", holders: Object.keys(dump.status.identity.workers) });
-  assertMatch(explanationFrom(dump, needy), /no worker has the resources[^]*^w0 \(tls:\S+\) +lacks/m);
+  assertMatch(explanationFrom(dump, needsGpu), /no worker has the resources[^]*^w0 \(tls:\S+\) +lacks/m);
   assertMatch(explanationFrom(dump, later), /it needs 1 result[^]*no worker has the resources/);
   assertMatch(explanationFrom(dump, done), /^\S+ was in state "memory", on w0 \(tls:\S+\);/);
   assertEquals(explanationFrom(dump, done.slice(0, -1)), explanationFrom(dump, done));

@@ -95,9 +95,13 @@ export async function parseCommand(
   const config = configFromFlags(flags);
   announceConfig(config, "client");
   const timeoutMs = durationMs("timeout", flags.text["timeout"] ?? "10s");
-  const wish = schedulerFromFlags(flags, config, address);
+  const requested = schedulerFromFlags(flags, config, address);
   const commOptions = await loadCommOptions(securityFromFlags("client", flags, config), "client", config);
-  const place = schedulerLocation(wish, defaultScheme(commOptions.context !== undefined, config), config);
+  const place = schedulerLocation(
+    requested,
+    defaultScheme(commOptions.context !== undefined, config),
+    config,
+  );
   // Unreachable: `schedulerFromFlags` has already thrown for a missing address.
   if (place === undefined) throw new TypeError("The address of the scheduler is missing");
   const question = { commOptions, timeoutMs, operand, flags };

@@ -92,16 +92,16 @@ Deno.test("logs keeps the order of lines that a role wrote in the same milliseco
 
 Deno.test("explain shows what a task waits for, and why each worker can't run it", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
-  const needy = cluster.client.with({ resources: { GPU: 1 } }).submit(() => 1);
-  const later = cluster.client.submit((x: number) => x, needy);
+  const needsGpu = cluster.client.with({ resources: { GPU: 1 } }).submit(() => 1);
+  const later = cluster.client.submit((x: number) => x, needsGpu);
   await cluster.client.schedulerInfo();
   const asked = await question(cluster);
   const text = await fetchExplanation(asked, later.key as Key);
   assertMatch(text, new RegExp(`^${later.key} +waiting +it needs 1 result that is not there yet$`, "m"));
-  assertMatch(text, new RegExp(`^${needy.key} +no-worker +no worker has the resources {"GPU":1}$`, "m"));
+  assertMatch(text, new RegExp(`^${needsGpu.key} +no-worker +no worker has the resources {"GPU":1}$`, "m"));
   const reason = `lacks resources: it has {}, but the task needs {"GPU":1}`;
   assertMatch(
-    await fetchExplanation(asked, needy.key as Key),
+    await fetchExplanation(asked, needsGpu.key as Key),
     new RegExp(`^w0 \\(tls:\\S+\\) +${reason}$`, "m"),
   );
 });

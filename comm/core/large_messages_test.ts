@@ -11,16 +11,16 @@ Deno.test("Small messages are received while a large one is being decoded", asyn
   const writing = large.client.write(Array.from({ length: 800_000 }, (_, i) => [`key-${i}`, [], {}]));
   let isDecoded = false;
   const reading = large.server.read().then(() => isDecoded = true);
-  let heard = 0;
+  let received = 0;
   while (!isDecoded) {
     await small.client.write("ping");
     await small.server.read();
     const [{ sentBytes = 0 }, { receivedBytes = 0 }] = [large.client, large.server];
     // the large message has fully arrived
-    if (receivedBytes > FIRST_BYTES && receivedBytes >= sentBytes - FIRST_BYTES) heard++;
+    if (receivedBytes > FIRST_BYTES && receivedBytes >= sentBytes - FIRST_BYTES) received++;
   }
   await Promise.all([writing, reading]);
-  assert(heard > 3, `${heard} small messages were heard meanwhile`);
+  assert(received > 3, `${received} small messages were heard meanwhile`);
 });
 
 Deno.test("A small message waits for at most one busy peer at each step", async () => {

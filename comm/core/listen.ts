@@ -18,7 +18,7 @@ import { isLoopback } from "./host_resolution.ts";
 import { contactHost } from "./network_interfaces.ts";
 import { listenInproc } from "./inproc.ts";
 import { checkEncryption } from "./connection_options.ts";
-import { PeerLog } from "./rate_limited_log.ts";
+import { RateLimitedLog } from "./rate_limited_log.ts";
 import { unencryptedListenerWarning } from "./plaintext_policy.ts";
 import { listenTcp } from "../transport/tcp.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "../transport/tls/link_local.ts";
@@ -27,7 +27,7 @@ import { ACCEPT_RESERVE, hasFreeDescriptors, OUT_OF_DESCRIPTORS } from "./descri
 import { nodeTls } from "../transport/tls/node_tls.ts";
 
 const logger = getLogger("distributed.comm");
-const peers = PeerLog.warnings(logger);
+const peers = RateLimitedLog.warnings(logger);
 
 /** Options of a listener. */
 export interface ListenOptions extends AcceptOptions {

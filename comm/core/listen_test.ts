@@ -30,7 +30,7 @@ import { acceptAll } from "../transport/tcp.ts";
 import { parseAddress } from "./address.ts";
 
 /** Retries without delay, and never times out an attempt. */
-const hurried = {
+const shortTimeouts = {
   clock: { ...systemClock, now: () => 0, sleep: () => Promise.resolve(), timer: () => () => {} },
 } satisfies ConnectOptions;
 
@@ -244,7 +244,7 @@ Deno.test("listen over TLS drops silent peers in time and serves others meanwhil
 Deno.test("connect without TLS to a TLS port says so", async () => {
   await using watch = await recordingListener("tls");
   const plain = watch.address.replace("tls:", "tcp:");
-  const error = await assertRejects(() => connect(plain, hurried), CommAuthError);
+  const error = await assertRejects(() => connect(plain, shortTimeouts), CommAuthError);
   assert(error.message.includes(`use "tls://" at both ends`), error.message);
   await watch.refused(1);
   await watch.stillServes();
@@ -254,7 +254,7 @@ Deno.test("connect with TLS to a plain port says so", async () => {
   await using watch = await recordingListener("tcp");
   const { client } = await tlsSides();
   const tls = watch.address.replace("tcp:", "tls:");
-  const error = await assertRejects(() => connect(tls, { ...client, ...hurried }), CommAuthError);
+  const error = await assertRejects(() => connect(tls, { ...client, ...shortTimeouts }), CommAuthError);
   assert(/plain|not speak TLS|tcp:\/\//.test(error.message), error.message);
   await watch.stillServes();
 });
@@ -262,7 +262,7 @@ Deno.test("connect with TLS to a plain port says so", async () => {
 Deno.test("connect and listen refuse each other's certificates if the CA differs", async () => {
   await using watch = await recordingListener("tls");
   const stranger = { context: await loadTlsContext(await Security.temporary(), "client") };
-  await assertRejects(() => connect(watch.address, { ...stranger, ...hurried }), CommAuthError);
+  await assertRejects(() => connect(watch.address, { ...stranger, ...shortTimeouts }), CommAuthError);
   await watch.refused(1);
   await watch.stillServes();
   assertEquals(watch.comms.length, 1);
@@ -275,7 +275,10 @@ Deno.test("connect reports the likely causes when the listener refuses its certi
   const { tlsClientCert = "", tlsClientKey = "" } = theirs;
   const { tlsCaFile = "" } = ours;
   const stranger = { context: await loadTlsContext({ tlsCaFile, tlsClientCert, tlsClientKey }, "client") };
-  const error = await assertRejects(() => connect(watch.address, { ...stranger, ...hurried }), CommAuthError);
+  const error = await assertRejects(
+    () => connect(watch.address, { ...stranger, ...shortTimeouts }),
+    CommAuthError,
+  );
   assert(/certificate/.test(error.message), error.message);
   await watch.refused(1);
   assertEquals(watch.comms, []);
@@ -508,7 +511,7 @@ Deno.test("a burst of dials that a TLS listener rate-limits all succeed eventual
     if (++pauses === herd * 5) first.close();
     return Promise.resolve();
   };
-  const clock = { ...hurried.clock, sleep };
+  const clock = { ...shortTimeouts.clock, sleep };
   const comms = await Promise.all(
     Array.from({ length: herd }, () => connect(watch.address, { ...client, clock })),
   );

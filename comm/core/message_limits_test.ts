@@ -38,8 +38,8 @@ Deno.test("messageLimitsFor never allows more than the settings", () => {
 });
 
 Deno.test("parseMessageLimits treats non-numbers as unlimited, and raises low limits to the minimum", () => {
-  const told = { request: { bytes: 2 ** 30, frames: -1, values: 5 }, stream: "none", more: 1 };
-  assertEquals(parseMessageLimits(told), {
+  const announced = { request: { bytes: 2 ** 30, frames: -1, values: 5 }, stream: "none", more: 1 };
+  assertEquals(parseMessageLimits(announced), {
     request: { bytes: 2 ** 30, frames: Infinity, values: 10_000 },
     stream: UNLIMITED,
   });

@@ -22,13 +22,13 @@ function assertPlainTextRefused(act: () => unknown, ...parts: string[]): void {
 }
 
 Deno.test("defaultScheme is TLS with certificates; otherwise the setting, which counts as explicit", () => {
-  const said = (name: unknown) => config.with({ "distributed.comm.default-scheme": name }, "test.yaml");
+  const withScheme = (name: unknown) => config.with({ "distributed.comm.default-scheme": name }, "test.yaml");
   assertEquals(tls, { name: "tls", isNamed: true });
   assertEquals(unnamed, { name: "tcp", isNamed: false });
-  assertEquals(defaultScheme(false, said("tcp")), { name: "tcp", isNamed: true });
-  assertEquals(defaultScheme(false, said(null)), { name: "tcp", isNamed: false });
-  assertEquals(defaultScheme(true, said("tcp")), { name: "tls", isNamed: true });
-  assertThrows(() => defaultScheme(false, said("ws")), ConfigError, "test.yaml");
+  assertEquals(defaultScheme(false, withScheme("tcp")), { name: "tcp", isNamed: true });
+  assertEquals(defaultScheme(false, withScheme(null)), { name: "tcp", isNamed: false });
+  assertEquals(defaultScheme(true, withScheme("tcp")), { name: "tls", isNamed: true });
+  assertThrows(() => defaultScheme(false, withScheme("ws")), ConfigError, "test.yaml");
 });
 
 /** How `dask scheduler --host` interprets each value (`distributed` 2026.11), with certificates. */
@@ -63,13 +63,13 @@ for (const [host, address] of HOSTS) {
 }
 
 Deno.test("listenEndpoint: explicitly requested plain text listens on all interfaces, as in Dask", () => {
-  const wishes: readonly ListenAddressOptions[] = [
+  const requests: readonly ListenAddressOptions[] = [
     { protocol: "tcp" },
     { protocol: "tcp", host: "0.0.0.0" },
     { host: "tcp://" },
     { host: "tcp://10.0.0.5" },
   ];
-  const addresses = wishes.map((wish) => listenEndpoint({ ...wish, port: 1 }, unnamed, config));
+  const addresses = requests.map((requested) => listenEndpoint({ ...requested, port: 1 }, unnamed, config));
   assertEquals<unknown>(
     addresses,
     ["tcp://:1", "tcp://0.0.0.0:1", "tcp://:1", "tcp://10.0.0.5:1"].map((address) => ({

@@ -59,7 +59,7 @@ class Allowance {
 }
 
 /** A rate-limited log for lines about peers. */
-export class PeerLog {
+export class RateLimitedLog {
   readonly #line: (text: string) => void;
   readonly #clock: Pick<Clock, "now">;
   readonly #all: Allowance;
@@ -75,9 +75,9 @@ export class PeerLog {
     this.#all = new Allowance(ALL, clock.now());
   }
 
-  /** Returns a `PeerLog` that writes to `logger` at warning level. */
-  static warnings(logger: Logger, clock: Pick<Clock, "now"> = systemClock): PeerLog {
-    return new PeerLog((text) => logger.warning(text), clock);
+  /** Returns a `RateLimitedLog` that writes to `logger` at warning level. */
+  static warnings(logger: Logger, clock: Pick<Clock, "now"> = systemClock): RateLimitedLog {
+    return new RateLimitedLog((text) => logger.warning(text), clock);
   }
 
   /** Writes a line about the peer at an address such as `tls://10.0.0.7:40112`. */

@@ -1,14 +1,14 @@
 import { assertEquals } from "@std/assert";
-import { PeerLog } from "./rate_limited_log.ts";
+import { RateLimitedLog } from "./rate_limited_log.ts";
 
-/** A `PeerLog` with a fake clock, and the lines that it wrote. */
-function logOf(): { log: PeerLog; lines: string[]; time: { now: number } } {
+/** A `RateLimitedLog` with a fake clock, and the lines that it wrote. */
+function logOf(): { log: RateLimitedLog; lines: string[]; time: { now: number } } {
   const lines: string[] = [];
   const time = { now: 0 };
-  return { log: new PeerLog((text) => lines.push(text), { now: () => time.now }), lines, time };
+  return { log: new RateLimitedLog((text) => lines.push(text), { now: () => time.now }), lines, time };
 }
 
-Deno.test("PeerLog allows a burst of 200 lines per host, then 10 per second, and reports the suppression", () => {
+Deno.test("RateLimitedLog allows a burst of 200 lines per host, then 10 per second, and reports the suppression", () => {
   const { log, lines, time } = logOf();
   for (let i = 0; i < 1000; i++) log.write("10.0.0.1", `line ${i}`);
   assertEquals([lines.length, lines[0], lines[199]], [201, "line 0", "line 199"]);
@@ -26,14 +26,14 @@ Deno.test("PeerLog allows a burst of 200 lines per host, then 10 per second, and
   ]);
 });
 
-Deno.test("PeerLog: one host does not use up the quota of another", () => {
+Deno.test("RateLimitedLog: one host does not use up the quota of another", () => {
   const { log, lines } = logOf();
   for (let i = 0; i < 1000; i++) log.write("10.0.0.1", "x");
   log.write("10.0.0.2", "honest");
   assertEquals(lines.at(-1), "honest");
 });
 
-Deno.test("PeerLog limits the lines about all hosts together, and the number of remembered hosts", () => {
+Deno.test("RateLimitedLog limits the lines about all hosts together, and the number of remembered hosts", () => {
   const { log, lines, time } = logOf();
   for (let i = 0; i < 100_000; i++) log.write(`host-${i}`, "x");
   assertEquals([lines.length, lines.at(-1)], [

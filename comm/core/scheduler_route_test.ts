@@ -38,14 +38,14 @@ Deno.test("dialKnownFirst falls back to the host name if the IP address is silen
     host === "name" ? Promise.resolve({ host, abort() {} }) : new Promise<never>(() => {});
   for (const [isProbe, milliseconds] of [[false, 1500], [true, 300]] as const) {
     const clock = new ManualClock();
-    const link = dialKnownFirst("10.0.0.5", "name", dial, {
+    const connection = dialKnownFirst("10.0.0.5", "name", dial, {
       signal: new AbortController().signal,
       isProbe,
       clock,
     });
     assertEquals([...clock.timers.values()], [milliseconds]);
     clock.expire();
-    assertEquals((await link).host, "name");
+    assertEquals((await connection).host, "name");
   }
 });
 

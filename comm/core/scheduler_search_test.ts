@@ -190,8 +190,8 @@ Deno.test("SchedulerSearch does not log that it is still trying when its timeout
 Deno.test("schedulerLocation: an address, a file, or the setting; not two of them", () => {
   const config = new Config();
   const scheme = defaultScheme(true, config);
-  const of = (wish: Parameters<typeof schedulerLocation>[0], given = config) =>
-    schedulerLocation(wish, scheme, given);
+  const of = (requested: Parameters<typeof schedulerLocation>[0], given = config) =>
+    schedulerLocation(requested, scheme, given);
   assertEquals<unknown>(of({ address: "h:1" }), { address: "tls://h:1", isPlainByDefault: false });
   assertEquals<unknown>(of({ schedulerFile: "s.json" }), { file: "s.json" });
   assertEquals(of({}), undefined);

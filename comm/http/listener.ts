@@ -21,7 +21,7 @@ import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { type HttpRequest, serveHttp } from "./http1.ts";
 import { readHttpAddress } from "./options.ts";
-import { RequestPacer } from "./request_rate_limiter.ts";
+import { RequestRateLimiter } from "./request_rate_limiter.ts";
 
 const logger = getLogger("distributed.http");
 
@@ -91,7 +91,7 @@ export class HttpListener implements AsyncDisposable {
   readonly #prefix: readonly string[];
   readonly #names: readonly string[];
   readonly #isUnauthenticated: boolean;
-  readonly #pace = new RequestPacer(systemClock);
+  readonly #rateLimiter = new RequestRateLimiter(systemClock);
   readonly #open = new Map<ByteStream, Promise<void>>();
   readonly #ended = new AbortController();
   #listener: Listener | undefined;
@@ -166,7 +166,7 @@ export class HttpListener implements AsyncDisposable {
   }
 
   async #answer(request: HttpRequest, tls: TlsInfo | undefined, signal: AbortSignal): Promise<Response> {
-    await this.#pace.turn(signal);
+    await this.#rateLimiter.acquire(signal);
     // Stop waiting on abort, because the handler may finish after this listener has closed, or never.
     const response = await orAborted(this.#find(request, tls, signal), signal);
     const { headers } = response;
@@ -205,7 +205,7 @@ export class HttpListener implements AsyncDisposable {
     }
     const refusal = accessRefusal(route, tls);
     if (refusal !== undefined) return refusal;
-    if (cost > 1) await this.#pace.turn(signal, cost - 1);
+    if (cost > 1) await this.#rateLimiter.acquire(signal, cost - 1);
     try {
       const [access, parameters] = [tls?.peer.grant?.access ?? "administer", new URLSearchParams(query)];
       return await route.answer({ ...request, part, query: parameters, access }, signal);

@@ -8,7 +8,7 @@ const PER_SECOND = 200;
 const BURST = 50;
 
 /** Delays requests that exceed the rate limit. */
-export class RequestPacer {
+export class RequestRateLimiter {
   readonly #clock: Clock;
   /** Time (ms) at which the most recent request may be served under the rate limit. */
   #dueAt = -Infinity;
@@ -22,7 +22,7 @@ export class RequestPacer {
    *
    * @param cost Cost of the request, as a multiple of an ordinary one.
    */
-  async turn(signal: AbortSignal, cost = 1): Promise<void> {
+  async acquire(signal: AbortSignal, cost = 1): Promise<void> {
     const now = this.#clock.now();
     this.#dueAt = Math.max(this.#dueAt, now - BURST * 1000 / PER_SECOND) +
       cost * 1000 / PER_SECOND;

@@ -6,9 +6,9 @@ import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { Comm } from "../core/comm.ts";
 import { releaseMismatch } from "../core/handshake.ts";
 import { NO_RUN_IN_SANDBOX } from "../../protocol/messages/types/sandbox.ts";
-import { PeerLog } from "../core/rate_limited_log.ts";
+import { RateLimitedLog } from "../core/rate_limited_log.ts";
 
-const peers = PeerLog.warnings(getLogger("distributed.comm"));
+const peers = RateLimitedLog.warnings(getLogger("distributed.comm"));
 
 /**
  * Returns why the peer of `comm` may not use the operation `op`, which needs the rights `access`; undefined

@@ -35,7 +35,7 @@ import { KeepAlive } from "./keep_alive.ts";
 import { beatMs } from "./liveness.ts";
 import type { ListenOptions } from "../core/listen.ts";
 import { type Platform, systemPlatform } from "../core/injected_dependencies.ts";
-import { PeerLog } from "../core/rate_limited_log.ts";
+import { RateLimitedLog } from "../core/rate_limited_log.ts";
 import { StallWatch } from "./fairness/stalled_readers.ts";
 
 /**
@@ -109,7 +109,7 @@ export class Server implements AsyncDisposable {
   readonly #keepAlive: KeepAlive;
   readonly #platform: Platform;
   readonly #logger: Logger;
-  readonly #peers: PeerLog;
+  readonly #peers: RateLimitedLog;
   readonly #listeners: Listener[] = [];
   readonly #comms = new Set<Comm>();
   readonly #tasks: AsyncTaskGroup;
@@ -139,7 +139,7 @@ export class Server implements AsyncDisposable {
     }, this.#platform.clock);
     this.#keepAlive = new KeepAlive(beatMs(options.silenceTimeout), this.#platform.clock);
     this.#logger = getLogger("distributed.core");
-    this.#peers = PeerLog.warnings(this.#logger, this.#platform.clock);
+    this.#peers = RateLimitedLog.warnings(this.#logger, this.#platform.clock);
     this.#tasks = new AsyncTaskGroup({
       onError: (error) => this.#logger.error(`${this.#name}: a connection failed: ${messageOf(error)}`),
     });

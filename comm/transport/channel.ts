@@ -7,7 +7,7 @@ import { Fifo } from "../../internal/collections/fifo.ts";
 import { FrameError } from "../../protocol/framing/frames.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { ByteStream, SocketAddress } from "./byte_stream.ts";
-import { SLICE_BYTES, Slices } from "./write_queue.ts";
+import { SLICE_BYTES, WriteQueue } from "./write_queue.ts";
 
 /**
  * Flow-control window: the number of bytes that may be sent on a channel before its reader grants more
@@ -47,7 +47,7 @@ export class Channel implements ByteStream {
   /** Whether this side has aborted the channel. The `end` record may not have been sent yet. */
   isAborted = false;
   readonly #host: ChannelHost;
-  readonly #writes = new Slices<PromiseWithResolvers<void>>();
+  readonly #writes = new WriteQueue<PromiseWithResolvers<void>>();
   /** Bytes that may still be sent. */
   #credit = WINDOW_BYTES;
   readonly #unread = new Fifo<Uint8Array>();

@@ -27,7 +27,7 @@ interface Chunk<Waiter> {
 }
 
 /** A queue of unsent writes. Each has a `Waiter`, which is returned when the write is complete. */
-export class Slices<Waiter> {
+export class WriteQueue<Waiter> {
   readonly #chunks = new Fifo<Chunk<Waiter>>();
   /** Number of bytes of the first chunk that were already taken. */
   #at = 0;

@@ -7,7 +7,14 @@ import { DEFAULTS } from "./defaults.ts";
 import { withNestedKeys } from "./dotted_keys.ts";
 import { ConfigError } from "./errors.ts";
 import type { ConfigValue } from "./python_literal.ts";
-import { canonicalName, type ConfigSection, emptySection, isSection, leaves, Tree } from "./settings_tree.ts";
+import {
+  canonicalName,
+  type ConfigSection,
+  emptySection,
+  isSection,
+  leaves,
+  SettingsTree,
+} from "./settings_tree.ts";
 
 /**
  * Settings from one source, such as a file or an environment variable.
@@ -52,7 +59,7 @@ export class Config {
   readonly unread: readonly UnreadPlace[];
   // Private, so that inspecting a `Config` does not reveal a private key given as PEM.
   readonly #layers: readonly ConfigLayer[];
-  readonly #tree = new Tree();
+  readonly #tree = new SettingsTree();
 
   /** Combines `layers` with the built-in settings; later layers take precedence. */
   constructor(layers: readonly ConfigLayer[] = [], unread: readonly UnreadPlace[] = []) {

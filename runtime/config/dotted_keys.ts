@@ -4,7 +4,7 @@
  */
 
 import { DEFAULTS, FREE_SECTIONS } from "./defaults.ts";
-import { type ConfigSection, isSection, plainPath, Tree } from "./settings_tree.ts";
+import { type ConfigSection, isSection, plainPath, SettingsTree } from "./settings_tree.ts";
 
 /** Sections whose keys are names that may contain dots, such as those of loggers and resources. */
 const OF_NAMES: readonly string[] = [...FREE_SECTIONS, "logging"];
@@ -14,7 +14,7 @@ const OWN: readonly string[] = [...Object.keys(DEFAULTS), "logging"];
 /** Returns `section` with dotted keys expanded. Of two spellings of one setting, the later wins. */
 export function withNestedKeys(section: ConfigSection, parents: readonly string[] = []): ConfigSection {
   if (OF_NAMES.includes(plainPath(parents.join(".")))) return section;
-  const tree = new Tree();
+  const tree = new SettingsTree();
   for (const [key, value] of Object.entries(section)) {
     const [name = "", ...rest] = key.split(".");
     if (!OWN.includes(parents[0] ?? name)) {

@@ -32,7 +32,7 @@ export function canonicalName(key: string, section: ConfigSection): string {
 }
 
 /** Merged settings, and the source of each by dotted path. */
-export class Tree {
+export class SettingsTree {
   /** The topmost section. */
   readonly root: ConfigSection = emptySection();
   readonly #origins = new Map<string, string>();

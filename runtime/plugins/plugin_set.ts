@@ -184,7 +184,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
       plugin = making instanceof Promise ? await Promise.race([making, dropped.promise]) : making;
       if (isLatest()) void this.#tearDown(name); // tracked in `#leaving` until done
       const before = this.#leaving.get(name);
-      if (isLatest() && before !== undefined) await this.#outwait(before.done, () => [before]);
+      if (isLatest() && before !== undefined) await this.#awaitTeardowns(before.done, () => [before]);
       if (plugin === undefined || !isLatest()) return new RemovedEarly();
     } finally {
       if (isLatest()) this.#coming.delete(name);
@@ -258,12 +258,14 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     this.#isClosed = true;
     for (const name of [...this.#coming.keys()]) this.#drop(name);
     const all = () => [...this.#leaving.values()];
-    for (const name of [...this.#plugins.keys()].reverse()) await this.#outwait(this.remove(name), all);
-    if (this.#leaving.size > 0) await this.#outwait(Promise.all(all().map(({ done }) => done)), all);
+    for (const name of [...this.#plugins.keys()].reverse()) {
+      await this.#awaitTeardowns(this.remove(name), all);
+    }
+    if (this.#leaving.size > 0) await this.#awaitTeardowns(Promise.all(all().map(({ done }) => done)), all);
   }
 
   /** Waits for `teardowns`. After the timeout, abandons the teardowns that `late` returns. */
-  async #outwait(teardowns: Promise<unknown>, late: () => readonly Teardown[]): Promise<void> {
+  async #awaitTeardowns(teardowns: Promise<unknown>, late: () => readonly Teardown[]): Promise<void> {
     const cancel = this.#clock.timer(TEARDOWN_SECONDS * 1000, () => {
       for (const teardown of late()) teardown.giveUp();
     });

@@ -1,6 +1,6 @@
 /**
  * Runs a module of this package in a child process, and monitors it. The module connects to its parent with
- * {@linkcode Parent.meet} of `parent.ts`.
+ * {@linkcode Parent.connect} of `parent.ts`.
  */
 
 import { TextLineStream } from "@std/streams/text-line-stream";
@@ -21,7 +21,7 @@ export interface OutputLine {
 
 /** Options for starting a child process, and callbacks for its output. */
 export interface ChildOptions {
-  /** URL of a module that calls {@linkcode Parent.meet}. */
+  /** URL of a module that calls {@linkcode Parent.connect}. */
   readonly module: string;
   /** The child's instructions, as plain data. Sent over stdin, so it may contain private keys. */
   readonly task: unknown;

@@ -95,7 +95,7 @@ Deno.test("Child that can't be started says which flag is missing", async () => 
   assert(/^PROCESS Cannot start a process: .*: add --allow-run\n$/.test(stdout), stdout);
 });
 
-Deno.test("Parent.meet refuses a process that was started by hand", async () => {
+Deno.test("Parent.connect refuses a process that was started by hand", async () => {
   await using byHand = new TestProcess({
     command: [
       Deno.execPath(),

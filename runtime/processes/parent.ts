@@ -28,7 +28,7 @@ export class Parent {
    * @throws {DistributedError} With code `"PROCESS"`, if stdin has none, because `Child` did not start this
    * process.
    */
-  static async meet(): Promise<Parent> {
+  static async connect(): Promise<Parent> {
     const text = Deno.stdin.readable.pipeThrough(new TextDecoderStream());
     const lines = text.pipeThrough(new TextLineStream()).getReader();
     const { value = "" } = await lines.read();

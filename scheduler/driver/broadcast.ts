@@ -3,7 +3,7 @@
  * `broadcast`).
  */
 
-import type { PeerLog } from "../../comm/core/rate_limited_log.ts";
+import type { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Address, RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import type { ByWorker, OnError } from "../../protocol/messages/requests/fan_out.ts";
@@ -26,7 +26,7 @@ export interface BroadcastHost {
   /** The state machine, for reading only. */
   readonly state: SchedulerView;
   /** Logs failures of peers. */
-  readonly log: Pick<PeerLog, "about">;
+  readonly log: Pick<RateLimitedLog, "about">;
 }
 
 /** The target of a request: a worker, or its nanny. */

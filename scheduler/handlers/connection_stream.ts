@@ -4,7 +4,7 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import { PeerLog } from "../../comm/core/rate_limited_log.ts";
+import { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { parseClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, ClientId, RawMessage } from "../../protocol/messages/types/field_validators.ts";
@@ -14,7 +14,7 @@ import { checkFunctions } from "../driver/function_hashes.ts";
 import type { OperationHost } from "./operations.ts";
 import { unsupportedOpLogger } from "../streams/unknown_message_log.ts";
 
-const peers = PeerLog.warnings(getLogger("distributed.scheduler"));
+const peers = RateLimitedLog.warnings(getLogger("distributed.scheduler"));
 
 type StreamReceiver = Pick<OperationHost, "graphs" | "driver">;
 

@@ -1,7 +1,7 @@
 /** Collects results for clients that can't reach the workers (`Scheduler.gather`). */
 
 import { type Platform, systemPlatform } from "../../comm/core/injected_dependencies.ts";
-import { PeerLog } from "../../comm/core/rate_limited_log.ts";
+import { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
 import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/rpc/gather_from_workers.ts";
 import { gatherFault } from "../../comm/rpc/gather_failure.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
@@ -51,14 +51,14 @@ export interface GatherHost {
 export class Gatherer {
   readonly #host: GatherHost;
   readonly #platform: Pick<Platform, "clock" | "ids">;
-  readonly #log: PeerLog;
+  readonly #log: RateLimitedLog;
   /** The last error of each unreachable worker, so that it is logged only once. */
   readonly #unreachable = new Map<Address, unknown>();
 
   constructor(host: GatherHost, platform: Pick<Platform, "clock" | "ids"> = systemPlatform) {
     this.#host = host;
     this.#platform = platform;
-    this.#log = new PeerLog((text) => logger.error(text), platform.clock);
+    this.#log = new RateLimitedLog((text) => logger.error(text), platform.clock);
   }
 
   /** Forgets a worker that left. */

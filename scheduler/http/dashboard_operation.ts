@@ -5,7 +5,7 @@
  */
 
 import { accessRefusal, type Routes, text } from "../../comm/http/listener.ts";
-import { RequestPacer } from "../../comm/http/request_rate_limiter.ts";
+import { RequestRateLimiter } from "../../comm/http/request_rate_limiter.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { DashboardReply } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";
@@ -19,11 +19,11 @@ export type DashboardOperation = (
 
 /** Returns the handler of the operation. `routes` must only read, and their responses must be finite. */
 export function dashboardOperation(routes: Routes, clock: Clock): DashboardOperation {
-  const pacer = new RequestPacer(clock);
+  const rateLimiter = new RequestRateLimiter(clock);
   const respond = async (target: string, tls: TlsInfo | undefined, signal: AbortSignal) => {
     const [path = "", query = ""] = target.split("?", 2);
     const route = Object.hasOwn(routes, path) ? routes[path] : undefined;
-    await pacer.turn(signal, route?.cost);
+    await rateLimiter.acquire(signal, route?.cost);
     if (route === undefined) return text(404, `There is nothing at ${path}`);
     return accessRefusal(route, tls) ?? await route.answer({
       method: "GET",

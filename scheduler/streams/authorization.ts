@@ -7,13 +7,13 @@ import { isWildcard, parseAddress } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { checkEncryption, type CommOptions } from "../../comm/core/connection_options.ts";
-import { PeerLog } from "../../comm/core/rate_limited_log.ts";
+import { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { hostOf } from "../../protocol/messages/types/address.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { MEMORY_RESTART_TOPIC } from "../../protocol/messages/requests/nanny_operations.ts";
 
-const peers = PeerLog.warnings(getLogger("distributed.scheduler"));
+const peers = RateLimitedLog.warnings(getLogger("distributed.scheduler"));
 
 /**
  * Returns why a worker's contact address is refused: it can't be dialled, is the scheduler's own, or needs

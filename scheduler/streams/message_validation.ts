@@ -4,7 +4,7 @@
  */
 
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
-import type { PeerLog } from "../../comm/core/rate_limited_log.ts";
+import type { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
 import {
   awaitedKeys,
   CLIENT_STREAM,
@@ -36,7 +36,7 @@ const QUICK_MESSAGES = 32;
 /** What the handling of messages needs from the scheduler. */
 export interface InboxHost {
   /** Logs misbehaviour of peers. */
-  readonly log: PeerLog;
+  readonly log: RateLimitedLog;
   /** Counts a message that was denied for lack of permission. */
   readonly countRefusal: () => void;
   /** The registered peers. Used to ignore messages from a stream whose peer is no longer registered. */
@@ -100,7 +100,7 @@ function answerInvalid(
   raw: RawMessage,
   error: MessageError,
   { comm, stream }: ClientPeer,
-  log: PeerLog,
+  log: RateLimitedLog,
 ): void {
   const keys = keysOfInvalid(raw);
   if (keys === undefined) throw error;

@@ -1,7 +1,7 @@
 /** Logs messages that a scheduler does not understand. */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import type { PeerLog } from "../../comm/core/rate_limited_log.ts";
+import type { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
 import { faultOf } from "../../comm/rpc/disconnect_reason.ts";
 import type { StreamEnd } from "../../comm/rpc/handle_stream.ts";
 
@@ -9,7 +9,7 @@ import type { StreamEnd } from "../../comm/rpc/handle_stream.ts";
 const SKIPPED_LOGGED_MAX = 10;
 
 /** Returns a function that logs each unsupported operation on a stream once. */
-export function unsupportedOpLogger(log: PeerLog, comm: Comm, who: string): (op: string) => void {
+export function unsupportedOpLogger(log: RateLimitedLog, comm: Comm, who: string): (op: string) => void {
   const logged = new Set<string>();
   return (op) => {
     if (logged.has(op) || logged.size === SKIPPED_LOGGED_MAX) return;
@@ -20,7 +20,7 @@ export function unsupportedOpLogger(log: PeerLog, comm: Comm, who: string): (op:
 }
 
 /** Logs why a stream ended, if the cause was an invalid message from the peer. */
-export function logInvalidMessage(log: PeerLog, { error }: StreamEnd, comm: Comm, who: string): void {
+export function logInvalidMessage(log: RateLimitedLog, { error }: StreamEnd, comm: Comm, who: string): void {
   const cause = faultOf(error);
   if (cause === undefined) return;
   log.about(

@@ -212,12 +212,12 @@ function withoutTimes(text: string): string {
 const cachedDetails = new WeakMap<Certificate, Omit<CertificateFacts, "days_left">>();
 
 function detailsOf(certificate: Certificate, now: number): CertificateFacts {
-  const lasting = cachedDetails.get(certificate) ?? {
+  const details = cachedDetails.get(certificate) ?? {
     name: certificateName(certificate),
     subject: nameText(certificate.subject),
     fingerprint256: fingerprint256(certificate.raw),
     valid_to: certificate.validTo.toISOString(),
   };
-  cachedDetails.set(certificate, lasting);
-  return { ...lasting, days_left: daysLeft(certificate.validTo, now) };
+  cachedDetails.set(certificate, details);
+  return { ...details, days_left: daysLeft(certificate.validTo, now) };
 }

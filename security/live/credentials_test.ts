@@ -54,10 +54,10 @@ Deno.test("Credentials.check reloads a changed file once, and does not keep logg
     const refused = () => assertRejects(() => credentials.check(), SecurityError, "does not belong");
     using log = new LogWatch();
     for (let i = 0; i < 3; i++) await refused();
-    const told = () => log.lines.filter((line) => line.includes("Cannot reload certificates")).length;
-    assertEquals(told(), 1, "said once");
+    const reported = () => log.lines.filter((line) => line.includes("Cannot reload certificates")).length;
+    assertEquals(reported(), 1, "said once");
     await assertRejects(() => credentials.reload(), SecurityError, "does not belong");
-    assertEquals(told(), 2, "who asks is told");
+    assertEquals(reported(), 2, "who asks is told");
     await Deno.writeTextFile(path, second.cert + second.key);
     await credentials.check();
     await credentials.check();

@@ -12,7 +12,7 @@ type Shown = Pick<TlsContext, "certificate" | "chain">;
  * A caller in the same process as the server. As with an open connection, its certificate is checked again
  * whenever the server reloads its certificates, but not when the certificate expires.
  */
-export class LocalCaller implements Disposable {
+export class InprocCaller implements Disposable {
   readonly #server: TlsContext;
   readonly #stopListening: () => void;
   #admitted: Shown & Admitted | undefined = undefined;

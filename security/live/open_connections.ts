@@ -5,7 +5,7 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import { covers, type Grant } from "../../protocol/messages/types/access_grant.ts";
 import { policyRefusal, type TlsPeer } from "../tls_errors.ts";
-import type { Refused, Trust } from "../peer_trust_policy.ts";
+import type { PeerTrustPolicy, Refused } from "../peer_trust_policy.ts";
 import type { Certificate } from "../x509/certificate.ts";
 
 const logger = getLogger("distributed.security");
@@ -62,7 +62,7 @@ export class OpenConnections {
    * Closes all connections whose peer `trust` no longer accepts with at least the same rights. Returns the
    * number of closed connections.
    */
-  recheck(trust: Trust): number {
+  recheck(trust: PeerTrustPolicy): number {
     let ended = 0;
     for (const connection of [...this.#connections]) {
       const reason = reasonToClose(trust.keep(connection.chain), connection);

@@ -15,7 +15,7 @@ import {
 import { SecurityError } from "../material/errors.ts";
 import { certificatesOf, isPemText, readPems, type Source } from "../material/pem.ts";
 import { pem } from "../x509/pem.ts";
-import { Rules } from "../authorization.ts";
+import { AuthorizationRules } from "../authorization.ts";
 import { diagnose } from "../x509/explain_rejection.ts";
 import { digest } from "../material/file_changes.ts";
 import { findPath, type Purpose } from "../x509/path_validation.ts";
@@ -23,7 +23,7 @@ import { canAsk } from "../x509/webpki.ts";
 import { OpenConnections, Refusals } from "./open_connections.ts";
 import { checkLists, readLists, Revocation } from "../revocation.ts";
 import type { TlsContextOptions } from "../handshake_policy.ts";
-import { Trust } from "../peer_trust_policy.ts";
+import { PeerTrustPolicy } from "../peer_trust_policy.ts";
 import { asksForTls, checkSecurity, requiresEncryption, type Security } from "../security.ts";
 import type { TlsRole } from "../roles.ts";
 import { type Certificate, certificateName, isSame } from "../x509/certificate.ts";
@@ -50,7 +50,7 @@ export interface LoadedContext {
   /** The parts that include the private key. */
   readonly material: TlsMaterial;
   /** Decides which peers are accepted. */
-  readonly trust: Trust;
+  readonly trust: PeerTrustPolicy;
   /** Paths of the certificate, key, CA and revocation files. */
   readonly files: readonly string[];
   /** Hash of the contents of `files` and of the configuration files. */
@@ -129,7 +129,7 @@ export class TlsContext implements TlsContextOptions {
   }
 
   /** Decides which peers are accepted. */
-  get trust(): Trust {
+  get trust(): PeerTrustPolicy {
     return this.#loaded.trust;
   }
 
@@ -311,14 +311,14 @@ async function loadTrust(
   cas: readonly Certificate[],
   chain: readonly Certificate[],
   held: Revocation | undefined,
-): Promise<Trust> {
+): Promise<PeerTrustPolicy> {
   const { tlsCrlFile, tlsRevoked = [], authorization } = security;
   const lists = tlsCrlFile === undefined ? [] : await readLists(tlsCrlFile);
   checkLists(lists, [...cas, ...chain.slice(1)], new Date(), (list) => held?.has(list) ?? false);
-  return new Trust(
+  return new PeerTrustPolicy(
     cas,
     new Revocation(lists, tlsRevoked),
-    authorization === undefined ? undefined : new Rules(authorization),
+    authorization === undefined ? undefined : new AuthorizationRules(authorization),
   );
 }
 
@@ -429,7 +429,7 @@ function refusalsOf(
   role: TlsRole,
   source: string,
   cas: readonly Certificate[],
-  trust: Trust,
+  trust: PeerTrustPolicy,
 ): string[] {
   const refusals = ownFaults(chain, role, cas, new Date()).map((why) =>
     `${source}: peers that trust the same CA will refuse this ${role}: ${why}`
@@ -452,7 +452,7 @@ function stillAccepted(
   before: LoadedContext | undefined,
   role: TlsRole,
   cas: readonly Certificate[],
-  trust: Trust,
+  trust: PeerTrustPolicy,
 ): LoadedContext | undefined {
   if (before === undefined) return undefined;
   return refusalsOf(before.options.chain, role, "", cas, trust).length === 0 ? before : undefined;

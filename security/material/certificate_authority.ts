@@ -38,7 +38,7 @@ export interface Pair {
 }
 
 /** A CA that issues certificates. */
-export class Authority {
+export class CertificateAuthority {
   /** The CA's certificate, PEM. */
   readonly cert: string;
   /** Expiry time of the certificates that this CA issues. */
@@ -59,7 +59,11 @@ export class Authority {
    *
    * @param earlyMs Milliseconds by which the CA and its certificates are backdated.
    */
-  static async make(name: NameAttributes, days: number, earlyMs: number = CLOCK_SKEW_MS): Promise<Authority> {
+  static async make(
+    name: NameAttributes,
+    days: number,
+    earlyMs: number = CLOCK_SKEW_MS,
+  ): Promise<CertificateAuthority> {
     const keys = await makeKeys();
     const issuer: Issuer = { name, keys };
     const now = Date.now();
@@ -74,7 +78,7 @@ export class Authority {
       ca: true,
       pathLength: 0,
     });
-    return new Authority(cert, issuer, validFrom, after(days));
+    return new CertificateAuthority(cert, issuer, validFrom, after(days));
   }
 
   /**
@@ -84,7 +88,7 @@ export class Authority {
    * @param key The CA's private key, PEM; it must be EC P-256.
    * @throws {SecurityError} If the certificate or key is unusable.
    */
-  static async load(cert: string, key: string, days: number): Promise<Authority> {
+  static async load(cert: string, key: string, days: number): Promise<CertificateAuthority> {
     const caKey = privateKeyOf(sourceOf("The CA's key file", key));
     const certificate = readCa(cert, caKey);
     const now = Date.now();
@@ -104,7 +108,7 @@ export class Authority {
     };
     const validFrom = new Date(Math.max(now - CLOCK_SKEW_MS, certificate.validFrom.getTime()));
     const validTo = new Date(Math.min(now + days * DAY_MS, last));
-    return new Authority(pem("CERTIFICATE", certificate.raw), issuer, validFrom, validTo);
+    return new CertificateAuthority(pem("CERTIFICATE", certificate.raw), issuer, validFrom, validTo);
   }
 
   /** Returns the CA's private key, PEM. */

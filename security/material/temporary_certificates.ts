@@ -1,6 +1,6 @@
 /** Creates a throw-away CA and role certificates in memory, for `Security.temporary`. */
 
-import { Authority } from "./certificate_authority.ts";
+import { CertificateAuthority } from "./certificate_authority.ts";
 
 /** Options of `Security.temporary`. */
 export interface TemporaryOptions {
@@ -47,7 +47,11 @@ const ORGANIZATION = ["O", "dask-internal"] as const;
 
 /** Creates the CA and the certificates; takes about 3 ms. */
 export async function temporaryPems(options: TemporaryOptions): Promise<TemporaryPems> {
-  const authority = await Authority.make([ORGANIZATION, ["CN", "dask-internal-ca"]], DAYS, EARLY_MS);
+  const authority = await CertificateAuthority.make(
+    [ORGANIZATION, ["CN", "dask-internal-ca"]],
+    DAYS,
+    EARLY_MS,
+  );
   const pair = (role: string) =>
     authority.issue([ORGANIZATION, ["CN", role]], { dnsNames: ["dask-internal"] });
   const [client, scheduler, worker] = options.shared === true

@@ -21,7 +21,10 @@ function of(chain: readonly Certificate[], purpose: Purpose = "server"): string 
   return diagnose(chain, [root], new Date(), purpose) ?? "nothing";
 }
 
-function saying(certificate: Certificate, extensions: Partial<Certificate["extensions"]>): Certificate {
+function withExtensions(
+  certificate: Certificate,
+  extensions: Partial<Certificate["extensions"]>,
+): Certificate {
   return { ...certificate, extensions: { ...certificate.extensions, ...extensions } };
 }
 
@@ -36,7 +39,7 @@ Deno.test("diagnose finds no problem in a valid chain, with or without intermedi
     assertEquals(of([good], purpose), "nothing");
     assertEquals(of([below, middle], purpose), "nothing");
     assertEquals(of([below, middle, root], purpose), "nothing");
-    assertEquals(of([below, saying(middle, { pathLength: 0 })], purpose), "nothing");
+    assertEquals(of([below, withExtensions(middle, { pathLength: 0 })], purpose), "nothing");
   }
   assertEquals(of([]), "nothing");
 });
@@ -50,7 +53,7 @@ Deno.test("diagnose says what is wrong, with the names that matter", async () =>
   const sub = await middleCa.intermediate("sub");
   const chained = async (issuer: TestCa): Promise<Certificate[]> =>
     [(await issuer.issue("role")).cert, issuer.pem].map(parseCertificate);
-  const table: readonly (readonly [chain: readonly Certificate[], purpose: Purpose, said: RegExp])[] = [
+  const table: readonly (readonly [chain: readonly Certificate[], purpose: Purpose, message: RegExp])[] = [
     [
       [parseCertificate((await stranger.issue("role")).cert)],
       "server",
@@ -76,22 +79,22 @@ Deno.test("diagnose says what is wrong, with the names that matter", async () =>
       /is signed by "CN=v1-ca", which is X\.509 v1, which cannot be marked as a CA/,
     ],
     [
-      [...await chained(sub), saying(middle, { pathLength: 0 })],
+      [...await chained(sub), withExtensions(middle, { pathLength: 0 })],
       "client",
       /has "CN=sub" above it, which is signed by "CN=middle", which may have no CA below it \(path length\)/,
     ],
     [
-      [below, saying(middle, { signsCertificates: false })],
+      [below, withExtensions(middle, { signsCertificates: false })],
       "client",
       /"CN=middle", which may not sign certificates by its key usage/,
     ],
     [
-      [below, saying(middle, { unknownCritical: ["1.2.3"] })],
+      [below, withExtensions(middle, { unknownCritical: ["1.2.3"] })],
       "client",
       /"CN=middle", which has a critical extension that is not understood \(1\.2\.3\)/,
     ],
     [
-      [saying(good, { unknownCritical: ["1.2.3"] })],
+      [withExtensions(good, { unknownCritical: ["1.2.3"] })],
       "client",
       /has a critical extension that is not understood \(1\.2\.3\)/,
     ],
@@ -115,13 +118,16 @@ Deno.test("diagnose says what is wrong, with the names that matter", async () =>
       /may not be used as a server's: its extended key usage is a client's only/,
     ],
   ];
-  for (const [chain, purpose, said] of table) assertMatch(of(chain, purpose), said);
+  for (const [chain, purpose, message] of table) assertMatch(of(chain, purpose), message);
 });
 
 Deno.test("diagnose ends on certificates that sign each other in a circle", async () => {
   const other = await TestCa.make("b");
   const [a, b] = [parseCertificate((await other.intermediate("a")).pem), parseCertificate(other.pem)];
-  const circle = [saying(a, { isCa: false }), { ...b, issuer: a.subject }, { ...a, issuer: b.subject }];
+  const circle = [withExtensions(a, { isCa: false }), { ...b, issuer: a.subject }, {
+    ...a,
+    issuer: b.subject,
+  }];
   assertMatch(of(circle), /is signed by|above it/);
 });
 
@@ -177,7 +183,7 @@ Deno.test("diagnose says so where a signature can't be checked, which is OpenSSL
       await made("usual", ...by, "-sha256"),
       await made("checkable", ...by, "-sha512"),
     ]
-      .map((one) => saying(one, { isCa: false }));
+      .map((one) => withExtensions(one, { isCa: false }));
     if (usual === undefined || checkable === undefined) throw new Error("none");
     assertMatch(
       diagnose([usual], [big], new Date(), "client") ?? "",
@@ -194,20 +200,20 @@ Deno.test("diagnose considers all trusted CAs, not only the first or the last", 
     ["a", "b"].map(async (name) => parseCertificate((await TestCa.make(name)).pem)),
   );
   const namesake = parseCertificate((await TestCa.make("root")).pem);
-  const said = (chain: readonly Certificate[], cas: readonly Certificate[]): string =>
+  const message = (chain: readonly Certificate[], cas: readonly Certificate[]): string =>
     diagnose(chain, cas, new Date(), "server") ?? "nothing";
   for (const cas of [[root, ...others], [...others, root], [namesake, root], [root, namesake]]) {
-    assertEquals(said([good], cas), "nothing");
-    assertEquals(said([below, middle], cas), "nothing");
-    assertEquals(said([below, middle, root], cas), "nothing");
-    assertEquals(said([below, middle, ...others], cas), "nothing");
+    assertEquals(message([good], cas), "nothing");
+    assertEquals(message([below, middle], cas), "nothing");
+    assertEquals(message([below, middle, root], cas), "nothing");
+    assertEquals(message([below, middle, ...others], cas), "nothing");
   }
   const old = { ...root, validTo: new Date(0) };
-  assertEquals(said([good], [old, root]), "nothing");
-  assertEquals(said([good], [root, old]), "nothing");
-  assertMatch(said([good], [old]), /is signed by "CN=root" of "tlsCaFile", which has expired on 1970-/);
-  assertEquals(said([root], [root]), "nothing", "what is trusted itself may be a CA's");
-  assertMatch(said([middle], [root]), /is a CA certificate/);
+  assertEquals(message([good], [old, root]), "nothing");
+  assertEquals(message([good], [root, old]), "nothing");
+  assertMatch(message([good], [old]), /is signed by "CN=root" of "tlsCaFile", which has expired on 1970-/);
+  assertEquals(message([root], [root]), "nothing", "what is trusted itself may be a CA's");
+  assertMatch(message([middle], [root]), /is a CA certificate/);
 });
 
 Deno.test("diagnose names the intermediate if that is the faulty certificate", async () => {
@@ -238,22 +244,25 @@ Deno.test("diagnose gives up above ten certificates", async () => {
   }
   const deep = parseCertificate((await top.issue("role")).cert);
   assertMatch(of([deep, ...between]), /has more than 10 certificates above it$/);
-  const said = diagnose([deep, ...between.slice(0, 9)], between.slice(9, 10), new Date(), "server");
-  assertEquals(said, undefined);
+  const message = diagnose([deep, ...between.slice(0, 9)], between.slice(9, 10), new Date(), "server");
+  assertEquals(message, undefined);
 });
 
 Deno.test("diagnose reports violated name constraints", () => {
   const name = (text: string) => ({ tag: 0x82, content: new TextEncoder().encode(text) });
   const bounds = { nameConstraints: { permitted: [name("a.example")], excluded: [] } };
-  const named = saying(below, { names: [name("b.example")] });
-  assertMatch(of([named, saying(middle, bounds)]), /has a name that "CN=middle" above it may not sign for/);
-  const said = diagnose(
-    [saying(good, { names: [name("b.example")] })],
-    [saying(root, bounds)],
+  const named = withExtensions(below, { names: [name("b.example")] });
+  assertMatch(
+    of([named, withExtensions(middle, bounds)]),
+    /has a name that "CN=middle" above it may not sign for/,
+  );
+  const message = diagnose(
+    [withExtensions(good, { names: [name("b.example")] })],
+    [withExtensions(root, bounds)],
     new Date(),
     "client",
   );
-  assertMatch(said ?? "", /has a name that "CN=root" above it may not sign for/);
+  assertMatch(message ?? "", /has a name that "CN=root" above it may not sign for/);
 });
 
 Deno.test("diagnose reports an unknown CA first, whatever its signature algorithm", () => {

@@ -75,8 +75,8 @@ Deno.test("makeCertificate identifies keys by their SHA-1, and uses a given key 
   const keyId = Uint8Array.of(0xde, 0xad, 0xbe, 0xef);
   const ofOwn = text(await makeCertificate(content));
   assertEquals(ofOwn.split(own.toString("hex")).length, 3, "subject's and authority's");
-  const told = text(await makeCertificate({ ...content, issuer: { ...content.issuer, keyId } }));
-  assert(told.includes("30068004deadbeef"), told);
+  const withKeyId = text(await makeCertificate({ ...content, issuer: { ...content.issuer, keyId } }));
+  assert(withKeyId.includes("30068004deadbeef"), withKeyId);
 });
 
 Deno.test("makeCertificate takes the issuer's name as DER, which stays as it is", async () => {

@@ -4,7 +4,7 @@ import { certificatePem, claim, OddCa } from "../../tests/support/pki/odd_certif
 import { rawDial, RawServer } from "../../tests/support/tls/raw_tls.ts";
 import { dialAs, TestListener } from "../../tests/support/tls/tls_pair.ts";
 import { openssl } from "../../tests/support/matrix/openssl.ts";
-import { Rules } from "../authorization.ts";
+import { AuthorizationRules } from "../authorization.ts";
 import { TlsRefusedError } from "../tls_errors.ts";
 import { der, derBitString, derOid, Tag } from "./der.ts";
 import { isSignedBy } from "./signatures.ts";
@@ -60,7 +60,7 @@ Deno.test("tlsRevoked by fingerprint holds when the certificate comes back with 
 });
 
 Deno.test("a fingerprint rule can't be evaded with the other signature", () => {
-  const rules = new Rules({
+  const rules = new AuthorizationRules({
     rules: [
       { fingerprint: fingerprint256(leaked.cert), role: "client", access: "observe" },
       { cn: "*", role: "client", access: "administer" },
@@ -95,9 +95,9 @@ Deno.test("twins is empty for non-ECDSA and malformed certificates", () => {
   );
 });
 
-Deno.test("Rules hash a certificate once, however many of them have a fingerprint", () => {
+Deno.test("AuthorizationRules hash a certificate once, however many of them have a fingerprint", () => {
   const others = Array.from({ length: 100 }, (_, i) => String(i).padStart(64, "0"));
-  const rules = new Rules({
+  const rules = new AuthorizationRules({
     rules: [...others, fingerprint256(twin)].map((fingerprint) => ({ role: "client", fingerprint })),
   });
   let reads = 0;

@@ -28,7 +28,10 @@ const middleCa = await rootCa.intermediate("middle");
 const middle = parse(middleCa.pem);
 const leaf = parse((await middleCa.issue("leaf")).cert);
 
-function saying(certificate: Certificate, extensions: Partial<Certificate["extensions"]>): Certificate {
+function withExtensions(
+  certificate: Certificate,
+  extensions: Partial<Certificate["extensions"]>,
+): Certificate {
   return { ...certificate, extensions: { ...certificate.extensions, ...extensions } };
 }
 
@@ -60,7 +63,10 @@ Deno.test("findPath enforces the extensions and the validity period of every cer
       ["leaf of tomorrow", [await below(notYetValid())], [root]],
       ["leaf of v1", [await below({ version: 1 })], [root]],
       ["leaf for clients", [await below({ usages: ["clientAuth"] })], [root]],
-      ["leaf with an unknown critical extension", [saying(leaf, { unknownCritical: ["1.2.3"] }), middle], [
+      ["leaf with an unknown critical extension", [
+        withExtensions(leaf, { unknownCritical: ["1.2.3"] }),
+        middle,
+      ], [
         root,
       ]],
       ...([
@@ -69,11 +75,11 @@ Deno.test("findPath enforces the extensions and the validity period of every cer
         ["for clients", { usages: ["1.3.6.1.5.5.7.3.2"] }],
         ["an unknown critical extension", { unknownCritical: ["1.2.3"] }],
       ] as const).flatMap(([what, extensions]) => [
-        [`${what} between`, [leaf, saying(middle, extensions)], [root]] as const,
-        [`${what} at the top`, [leaf, middle], [saying(root, extensions)]] as const,
+        [`${what} between`, [leaf, withExtensions(middle, extensions)], [root]] as const,
+        [`${what} at the top`, [leaf, middle], [withExtensions(root, extensions)]] as const,
       ]),
       ["v1 between", [leaf, { ...middle, version: 1 }], [root]],
-      ["a path too long for the top", [leaf, middle], [saying(root, { pathLength: 0 })]],
+      ["a path too long for the top", [leaf, middle], [withExtensions(root, { pathLength: 0 })]],
       ["expired between", [leaf, { ...middle, validTo: new Date(0) }], [root]],
       ["expired at the top", [leaf, middle], [{ ...root, validTo: new Date(0) }]],
       ["of tomorrow at the top", [leaf, middle], [{ ...root, validFrom: new Date(Date.now() + 1e6) }]],
@@ -113,8 +119,8 @@ Deno.test("findPath counts only intermediate CAs towards a path length", async (
   const [deep, subCert] = [parse((await sub.issue("deep")).cert), parse(sub.pem)];
   const of = (between: number, top: number) =>
     findPath(
-      [deep, subCert, saying(middle, { pathLength: between })],
-      [saying(root, { pathLength: top })],
+      [deep, subCert, withExtensions(middle, { pathLength: between })],
+      [withExtensions(root, { pathLength: top })],
       NOW,
     );
   assertEquals(of(1, 2)?.length, 4);
@@ -168,7 +174,7 @@ Deno.test("leafFault, issuerFault and rootFault give actionable reasons", () => 
       [ca, false, "is a CA certificate (CA:TRUE): a role needs one that a CA issued for it (CA:FALSE)"],
       [ca, true, undefined],
       [
-        saying(role, { unknownCritical: ["1.2.3", "1.2.4"] }),
+        withExtensions(role, { unknownCritical: ["1.2.3", "1.2.4"] }),
         false,
         "has a critical extension that is not understood (1.2.3, 1.2.4)",
       ],
@@ -183,27 +189,30 @@ Deno.test("leafFault, issuerFault and rootFault give actionable reasons", () => 
         "is not valid before 2031-01-01T00:00:00.000Z, and now is 2030-01-01T00:00:00.000Z: compare the clocks",
       ],
       [
-        saying(role, { signsHandshakes: false }),
+        withExtensions(role, { signsHandshakes: false }),
         true,
         "may not sign handshakes: its key usage lacks digitalSignature, which a role's certificate needs",
       ],
-      [saying(ca, { signsHandshakes: false }), true, undefined],
+      [withExtensions(ca, { signsHandshakes: false }), true, undefined],
       [
-        saying(role, { usages: [SERVER_AUTH] }),
+        withExtensions(role, { usages: [SERVER_AUTH] }),
         false,
         "may not be used as a client's: its extended key usage is a server's only, and roles need serverAuth and clientAuth",
       ],
       [
-        saying(role, { usages: [] }),
+        withExtensions(role, { usages: [] }),
         false,
         "may not be used as a client's: its extended key usage is something else, and roles need serverAuth and clientAuth",
       ],
-      [saying(role, { usages: [CLIENT_AUTH] }), false, undefined],
+      [withExtensions(role, { usages: [CLIENT_AUTH] }), false, undefined],
     ];
   for (const [certificate, isTrusted, words] of leafFaults) {
     assertEquals(leafFault(certificate, isTrusted, demands), words);
   }
-  assertEquals(leafFault(saying(role, { usages: [], signsHandshakes: false }), false, { now }), undefined);
+  assertEquals(
+    leafFault(withExtensions(role, { usages: [], signsHandshakes: false }), false, { now }),
+    undefined,
+  );
   const caFaults:
     readonly (readonly [extensions: Partial<Certificate["extensions"]>, words: string | undefined])[] = [
       [{}, undefined],
@@ -217,11 +226,11 @@ Deno.test("leafFault, issuerFault and rootFault give actionable reasons", () => 
       [{ usages: [CLIENT_AUTH] }, undefined],
     ];
   for (const [extensions, words] of caFaults) {
-    assertEquals(issuerFault(saying(ca, extensions), 2, demands), words);
-    assertEquals(rootFault(saying(ca, extensions), 2, demands), words);
+    assertEquals(issuerFault(withExtensions(ca, extensions), 2, demands), words);
+    assertEquals(rootFault(withExtensions(ca, extensions), 2, demands), words);
   }
-  assertEquals(issuerFault(saying(ca, { usages: [] }), 0, { now }), undefined);
-  const v1 = saying({ ...ca, version: 1 }, { isCa: false });
+  assertEquals(issuerFault(withExtensions(ca, { usages: [] }), 0, { now }), undefined);
+  const v1 = withExtensions({ ...ca, version: 1 }, { isCa: false });
   assertEquals(
     issuerFault(v1, 0, demands),
     "is X.509 v1, which cannot be marked as a CA, so it may not sign certificates",
@@ -238,18 +247,26 @@ Deno.test("leafFault, issuerFault and rootFault give actionable reasons", () => 
 Deno.test("nameConstraintsFault names the certificate that violates name constraints, and the CA that set them", () => {
   const name = (text: string) => ({ tag: 0x82, content: new TextEncoder().encode(text) });
   const bounds = { nameConstraints: { permitted: [name("a.example")], excluded: [] } };
-  const inside = saying(leaf, { names: [name("x.a.example")] });
-  const outside = saying(leaf, { names: [name("x.b.example")] });
-  const bound = saying(middle, bounds);
+  const inside = withExtensions(leaf, { names: [name("x.a.example")] });
+  const outside = withExtensions(leaf, { names: [name("x.b.example")] });
+  const bound = withExtensions(middle, bounds);
   assertEquals(nameConstraintsFault([inside, bound, root]), undefined);
   assertEquals(nameConstraintsFault([outside, middle, root]), undefined);
-  assertEquals(nameConstraintsFault([saying(outside, bounds)]), undefined, "bounds are for those below");
+  assertEquals(
+    nameConstraintsFault([withExtensions(outside, bounds)]),
+    undefined,
+    "bounds are for those below",
+  );
   assertEquals(
     nameConstraintsFault([outside, bound, root]),
     'has a name that "CN=middle" above it may not sign for (name constraints)',
   );
   assertEquals(
-    nameConstraintsFault([inside, saying(middle, { names: [name("b.example")] }), saying(root, bounds)]),
+    nameConstraintsFault([
+      inside,
+      withExtensions(middle, { names: [name("b.example")] }),
+      withExtensions(root, bounds),
+    ]),
     'has "CN=middle" above it, with a name that "CN=root" above it may not sign for (name constraints)',
   );
 });

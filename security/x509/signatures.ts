@@ -3,7 +3,7 @@
 import { constants, type KeyObject, verify, X509Certificate } from "node:crypto";
 import { DerReader, oidText, Tag } from "./der.ts";
 import type { Certificate } from "./certificate.ts";
-import { PassedChecks } from "./verification_cache.ts";
+import { VerificationCache } from "./verification_cache.ts";
 
 /**
  * The hash function of each trusted signature algorithm, by the algorithm's OID. SHA-1 and MD5 are not
@@ -34,7 +34,7 @@ const PSS_HASHES: Readonly<Record<string, readonly [hash: string, salt: number]>
   "2.16.840.1.101.3.4.2.3": ["sha512", 64],
 };
 
-const verified = new PassedChecks();
+const verified = new VerificationCache();
 
 /** Whether `signed` (a certificate or revocation list, DER) carries a signature by the key of `issuer`. */
 export function isSignedBy(signed: Uint8Array, { raw }: Certificate): boolean {

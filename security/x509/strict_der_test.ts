@@ -27,9 +27,9 @@ const ca = await OddCa.make("our-ca");
 
 Deno.test("derFault reports encoding errors, and accepts harmless variations", async () => {
   for (const { what, cert, fault } of await oddLeaves(ca, await makeKeys())) {
-    const said = derFault(cert);
-    if (fault === undefined) assertEquals(said, undefined, what);
-    else assertMatch(said ?? "nothing", fault, what);
+    const message = derFault(cert);
+    if (fault === undefined) assertEquals(message, undefined, what);
+    else assertMatch(message ?? "nothing", fault, what);
   }
 });
 
@@ -103,9 +103,9 @@ Deno.test("derFault passes nothing that webpki can't read", async () => {
     const cert = random.chance(0.3) ? mutateBytes(good, random) : damageTree(good, random);
     if (derFault(cert) !== undefined) continue;
     passed++;
-    const said = webpkiError({ raw: new Uint8Array(cert) });
-    if (UNREADABLE.test(said)) {
-      throw new Error(`seed ${seed}, round ${i}: ${said}\n${cert.toHex()}`);
+    const message = webpkiError({ raw: new Uint8Array(cert) });
+    if (UNREADABLE.test(message)) {
+      throw new Error(`seed ${seed}, round ${i}: ${message}\n${cert.toHex()}`);
     }
   }
   assertEquals(passed > 2000, true, `seed ${seed}: only ${passed} came through`);
@@ -175,18 +175,18 @@ Deno.test("derFault is exact about lengths and depths", () => {
   };
   assertEquals(derFault(nested(17)), "it is nested too deeply");
   assertEquals(derFault(nested(16)), "unexpected end of data");
-  const said = (hex: string): string => derFault(Uint8Array.fromHex(hex)) ?? "nothing";
-  assertEquals(said("3080"), "a length in it is malformed");
-  assertEquals(said("30"), "an element of it is cut off");
-  assertEquals(said(""), "an element of it is cut off");
-  assertEquals(said("300204"), "an element of it is cut off");
-  assertEquals(said("30020401"), "an element of it is cut off");
-  assertEquals(said("3001040100"), "an element of it is cut off");
-  assertEquals(said("30020400" + "00"), "there is trailing data after it");
-  assertEquals(said("3081"), "a length in it is malformed");
-  assertEquals(said("308102" + "0400"), "a length in it is not minimally encoded");
-  assertEquals(said("30820080" + "00".repeat(0x80)), "a length in it is not minimally encoded");
-  assertEquals(said("3084000000800400"), "a length in it is not minimally encoded");
+  const message = (hex: string): string => derFault(Uint8Array.fromHex(hex)) ?? "nothing";
+  assertEquals(message("3080"), "a length in it is malformed");
+  assertEquals(message("30"), "an element of it is cut off");
+  assertEquals(message(""), "an element of it is cut off");
+  assertEquals(message("300204"), "an element of it is cut off");
+  assertEquals(message("30020401"), "an element of it is cut off");
+  assertEquals(message("3001040100"), "an element of it is cut off");
+  assertEquals(message("30020400" + "00"), "there is trailing data after it");
+  assertEquals(message("3081"), "a length in it is malformed");
+  assertEquals(message("308102" + "0400"), "a length in it is not minimally encoded");
+  assertEquals(message("30820080" + "00".repeat(0x80)), "a length in it is not minimally encoded");
+  assertEquals(message("3084000000800400"), "a length in it is not minimally encoded");
   const longest = new Uint8Array(4 + 0xfffe);
   longest.set([Tag.octetString, 0x82, 0xff, 0xfe]);
   assertMatch(derFault(longest) ?? "", /expected tag 48/);

@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 const REMEMBERED_MAX = 10_000;
 
 /** The inputs that have passed one check. Failures are not cached. */
-export class PassedChecks {
+export class VerificationCache {
   readonly #most: number;
   /** SHA-256 of each input, the oldest first. */
   readonly #passed = new Set<string>();

@@ -12,7 +12,7 @@
 
 import { generateKeyPairSync } from "node:crypto";
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { PassedChecks } from "./verification_cache.ts";
+import { VerificationCache } from "./verification_cache.ts";
 import { pem } from "./pem.ts";
 import type { Certificate } from "./certificate.ts";
 
@@ -21,7 +21,7 @@ type Readable = Pick<Certificate, "raw">;
 /** Deno's error message for a certificate that it can parse, which says that the key does not match. */
 let expected: string | undefined;
 let unrelatedKey: string | undefined;
-const read = new PassedChecks();
+const read = new VerificationCache();
 
 /**
  * Whether webpki can parse `certificate`.

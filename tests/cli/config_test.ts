@@ -206,10 +206,10 @@ Deno.test("distributed.comm.limits applies to scheduler and worker, from files a
     return start({ module: "scheduler.ts", args: [...LISTEN, "--protocol", "tcp", "--config", config] });
   };
   // On a busy machine this one would also drop the peers that do greet it.
-  await using hasty = await startWith("hasty.yaml", "handshake-timeout: 300ms");
+  await using shortTimeout = await startWith("short.yaml", "handshake-timeout: 300ms");
   const limits = "handshake-bytes: 1KiB, links-per-host: 4, message-bytes: 64KiB";
   await using scheduler = await startWith("limits.yaml", limits);
-  const [, hastyAddress = ""] = await hasty.line(/Scheduler at:\s+(tcp:\S+)/);
+  const [, shortTimeoutAddress = ""] = await shortTimeout.line(/Scheduler at:\s+(tcp:\S+)/);
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tcp:\S+)/);
   await using worker = start({
     module: "worker.ts",
@@ -219,22 +219,22 @@ Deno.test("distributed.comm.limits applies to scheduler and worker, from files a
   });
   const [, workerAddress = ""] = await worker.line(/worker at:\s+(tcp:\S+)/);
 
-  const said = (process: TestProcess, pattern: RegExp) => process.line(pattern, { stream: "stderr" });
-  using _ofScheduler = await RawPeer.dial(hastyAddress);
+  const logged = (process: TestProcess, pattern: RegExp) => process.line(pattern, { stream: "stderr" });
+  using _ofScheduler = await RawPeer.dial(shortTimeoutAddress);
   using _ofWorker = await RawPeer.dial(workerAddress);
-  await said(hasty, /no handshake message within 0\.3 s/);
-  await said(worker, /no handshake message within 0\.2 s/);
+  await logged(shortTimeout, /no handshake message within 0\.3 s/);
+  await logged(worker, /no handshake message within 0\.2 s/);
 
   using wordy = await RawPeer.dial(address);
   await wordy.write({ compression: "x".repeat(1100), "pickle-protocol": 5 });
-  await said(scheduler, /at most 1024 are allowed here/);
+  await logged(scheduler, /at most 1024 are allowed here/);
 
   using large = await RawPeer.greet(address);
   await large.write({ op: "identity", padding: "x".repeat(70_000) });
   assertEquals(await large.read(), undefined);
 
   const peers = await Promise.all(Array.from({ length: 4 }, () => RawPeer.greet(address)));
-  await said(
+  await logged(
     scheduler,
     /dropped a connection from \S+ 4 are open, 4 of them from its host \(.*limits\.links/,
   );

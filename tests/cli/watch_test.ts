@@ -39,11 +39,11 @@ Deno.test("client dashboard serves the page until it is interrupted, and the sch
   await using process = startRole("client.ts", ["dashboard", address]);
   const [, link = ""] = await process.line(/^Dashboard: (http:\S+)$/m, { stream: "stdout" });
   const { body } = await fetch(new URL("events", link));
-  let heard = "";
+  let received = "";
   for await (const part of body?.pipeThrough(new TextDecoderStream()) ?? []) {
-    if ((heard += part).split("event: present").length > 2) break;
+    if ((received += part).split("event: present").length > 2) break;
   }
-  assertMatch(heard, new RegExp(`"address":"${address}"`));
+  assertMatch(received, new RegExp(`"address":"${address}"`));
   process.kill("SIGINT");
   assertEquals((await process.ended).code, 0);
   scheduler.kill("SIGINT");

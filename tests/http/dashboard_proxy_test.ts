@@ -13,13 +13,13 @@ async function get(url: string | URL, init?: RequestInit): Promise<[status: numb
 }
 
 /** Reads the stream of events until it has contained `wanted`. */
-async function hears(link: string, wanted: string): Promise<void> {
+async function receives(link: string, wanted: string): Promise<void> {
   const { body } = await fetch(new URL("events", link));
-  let heard = "";
+  let received = "";
   for await (const part of body?.pipeThrough(new TextDecoderStream()) ?? []) {
-    if ((heard += part).includes(wanted)) return;
+    if ((received += part).includes(wanted)) return;
   }
-  assertStringIncludes(heard, wanted);
+  assertStringIncludes(received, wanted);
 }
 
 Deno.test("LocalCluster with a dashboard keeps TLS, and serves the page only with the token", async (t) => {
@@ -40,7 +40,7 @@ Deno.test("LocalCluster with a dashboard keeps TLS, and serves the page only wit
       "no-referrer",
       null,
     ]);
-    await hears(link, '"names":["earlier"]');
+    await receives(link, '"names":["earlier"]');
   });
   await t.step("requests without the token get nothing", async () => {
     for (const start of ["", `/${token.slice(1)}`, `/${"0".repeat(32)}`, `/${token}0`]) {
@@ -60,8 +60,8 @@ Deno.test("LocalCluster with a dashboard keeps TLS, and serves the page only wit
     assertEquals([(await get(retire, post))[0], (await get(retire))[0]], [405, 404]);
   });
   await t.step("the cluster's peers can't learn the token", async () => {
-    const told = [await client.schedulerInfo(), await client.getSchedulerLogs()];
-    assert(!Deno.inspect(told, { depth: 9, strAbbreviateSize: Infinity }).includes(token));
+    const reported = [await client.schedulerInfo(), await client.getSchedulerLogs()];
+    assert(!Deno.inspect(reported, { depth: 9, strAbbreviateSize: Infinity }).includes(token));
   });
   await cluster.close();
   await assertRejects(() => fetch(link), TypeError);
@@ -94,10 +94,10 @@ Deno.test("DashboardProxy reports a lost scheduler, and continues with its succe
   await using proxy = await DashboardProxy.start(first.address, {
     commOptions: await loadCommOptions(security, "client"),
   });
-  await hears(proxy.link, first.id);
+  await receives(proxy.link, first.id);
   await first.close();
   assertEquals((await get(new URL("events", proxy.link)))[0], 502);
   const port = Number(new URL(first.address).port);
   await using second = await Scheduler.start({ host: "127.0.0.1", port, security });
-  await hears(proxy.link, second.id);
+  await receives(proxy.link, second.id);
 });

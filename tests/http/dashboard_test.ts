@@ -66,9 +66,9 @@ Deno.test("The dashboard shows the cluster to a peer with a certificate, at Dask
 Deno.test("The dashboard's port serves nothing without a certificate", async () => {
   await using stack = new AsyncDisposableStack();
   const shown = await start(stack);
-  const heard = exchange(await visit(shown, "nobody"), get("/health"));
+  const received = exchange(await visit(shown, "nobody"), get("/health"));
   assertMatch(
-    String(await heard.catch((error: unknown) => error)),
+    String(await received.catch((error: unknown) => error)),
     /CertificateRequired|certificate required|reset/i,
   );
 });
@@ -142,10 +142,10 @@ Deno.test("The dashboard's page gets updates as long as it is open", async () =>
   const port = Number(scheduler.identity().services["dashboard"]);
   const response = await fetch(`http://127.0.0.1:${port}/dask/events`);
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  let heard = "";
-  while (heard.split("\n\n").length < 3) heard += (await reader?.read())?.value ?? "";
+  let received = "";
+  while (received.split("\n\n").length < 3) received += (await reader?.read())?.value ?? "";
   await reader?.cancel();
-  const [first = ""] = heard.split("\n\n");
+  const [first = ""] = received.split("\n\n");
   const [name, data = ""] = first.split("\n");
   assertEquals(name, "event: scheduler");
   assertEquals(JSON.parse(data.slice(6)).address, scheduler.address);

@@ -88,9 +88,9 @@ Deno.test("The dashboard sends only a TLS alert to a peer without a certificate"
     return (await runToEnd({ command: ["sh", "-c", script] })).stdout;
   };
   for (const version of ["-tls1_2", "-tls1_3"]) {
-    const heard = await ask(version);
-    assertMatch(heard, /alert|unexpected eof|errno=104/i); // or it just ends
-    assertEquals(heard.includes("HTTP/"), false, heard);
+    const received = await ask(version);
+    assertMatch(received, /alert|unexpected eof|errno=104/i); // or it just ends
+    assertEquals(received.includes("HTTP/"), false, received);
   }
   await Deno.writeTextFile(`${folder}/client.pem`, security.tlsClientCert ?? "");
   await Deno.writeTextFile(`${folder}/client.key`, security.tlsClientKey ?? "");

@@ -457,9 +457,9 @@ Deno.test("authorization refuses the reconnect of a client that became an observ
     const comm = await connect(scheduler.address, commOptions);
     await comm.write({ op: "register-client", client: "c", versions: {}, reconnect: 30, ...more });
     const [start] = await comm.read() as { readonly error: string; readonly session?: string }[];
-    const away = start?.error === "" && log.line(/The connection to client c broke/);
+    const disconnected = start?.error === "" && log.line(/The connection to client c broke/);
     comm.abort();
-    await away;
+    await disconnected;
     return start;
   };
   const session = (await register())?.session;

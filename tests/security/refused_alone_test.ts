@@ -45,7 +45,7 @@ class Canary implements Disposable {
 }
 
 /** A task that says `word` to the canary at `port`. */
-const sing = async (port: number, word: string): Promise<void> => {
+const writeTo = async (port: number, word: string): Promise<void> => {
   const conn = await Deno.connect({ hostname: "127.0.0.1", port });
   await conn.write(new TextEncoder().encode(word));
   conn.close();
@@ -74,16 +74,16 @@ async function recordedSession(canary: Canary, word: string): Promise<Uint8Array
   using outer = await proxy.accept(); // the stream is a client's first link
   using inner = await Deno.connect({ hostname: "127.0.0.1", port: target });
   const { promise, resolve } = Promise.withResolvers<Uint8Array>();
-  let said = "";
+  let output = "";
   const pipes = [
     pipe(outer, inner, (bytes) => {
-      for (const byte of bytes) said += String.fromCharCode(byte);
-      if (said.includes("update-graph")) resolve(Uint8Array.from(said, (char) => char.charCodeAt(0)));
+      for (const byte of bytes) output += String.fromCharCode(byte);
+      if (output.includes("update-graph")) resolve(Uint8Array.from(output, (char) => char.charCodeAt(0)));
     }),
     pipe(inner, outer, () => {}),
   ];
   const client = await connecting;
-  const future = client.submit(sing, canary.port, word);
+  const future = client.submit(writeTo, canary.port, word);
   const words = await promise;
   future.release(); // not before: a future that is forgotten is released, too
   await client.close();
@@ -113,7 +113,7 @@ function serialsOf({ revoked }: Setting): string[] {
 type Bad = readonly [
   what: string,
   pair: (setting: Setting) => Promise<Partial<TestPair>>,
-  said: RegExp,
+  output: RegExp,
   counter: "handshake" | "revoked" | "unauthorized" | "operation",
 ];
 
@@ -211,7 +211,7 @@ Deno.test("A scheduler handles nothing from refused peers: no task runs, each is
   await good;
   await log.line(/Remove client/);
 
-  for (const [what, make, said, counter] of BAD) {
+  for (const [what, make, output, counter] of BAD) {
     const pair = await make(setting);
     const count = () => scheduler.identity().security?.refused[counter] ?? 0;
     const seen = count();
@@ -219,7 +219,7 @@ Deno.test("A scheduler handles nothing from refused peers: no task runs, each is
     for (const version of VERSIONS) {
       for (let i = 0; i < 3; i++) {
         await strangerDials(port, pair, version, { words });
-        const line = await log.line(said, ++nth);
+        const line = await log.line(output, ++nth);
         assertEquals(/ - WARNING - Refused /.test(line), true, line);
       }
     }
@@ -230,12 +230,12 @@ Deno.test("A scheduler handles nothing from refused peers: no task runs, each is
 
   // Who may look only has its task cancelled.
   const watcher = await Client.connect(scheduler.address, { security: await pki.security("watchers") });
-  await assertRejects(() => watcher.submit(sing, canary.port, "watched").result(), CancelledError);
+  await assertRejects(() => watcher.submit(writeTo, canary.port, "watched").result(), CancelledError);
   await watcher.close();
 
   // The next task that is heard is the next honest one.
   const client = await Client.connect(scheduler.address, { security: await pki.security("users") });
-  const honest = client.submit(sing, canary.port, "honest");
+  const honest = client.submit(writeTo, canary.port, "honest");
   assertEquals(await canary.next(), "honest");
   await honest.result();
   await client.close();

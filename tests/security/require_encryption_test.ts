@@ -152,7 +152,7 @@ Deno.test("requireEncryption: a worker does not fetch a dependency from a plain-
     stimulus_id: "test",
   }]);
   // It tried, and asks for other holders with its next heartbeat.
-  await said(stream, (message) => message["op"] === "request-refresh-who-has");
+  await nextMessage(stream, (message) => message["op"] === "request-refresh-who-has");
   assertEquals(port.connections, 0);
   assertEquals(worker.links().filter((link) => link.peer.startsWith("tcp:")), []);
 });
@@ -167,14 +167,14 @@ Deno.test("requireEncryption: a client does not fetch a result from a plain-text
   await stream.write([{ op: "stream-start" }]);
   await using client = await connecting;
   const future = client.submit((x: number) => x, 1);
-  await said(stream, (message) => message["op"] === "update-graph");
+  await nextMessage(stream, (message) => message["op"] === "update-graph");
   await stream.write([{ op: "key-in-memory", key: future.key, workers: [port.address] }]);
   await assertRejects(() => future.result(), SecurityError, "encryption is required");
   assertEquals(port.connections, 0);
 });
 
 /** Reads batches until a message fits. */
-async function said(
+async function nextMessage(
   stream: Comm,
   fits: (message: Readonly<Record<string, unknown>>) => boolean,
 ): Promise<void> {

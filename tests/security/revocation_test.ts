@@ -364,11 +364,11 @@ Deno.test("A revoked worker ends with an error that says so, also under a nanny"
   const tlsRevoked = [new X509Certificate(pair.cert).fingerprint256];
   await worker.reloadSecurity({ ...options.security, tlsRevoked });
   await scheduler.reloadSecurity({ ...security, tlsRevoked });
-  const told = await assertRejects(() => worker.finished, DistributedError);
-  assertMatch(told.message, /refuses this worker: its certificate "CN=leaked,O=test" is revoked/);
-  const untold = await assertRejects(() => nanny.finished, DistributedError);
+  const reported = await assertRejects(() => worker.finished, DistributedError);
+  assertMatch(reported.message, /refuses this worker: its certificate "CN=leaked,O=test" is revoked/);
+  const unreported = await assertRejects(() => nanny.finished, DistributedError);
   assertMatch(
-    untold.message,
+    unreported.message,
     /refuses this worker: its certificate "CN=leaked,O=test" is most likely revoked/,
   );
 });

@@ -176,8 +176,8 @@ Deno.test("No task fails while certificates are repeatedly renewed under load, w
   await load;
   assertEquals(shown, renewed);
   assertEquals(new Set(shown).size, 10);
-  const told = log.lines.filter((line) => line.includes("ERROR - Cannot reload certificates"));
-  assert(told.length >= 5, "each broken file; a role that looks by itself meanwhile tells it, too");
+  const reported = log.lines.filter((line) => line.includes("ERROR - Cannot reload certificates"));
+  assert(reported.length >= 5, "each broken file; a role that looks by itself meanwhile tells it, too");
   const { security, nWorkers } = scheduler.identity();
   assertEquals(nWorkers, 2);
   assert((security?.reloads ?? 0) >= 10);

@@ -108,9 +108,9 @@ Deno.test("Handshake errors identify certificates without a subject by their sub
     await using listener = await TestListener.start(own);
     const { cert, key } = made.pair("client");
     const dialler = { tlsCaFile: own.tlsCaFile ?? "", tlsClientCert: cert, tlsClientKey: key };
-    const told = dialAs({ ...dialler, tlsMaxVersion: "1.2" }, listener.port);
+    const refused = dialAs({ ...dialler, tlsMaxVersion: "1.2" }, listener.port);
     assertStringIncludes(
-      (await assertRejects(() => told, TlsRefusedError)).message,
+      (await assertRejects(() => refused, TlsRefusedError)).message,
       `our certificate "${name}"`,
     );
     const { reason } = await listener.refusals.next();

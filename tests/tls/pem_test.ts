@@ -129,10 +129,10 @@ Deno.test("loadTlsContext honours the trust settings of a TRUSTED CERTIFICATE", 
     const stream = await dialAs(GOOD, listener.port); // a client, which the listener trusts
     await (await listener.streams.next()).close();
     await stream.close();
-    const said = /"CN=pem-ca" of "tlsCaFile", which is not trusted for servers by its trust settings/;
+    const reason = /"CN=pem-ca" of "tlsCaFile", which is not trusted for servers by its trust settings/;
     assertMatch(
       (await assertRejects(() => dialAs(clientsOnly, listener.port), TlsRefusedError)).message,
-      said,
+      reason,
     );
     (await listener.streams.next()).abort();
   }

@@ -15,7 +15,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { LocalCaller } from "../../security/live/inproc_caller.ts";
+import { InprocCaller } from "../../security/live/inproc_caller.ts";
 import type { Actors } from "./actors.ts";
 import type { CallActor, TaskCalls } from "../executor/executor.ts";
 import type { TaskCredentials } from "./task_credentials.ts";
@@ -70,11 +70,11 @@ export class ActorRoutes {
   /** Workers that the scheduler has confirmed as cluster members, and that have not left or failed since. */
   readonly #members = new Set<Address>();
   /** Authorizes local calls as the worker's server would. Undefined without TLS. */
-  readonly #caller: LocalCaller | undefined;
+  readonly #caller: InprocCaller | undefined;
 
   constructor(parts: ActorRoutesParts) {
     this.#parts = parts;
-    this.#caller = parts.commOptions.context && new LocalCaller(parts.commOptions.context);
+    this.#caller = parts.commOptions.context && new InprocCaller(parts.commOptions.context);
   }
 
   readonly call: CallActor = (request, onPart, signal, permissions) => {

@@ -144,7 +144,7 @@ function onCrash(event: Event, error: unknown): void {
 if (import.meta.main) {
   globalThis.addEventListener("error", (event) => onCrash(event, event.error));
   globalThis.addEventListener("unhandledrejection", (event) => onCrash(event, event.reason));
-  const parent = await Parent.meet();
+  const parent = await Parent.connect();
   const { speaksTls, nthreads, threadHeap } = parent.task as Preparation;
   if (speaksTls) void seedTls(); // needs no cancelling: this process always exits explicitly
   const ahead = startThreadsAhead(nthreads, threadHeap);

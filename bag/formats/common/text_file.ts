@@ -1,7 +1,7 @@
 /** Finds out how a text file is stored (compression, encoding, line ends), and divides it into blocks. */
 
 import { Buffer } from "node:buffer";
-import { type FileInfo, type Storage } from "../../../storage/storage.ts";
+import type { FileInfo, Storage } from "../../../storage/storage.ts";
 import { type Compression, compressionOf, decompress, DecompressionError } from "./compression.ts";
 import { BadFileError, type PlanRequest, type Range } from "./reader.ts";
 import { asBuffer, concatenate } from "../../../internal/bytes.ts";
@@ -96,8 +96,8 @@ export async function sampleText(
 }
 
 /**
- * Refuses UTF-16 and UTF-32 without a BOM, which can be valid UTF-8. They have a NUL in the first character or
- * the first line end. Longer runs of NULs pass, since a crash leaves those in logs.
+ * Refuses UTF-16 and UTF-32 without a BOM, which can be valid UTF-8. They have a NUL in the first character
+ * or the first line end. Longer runs of NULs pass, since a crash leaves those in logs.
  */
 function refuseWideText(file: FileInfo, bytes: Buffer): void {
   if (!/^(?:[^]?|[^\n]*\n)\0(?!\0{3})|^[^\n]*\0\n/.test(bytes.toString("latin1"))) return;

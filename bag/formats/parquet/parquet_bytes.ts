@@ -3,7 +3,7 @@
 import type { AsyncBuffer } from "hyparquet";
 import { codeOf, messageOf } from "../../../internal/errors.ts";
 import { concatenate } from "../../../internal/bytes.ts";
-import { type FileInfo, type Storage } from "../../../storage/storage.ts";
+import type { FileInfo, Storage } from "../../../storage/storage.ts";
 import { BadFileError, quoted } from "../common/reader.ts";
 
 /** Ranges with at most this many bytes between them are fetched as one: a request costs more than these. */
@@ -18,7 +18,7 @@ export interface Range {
 }
 
 /** A file as hyparquet reads it. It serves ranges from the blocks that it holds, where it can. */
-export class FileBytes implements AsyncBuffer {
+export class ParquetBytes implements AsyncBuffer {
   readonly byteLength: number;
   readonly #storage: Storage;
   readonly file: FileInfo;

@@ -4,7 +4,7 @@ import type { ColumnChunk, ColumnMetaData } from "hyparquet";
 import { taskMemory } from "../../../runtime/memory/task_memory.ts";
 import { bytesText } from "../../../internal/units.ts";
 import { displayUrl } from "../../../storage/storage.ts";
-import type { FileBytes, Range } from "./parquet_bytes.ts";
+import type { ParquetBytes, Range } from "./parquet_bytes.ts";
 import { isDivisible, LargePage } from "./parquet_large_page.ts";
 import {
   decodingBytes,
@@ -64,7 +64,7 @@ interface DataPage extends PageRows {
 /** One pass over a chunk. Rows are counted from the start of its group, and must be asked for in order. */
 export class ChunkReader {
   readonly chunk: Chunk;
-  readonly #file: FileBytes;
+  readonly #file: ParquetBytes;
   readonly #readAhead: number;
   #resume: PagePlace | undefined;
   /** The place of the next page, and the bytes that have been fetched from there on. */
@@ -81,7 +81,7 @@ export class ChunkReader {
    * @param readAhead Bytes per request.
    * @param resume The result of {@linkcode placeOf} for the first row that will be asked for.
    */
-  constructor(file: FileBytes, chunk: Chunk, readAhead: number, resume?: PagePlace) {
+  constructor(file: ParquetBytes, chunk: Chunk, readAhead: number, resume?: PagePlace) {
     this.chunk = chunk;
     this.#file = file;
     this.#readAhead = readAhead;

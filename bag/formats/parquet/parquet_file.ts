@@ -12,7 +12,7 @@ import { taskMemory } from "../../../runtime/memory/task_memory.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { FileInfo, Storage } from "../../../storage/storage.ts";
 import { mapConcurrently } from "../common/concurrency.ts";
-import { FileBytes, type Range } from "./parquet_bytes.ts";
+import { ParquetBytes, type Range } from "./parquet_bytes.ts";
 import { type Chunk, ChunkReader, type Leaf, type PagePlace } from "./parquet_chunk.ts";
 import type { Field } from "../common/parquet_columns.ts";
 import { decodeColumn } from "./parquet_decode.ts";
@@ -61,12 +61,12 @@ export interface Slice {
 export class ParquetFile {
   readonly metadata: FileMetaData;
   readonly fields: readonly Field<Stored>[];
-  readonly #bytes: FileBytes;
+  readonly #bytes: ParquetBytes;
   readonly #columns: ReadonlyMap<string, SchemaTree>;
   /** The index of the first row that `metadata` describes. */
   readonly #first: number;
 
-  private constructor(bytes: FileBytes, metadata: FileMetaData, first: number) {
+  private constructor(bytes: ParquetBytes, metadata: FileMetaData, first: number) {
     this.#bytes = bytes;
     this.metadata = metadata;
     this.#first = first;
@@ -80,7 +80,7 @@ export class ParquetFile {
     if (file.size === Infinity) {
       throw new BadFileError(file, undefined, "Parquet needs a server that answers range requests.");
     }
-    const bytes = new FileBytes(storage, file);
+    const bytes = new ParquetBytes(storage, file);
     return await bytes.guard(undefined, async () => {
       const metadata = await (run === undefined ? parquetMetadataAsync(bytes) : readFooterPart(bytes, run));
       return new ParquetFile(bytes, metadata, run?.first ?? 0);
@@ -262,8 +262,8 @@ const ROW_GROUPS = 4;
 const TRAILER_BYTES = 8;
 
 /**
- * Where a file describes a run of its row groups. A footer grows with its file, so the work would be quadratic
- * if each task parsed all of it.
+ * Where a file describes a run of its row groups. A footer grows with its file, so the work would be
+ * quadratic if each task parsed all of it.
  */
 interface FooterPart {
   /** The footer before the list of row groups, the entries of the run, and the rest of the file. */
@@ -274,7 +274,7 @@ interface FooterPart {
 
 /** Returns a function that locates the row groups from `first` up to `end`, given the whole footer. */
 async function locateGroups(
-  file: FileBytes,
+  file: ParquetBytes,
   { metadata_length: length }: FileMetaData,
 ): Promise<(first: number, end: number) => FooterPart> {
   const start = file.byteLength - TRAILER_BYTES - length;
@@ -295,7 +295,7 @@ async function locateGroups(
 }
 
 /** Returns the metadata of a file as if it had only the row groups of `part`. */
-async function readFooterPart(file: FileBytes, { ranges, count }: FooterPart): Promise<FileMetaData> {
+async function readFooterPart(file: ParquetBytes, { ranges, count }: FooterPart): Promise<FileMetaData> {
   await file.hold(ranges);
   const parts = await Promise.all(ranges.map(({ start, end }) => file.view(start, end)));
   const footer = concatenate(parts.toSpliced(1, 0, Uint8Array.from(structListHeader(count))));

@@ -207,10 +207,10 @@ const OTHERS = [
 for (const [what, { chain, keys }, words] of await forbidden()) {
   Deno.test(`nodeTls.dial refuses a chain with this defect, hidden or not: ${what}`, async () => {
     for (const [how, hide] of Object.entries(HIDINGS)) {
-      const said = await refusal(hide(chain), keys) ?? "taken";
+      const message = await refusal(hide(chain), keys) ?? "taken";
       assert(
-        [words, ...OTHERS, /does not lead to the CA in "tlsCaFile"/].some((one) => one.test(said)),
-        `${how}: ${said}`,
+        [words, ...OTHERS, /does not lead to the CA in "tlsCaFile"/].some((one) => one.test(message)),
+        `${how}: ${message}`,
       );
     }
   });
@@ -250,9 +250,9 @@ Deno.test("nodeTls.dial refuses a valid chain with a malformed extra certificate
       ]]
     ) {
       for (const key of [keys, undefined]) {
-        const said = await refusal(shown, key) ?? "taken";
+        const message = await refusal(shown, key) ?? "taken";
         const reasons = /can't be read|can't be verified|did not prove|not valid DER|does not lead to the CA/;
-        assertMatch(said, reasons, what);
+        assertMatch(message, reasons, what);
       }
     }
   }
@@ -295,7 +295,10 @@ Deno.test("nodeTls.dial refuses a certificate from an expired trusted CA", async
   const trusting = await loadTlsContext(bundle, "client");
   const { chain, keys } = await below(old, []);
   for (const hide of Object.values(HIDINGS)) {
-    const said = await refusal(hide(chain), keys, trusting) ?? "taken";
-    assert([/"CN=old-ca" of "tlsCaFile", which has expired/, ...OTHERS].some((one) => one.test(said)), said);
+    const message = await refusal(hide(chain), keys, trusting) ?? "taken";
+    assert(
+      [/"CN=old-ca" of "tlsCaFile", which has expired/, ...OTHERS].some((one) => one.test(message)),
+      message,
+    );
   }
 });

@@ -54,14 +54,14 @@ export async function dialAny<T extends { abort(): void }>(
     let isConnected = false;
     dialling++;
     try {
-      const link = await dial(address, given, () => {
+      const connection = await dial(address, given, () => {
         isConnected = true;
         connected++;
         cancelTimer();
       });
-      if (over.signal.aborted) return link.abort();
+      if (over.signal.aborted) return connection.abort();
       over.abort();
-      resolve(link);
+      resolve(connection);
     } catch (error) {
       if (over.signal.aborted) return;
       if (error instanceof TlsRefusedError || given.aborted) return reject(error);

@@ -8,7 +8,7 @@ function dialling(...addresses: ("silent" | "busy" | "closed" | "forbidden" | "o
   const clock = new ManualClock();
   const caller = new AbortController();
   const signals: AbortSignal[] = [];
-  const link = dialAny(
+  const connection = dialAny(
     addresses,
     async (address, signal, onConnect) => {
       signals.push(signal);
@@ -21,38 +21,38 @@ function dialling(...addresses: ("silent" | "busy" | "closed" | "forbidden" | "o
     caller.signal,
     clock,
   );
-  return { clock, caller, signals, link };
+  return { clock, caller, signals, connection };
 }
 
 Deno.test("dialAny goes on to the next address if one is closed or silent", async () => {
-  assertEquals((await dialling("closed", "open").link).address, "open");
-  const { clock, signals, link } = dialling("silent", "open");
+  assertEquals((await dialling("closed", "open").connection).address, "open");
+  const { clock, signals, connection } = dialling("silent", "open");
   clock.expire();
-  assertEquals((await link).address, "open");
+  assertEquals((await connection).address, "open");
   assertEquals(signals[0]?.aborted, true);
 });
 
 Deno.test("dialAny does not wait long for a silent address when the others are closed", async () => {
-  const { clock, link } = dialling("silent", "closed");
+  const { clock, connection } = dialling("silent", "closed");
   clock.expire();
   await Promise.resolve();
   clock.expire();
-  await assertRejects(() => link, Error, "refused");
+  await assertRejects(() => connection, Error, "refused");
 });
 
 Deno.test("dialAny opens no second connection to a peer that is only busy", async () => {
-  const { clock, caller, signals, link } = dialling("busy", "open");
+  const { clock, caller, signals, connection } = dialling("busy", "open");
   clock.expire();
   caller.abort(new Error("enough"));
-  await assertRejects(() => link, Error, "enough");
+  await assertRejects(() => connection, Error, "enough");
   assertEquals(signals.length, 1);
 });
 
 Deno.test("dialAny reports no permission error while a permitted address is still pending", async () => {
-  const { clock, caller, link } = dialling("silent", "forbidden");
+  const { clock, caller, connection } = dialling("silent", "forbidden");
   clock.expire();
   await Promise.resolve();
   clock.expire();
   caller.abort(new Error("enough"));
-  await assertRejects(() => link, Error, "enough");
+  await assertRejects(() => connection, Error, "enough");
 });

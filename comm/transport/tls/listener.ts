@@ -23,7 +23,7 @@ import {
   unauthenticatedStream,
 } from "./socket_to_stream.ts";
 import { HandshakeCost } from "./handshake_cost.ts";
-import { Inbox } from "./receive_buffer.ts";
+import { ReceiveBuffer } from "./receive_buffer.ts";
 import { checkServerInternals } from "./missing_api_warning.ts";
 import {
   acceptAgain,
@@ -179,13 +179,13 @@ class NodeListener implements TlsListener {
     this.#handshakes.delete(raw);
     handshake?.stopTiming();
     const address = hostPort(socket.remoteAddress ?? "unknown", socket.remotePort ?? 0);
-    const inbox = new Inbox();
+    const receiveBuffer = new ReceiveBuffer();
     const { context, onConnection } = this.#options;
     const peer = this.#peerOf(address);
     const make = (): NodeStream =>
       this.#isUnauthenticated
-        ? unauthenticatedStream(socket, inbox, context, peer)
-        : authenticatedStream(socket, inbox, context, peer, undefined);
+        ? unauthenticatedStream(socket, receiveBuffer, context, peer)
+        : authenticatedStream(socket, receiveBuffer, context, peer, undefined);
     let stream: NodeStream;
     try {
       stream = handshake === undefined ? make() : handshake.cost.spend(make);
@@ -196,8 +196,8 @@ class NodeListener implements TlsListener {
       return;
     }
     // First drain the data that arrived with the end of the handshake, to keep the byte order.
-    for (let early; (early = socket.read()) !== null;) inbox.push(early);
-    socket.on("data", (chunk: Uint8Array) => inbox.push(chunk));
+    for (let early; (early = socket.read()) !== null;) receiveBuffer.push(early);
+    socket.on("data", (chunk: Uint8Array) => receiveBuffer.push(chunk));
     onConnection(stream);
   }
 

@@ -61,8 +61,12 @@ Deno.test("Every other private name is reported once when it is missing", () => 
   using log = new LogWatch();
   const shown = { sent: [], linked: undefined };
   const bare = { authorized: true };
-  const hollow = { ...bare, _parent: {}, _handle: { _nativeTcpHandle: { readStart() {}, readStop() {} } } };
-  for (const socket of [bare, hollow, bare, hollow]) {
+  const incomplete = {
+    ...bare,
+    _parent: {},
+    _handle: { _nativeTcpHandle: { readStart() {}, readStop() {} } },
+  };
+  for (const socket of [bare, incomplete, bare, incomplete]) {
     checkSocketInternals(socket as TLSSocket, shown, true);
     checkServerInternals({} as Server);
   }

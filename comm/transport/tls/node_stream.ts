@@ -6,8 +6,8 @@
 import type { TLSSocket } from "node:tls";
 import type { ByteStream, SocketAddress } from "../byte_stream.ts";
 import type { TlsInfo } from "../../../security/tls_session_info.ts";
-import type { Inbox } from "./receive_buffer.ts";
-import { Slices } from "../write_queue.ts";
+import type { ReceiveBuffer } from "./receive_buffer.ts";
+import { WriteQueue } from "../write_queue.ts";
 import { asRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
 
 /**
@@ -24,9 +24,9 @@ export class NodeStream implements ByteStream {
   readonly tls?: TlsInfo;
   sentBytes = 0;
   readonly #socket: TLSSocket;
-  readonly #inbox: Inbox;
+  readonly #receiveBuffer: ReceiveBuffer;
   readonly #closed: Promise<void>;
-  readonly #slices = new Slices<PromiseWithResolvers<void>>();
+  readonly #slices = new WriteQueue<PromiseWithResolvers<void>>();
   /**
    * The slice that is being written. Slices are written one at a time, because Deno drops the rest of a
    * pending write when a second write starts.
@@ -43,7 +43,7 @@ export class NodeStream implements ByteStream {
   /** @param tls Details of a peer that passed the policy; undefined for an unauthenticated peer. */
   constructor(
     socket: TLSSocket,
-    inbox: Inbox,
+    receiveBuffer: ReceiveBuffer,
     tls: TlsInfo | undefined,
     peer: TlsPeer,
     keepsAlive: boolean,
@@ -53,13 +53,13 @@ export class NodeStream implements ByteStream {
     // lost.
     socket.allowHalfOpen = true;
     this.#keepsAlive = keepsAlive;
-    this.#inbox = inbox;
+    this.#receiveBuffer = receiveBuffer;
     if (tls !== undefined) this.tls = tls;
     this.localAddr = { hostname: socket.localAddress ?? "", port: socket.localPort ?? 0 };
     this.remoteAddr = { hostname: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#closed = promise;
-    socket.on("end", () => inbox.end());
+    socket.on("end", () => receiveBuffer.end());
     // Check whether an error is a refusal: with TLS 1.3, a peer refuses our certificate only after the
     // handshake.
     socket.on("error", (error: Error) => {
@@ -68,14 +68,14 @@ export class NodeStream implements ByteStream {
     });
     socket.on("close", () => {
       clearTimeout(this.#linger);
-      inbox.end();
+      receiveBuffer.end();
       this.#fail(new Error(`Connection to "${peer.address}" is closed`));
       resolve();
     });
   }
 
   read(): Promise<Uint8Array | null> {
-    return this.#inbox.read();
+    return this.#receiveBuffer.read();
   }
 
   // hot: per batch
@@ -125,7 +125,7 @@ export class NodeStream implements ByteStream {
     if (this.#error === undefined) {
       this.#error = new Error("Connection was closed by this side");
       // Keep reading and discarding incoming data, so that we notice when the peer closes.
-      this.#inbox.discard(this.#error);
+      this.#receiveBuffer.discard(this.#error);
       if (this.#sending === undefined) this.#end();
       else this.#endsWhenSent = true;
     }
@@ -144,7 +144,7 @@ export class NodeStream implements ByteStream {
 
   #fail(error: Error): void {
     this.#error ??= error;
-    this.#inbox.fail(this.#error);
+    this.#receiveBuffer.fail(this.#error);
     this.#failWrites(error);
   }
 

@@ -23,7 +23,7 @@ import {
   presentedBy,
   tlsOptions,
 } from "./socket_to_stream.ts";
-import { Inbox, type OnRead } from "./receive_buffer.ts";
+import { type OnRead, ReceiveBuffer } from "./receive_buffer.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
 import { listenTls, listenUnauthenticated } from "./listener.ts";
 import {
@@ -78,9 +78,9 @@ async function dialAddress(
   onConnect?: () => void,
 ): Promise<ByteStream> {
   const { context, signal } = options;
-  const inbox = new Inbox();
+  const receiveBuffer = new ReceiveBuffer();
   const { promise, resolve, reject } = Promise.withResolvers<ByteStream>();
-  const socket = connect(dialOptions(host, options, inbox));
+  const socket = connect(dialOptions(host, options, receiveBuffer));
   guardCertificates(socket);
   freeIfNeverConnected(socket);
   const isKeyWrong = lacksKey(socket);
@@ -118,7 +118,7 @@ async function dialAddress(
   socket.on("close", closed);
   socket.once("secureConnect", () => {
     try {
-      const stream = authenticatedStream(socket, inbox, context, peer, options.expect);
+      const stream = authenticatedStream(socket, receiveBuffer, context, peer, options.expect);
       socket.off("error", failed);
       socket.off("close", closed);
       resolve(stream);
@@ -135,13 +135,17 @@ async function dialAddress(
   }
 }
 
-function dialOptions(host: string, { port, context, sni }: TlsDialOptions, inbox: Inbox): ConnectionOptions {
+function dialOptions(
+  host: string,
+  { port, context, sni }: TlsDialOptions,
+  receiveBuffer: ReceiveBuffer,
+): ConnectionOptions {
   const options: ConnectionOptions & { onread: OnRead } = {
     ...tlsOptions(context),
     host,
     port,
     ...sni !== undefined && { servername: sni },
-    onread: inbox.onRead,
+    onread: receiveBuffer.onRead,
     // As in Dask, trust rests on the cluster's CA alone: host names and addresses are not checked.
     checkServerIdentity: () => undefined,
   };

@@ -1,9 +1,9 @@
 /**
  * Buffers the chunks that a TLS socket receives until they are read.
  *
- * A dialled socket writes into the inbox's buffers (the `onread` option), which are reused once the reader is
- * done with them. An accepted socket has no such option, and allocates its own chunks (`data` events). Either
- * way, the socket is paused when the reader falls behind.
+ * A dialled socket writes into this queue's buffers (the `onread` option), which are reused once the reader
+ * is done with them. An accepted socket has no such option, and allocates its own chunks (`data` events).
+ * Either way, the socket is paused when the reader falls behind.
  *
  * A socket never writes directly into the reader's memory. That memory may be a `SharedArrayBuffer`, for
  * which the `onread` of Deno 2.9.10 reports bytes that it has not written.
@@ -24,7 +24,7 @@ export interface OnRead {
 }
 
 /** A queue of the chunks that a socket has received and its single reader has not read yet. */
-export class Inbox {
+export class ReceiveBuffer {
   readonly #free: ArrayBufferLike[] = [];
   /** Our buffers that the socket or the reader is using. */
   readonly #used = new Set<ArrayBufferLike>();
@@ -45,7 +45,7 @@ export class Inbox {
     return new Uint8Array(own);
   };
 
-  /** The `onread` option that makes a socket write into this inbox. */
+  /** The `onread` option that makes a socket write into this queue. */
   readonly onRead: OnRead = {
     buffer: this.buffer,
     callback: (length, buffer) => {

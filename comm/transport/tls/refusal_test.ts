@@ -32,8 +32,8 @@ async function refusalOf(dialling: Promise<unknown>): Promise<TlsRefusedError> {
 const UNVERIFIED =
   /refused: its certificate can't be verified: it was not issued by the CA in "tlsCaFile", has expired, /;
 
-const badClients: readonly (readonly [what: string, pair: () => Promise<Partial<TestPair>>, said: RegExp])[] =
-  [
+const badClients:
+  readonly (readonly [what: string, pair: () => Promise<Partial<TestPair>>, message: RegExp])[] = [
     ["without a certificate", () => Promise.resolve({}), /refused: it showed no certificate$/],
     [
       "of another CA",
@@ -82,13 +82,13 @@ const badClients: readonly (readonly [what: string, pair: () => Promise<Partial<
     ],
   ];
 
-for (const [what, pair, said] of badClients) {
+for (const [what, pair, message] of badClients) {
   Deno.test(`nodeTls.listen refuses a client ${what}, says why, and serves the next one`, async () => {
     await using listener = await TestListener.start(security);
     for (const version of VERSIONS) {
       assertEquals(await strangerDials(listener.port, await pair(), version), "");
       const { reason, peer } = await listener.refusals.next();
-      assertMatch(reason.message, said);
+      assertMatch(reason.message, message);
       assertMatch(peer, /^127\.0\.0\.1:\d+$/);
       assertEquals([reason.side, reason.final], ["here", true]);
     }
@@ -100,7 +100,7 @@ for (const [what, pair, said] of badClients) {
   });
 }
 
-const badServers: readonly (readonly [what: string, pair: () => Promise<TestPair>, said: RegExp])[] = [
+const badServers: readonly (readonly [what: string, pair: () => Promise<TestPair>, message: RegExp])[] = [
   [
     "of another CA",
     () => other.issue("scheduler"),
@@ -128,12 +128,12 @@ const badServers: readonly (readonly [what: string, pair: () => Promise<TestPair
   ],
 ];
 
-for (const [what, pair, said] of badServers) {
+for (const [what, pair, message] of badServers) {
   Deno.test(`nodeTls.dial refuses a server ${what}, says why, and sends nothing`, async () => {
     for (const maxVersion of VERSIONS) {
       await using stranger = await Stranger.start({ ...await pair(), maxVersion });
       const error = await refusalOf(dialAs(security, stranger.port));
-      assertMatch(error.message, said);
+      assertMatch(error.message, message);
       assertMatch(
         error.message,
         new RegExp(`^TLS connection with "127\\.0\\.0\\.1:${stranger.port}" refused`),
@@ -194,15 +194,15 @@ Deno.test("nodeTls.dial's stream ends if the peer refuses our certificate, with 
 Deno.test("nodeTls reports a peer that lacks its certificate's key, at both ends", async () => {
   const ours = await OddCa.make("our-ca");
   const trusting = await ours.security();
-  const said =
+  const message =
     /refused: its certificate leads to the CA in "tlsCaFile", but it did not prove that it has the private key/;
   const stolen = claim([(await ours.issue()).cert]);
   await using listener = await TestListener.start(trusting);
   await rawDial(listener.port, stolen);
-  assertMatch((await listener.refusals.next()).reason.message, said);
+  assertMatch((await listener.refusals.next()).reason.message, message);
   for (const version of ["1.2", "1.3"] as const) {
     await using server = new RawServer(stolen, version);
-    assertMatch((await refusalOf(dialAs(trusting, server.port))).message, said);
+    assertMatch((await refusalOf(dialAs(trusting, server.port))).message, message);
   }
   // A peer with a foreign CA's certificate and no key is refused because of its CA.
   const foreign = claim([(await (await OddCa.make("other-ca")).issue()).cert]);
@@ -357,9 +357,9 @@ Deno.test("nodeTls.dial may be tried again if the port closes in the middle of t
 
 Deno.test("nodeTls.dial does not treat a port that closes without sending anything as a refusal", async () => {
   using server = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  for (const isHeard of [false, true]) {
+  for (const readsFirst of [false, true]) {
     const serving = server.accept().then(async (conn) => {
-      if (isHeard) await conn.read(new Uint8Array(10)); // a reset, for the rest is not read
+      if (readsFirst) await conn.read(new Uint8Array(10)); // a reset, for the rest is not read
       conn.close();
     });
     const error = await assertRejects(

@@ -24,7 +24,7 @@ import {
   type PresentedCertificates,
   withIntermediatesHint,
 } from "../../../security/x509/peer_chain.ts";
-import type { Inbox } from "./receive_buffer.ts";
+import type { ReceiveBuffer } from "./receive_buffer.ts";
 import { checkSocketInternals } from "./missing_api_warning.ts";
 import { field, presentedCertificates, tcpBelow } from "./node_internals.ts";
 import { NodeStream } from "./node_stream.ts";
@@ -72,11 +72,11 @@ export function hostPort(hostname: string, port: number): string {
 /** Returns the stream of an unauthenticated peer, which was not asked for a certificate. */
 export function unauthenticatedStream(
   socket: TLSSocket,
-  inbox: Inbox,
+  receiveBuffer: ReceiveBuffer,
   context: TlsContext,
   peer: TlsPeer,
 ): NodeStream {
-  return streamOf(socket, inbox, context, undefined, peer);
+  return streamOf(socket, receiveBuffer, context, undefined, peer);
 }
 
 /**
@@ -87,7 +87,7 @@ export function unauthenticatedStream(
  */
 export function authenticatedStream(
   socket: TLSSocket,
-  inbox: Inbox,
+  receiveBuffer: ReceiveBuffer,
   context: TlsContext,
   peer: TlsPeer,
   expect: TlsDialOptions["expect"],
@@ -97,7 +97,7 @@ export function authenticatedStream(
   checkSocketInternals(socket, shown, peer.way === "accept");
   const checked = checkedSession(socket, shown, context, peer);
   const { tls, chain } = admit(checked, shown, context, peer, expect);
-  const stream = streamOf(socket, inbox, context, tls, peer);
+  const stream = streamOf(socket, receiveBuffer, context, tls, peer);
   const forget = context.connections.add({
     peer,
     chain,
@@ -110,7 +110,7 @@ export function authenticatedStream(
 
 function streamOf(
   socket: TLSSocket,
-  inbox: Inbox,
+  receiveBuffer: ReceiveBuffer,
   { noDelay, keepAlive }: TlsContext,
   tls: TlsInfo | undefined,
   peer: TlsPeer,
@@ -121,8 +121,8 @@ function streamOf(
   // starts probing after 20 s of idleness, so a dead connection is dropped after 30 s, the default timeout.
   const isDeno = runtime.name === "Deno";
   socket.setKeepAlive(keepAlive, isDeno ? 10_000 : 20_000);
-  inbox.onFlow((on) => flow(socket, on));
-  return new NodeStream(socket, inbox, tls, peer, keepAlive && isDeno);
+  receiveBuffer.onFlow((on) => flow(socket, on));
+  return new NodeStream(socket, receiveBuffer, tls, peer, keepAlive && isDeno);
 }
 
 /**
