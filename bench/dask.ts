@@ -9,7 +9,7 @@
 
 import { builtIn } from "../runtime/config/defaults.ts";
 import { TestProcess } from "../tests/support/processes.ts";
-import { pythonWithDask } from "../tools/suites/interop.ts";
+import { pythonWithDask } from "../tools/setup/python.ts";
 import { toolFlags } from "../tools/common/flags.ts";
 import { printLine } from "../tools/common/run.ts";
 import {

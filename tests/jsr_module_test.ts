@@ -2,7 +2,8 @@
 
 import { assertEquals } from "@std/assert";
 import { runToEnd } from "./support/processes.ts";
-import { checkoutPackages, startRegistry } from "./support/servers/jsr_registry.ts";
+import { checkoutPackages } from "../tools/release/jsr_package.ts";
+import { startRegistry } from "./support/servers/jsr_registry.ts";
 
 const MODULE = `const half = (x) => x / 2;
 export function quarter(x) { return half(half(x)); }

@@ -6,7 +6,8 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runToEnd, TestProcess } from "./support/processes.ts";
-import { checkoutPackages, startRegistry } from "./support/servers/jsr_registry.ts";
+import { checkoutPackages } from "../tools/release/jsr_package.ts";
+import { startRegistry } from "./support/servers/jsr_registry.ts";
 
 const readme = await Deno.readTextFile(new URL("../README.md", import.meta.url));
 const blocks = [...readme.matchAll(/^```(\w+)(?: ignore)?\n(.*?)^```$/gms)].map(([, language, text]) => ({

@@ -2,7 +2,7 @@
  * Checks architecture rules that the compiler does not: imports go only down the layer table of
  * `docs/architecture.md` and form no cycle; pure folders use no Deno, Node or clock API; no type is `any`; no
  * array is spread into `push`; comments and documents are at most 110 columns wide; only the owners of
- * memory force garbage collection.
+ * memory force garbage collection; the release tools import no test code.
  *
  * Run with `deno task test arch`.
  */
@@ -80,6 +80,7 @@ const rules: Rules = {
     "comm/transport/tcp.ts",
   ],
   unpublished: ["tests", "tools", "vendor", "examples", "bench"],
+  independent: { "tools/release": ["tests", "bench"] }, // the npm build runs when users install a clone
   importers: {
     // Only the memory governor and the client's one rule force garbage collection.
     "internal/v8/garbage_collection.ts": [

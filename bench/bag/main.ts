@@ -12,7 +12,7 @@ import { wholeNumber } from "../../cli/flags/flags.ts";
 import { Client } from "../../mod.ts";
 import { DUCKDB, installDuckDb } from "../../tools/setup/duckdb.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
-import { pythonWithDask } from "../../tools/suites/interop.ts";
+import { pythonWithDask } from "../../tools/setup/python.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { makeCertificates, printedBy, securityOf, startCluster } from "../clusters.ts";
 import { describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";

@@ -7,7 +7,7 @@
 
 import { wholeNumber } from "../../cli/flags/flags.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
-import { pythonWithDask } from "../../tools/suites/interop.ts";
+import { pythonWithDask } from "../../tools/setup/python.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { type Cluster, makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";

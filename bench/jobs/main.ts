@@ -12,7 +12,7 @@ import { wholeNumber } from "../../cli/flags/flags.ts";
 import type { Point } from "../../examples/sweep/option.ts";
 import { runToEnd } from "../../tests/support/processes.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
-import { cacheFolder } from "../../tools/suites/interop.ts";
+import { cacheFolder } from "../../tools/setup/cache_folder.ts";
 import { root } from "../../tools/common/package.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";

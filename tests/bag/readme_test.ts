@@ -7,7 +7,8 @@ import { importBagFunction } from "../../worker/executor/guest/functions/bag_fun
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import { blocksOf, checkOutput } from "../support/docs/markdown.ts";
 import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";
-import { checkoutPackages, startRegistry } from "../support/servers/jsr_registry.ts";
+import { checkoutPackages } from "../../tools/release/jsr_package.ts";
+import { startRegistry } from "../support/servers/jsr_registry.ts";
 
 const readme = await Deno.readTextFile(new URL("../../README.md", import.meta.url));
 const example = blocksOf(readme).find(({ text }) => text.startsWith("// sales.ts"))?.text ?? "";

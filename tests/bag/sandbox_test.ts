@@ -5,7 +5,8 @@ import { fileURLToPath } from "node:url";
 import { PACKAGE } from "../../runtime/modules/package_files.ts";
 import { Folder } from "../support/files/files.ts";
 import { runToEnd } from "../support/processes.ts";
-import { checkoutPackages, startRegistry } from "../support/servers/jsr_registry.ts";
+import { checkoutPackages } from "../../tools/release/jsr_package.ts";
+import { startRegistry } from "../support/servers/jsr_registry.ts";
 import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/servers/s3_server.ts";
 
 /** Copies a CSV file to Parquet and to S3 and back, in a sandbox that the worker or the client chooses. */

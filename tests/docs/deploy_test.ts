@@ -8,7 +8,8 @@ import { Client } from "../../mod.ts";
 import { Certificates } from "../support/clusters/process_cluster.ts";
 import { type Image, runHelmChart, runOperator } from "../support/python/dask_launchers.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
-import { checkoutPackages, startRegistry } from "../support/servers/jsr_registry.ts";
+import { checkoutPackages } from "../../tools/release/jsr_package.ts";
+import { startRegistry } from "../support/servers/jsr_registry.ts";
 import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/servers/s3_server.ts";
 import { readManifest } from "../../tools/common/package.ts";
 

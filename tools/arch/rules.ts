@@ -28,8 +28,10 @@ export interface Rules {
   readonly pureFiles: readonly string[];
   /** Folders and files that may use `Deno`; all others also run on Node and Bun. */
   readonly needDeno: readonly string[];
-  /** Folders that published code must not import; they may import anything. */
+  /** Folders that published code must not import; they are in no layer. */
   readonly unpublished: readonly string[];
+  /** For some unpublished folders, the folders that they must not import, even indirectly. */
+  readonly independent?: Readonly<Record<string, readonly string[]>>;
   /** For some files, the only published files that may import them. */
   readonly importers?: Readonly<Record<string, readonly string[]>>;
 }
@@ -98,10 +100,14 @@ export function findings(files: readonly SourceFile[], rules: Rules): string[] {
   const found: string[] = [];
   const graph = new Map<string, readonly string[]>();
   const folders = new Map<string, Set<string>>();
+  const unpublished = new Map<string, readonly Import[]>();
   for (const file of files) {
     const tree = ts.createSourceFile(file.path, file.text, ts.ScriptTarget.Latest, true);
     const imports = importsOf(file.path, tree);
-    if (inAny(file.path, rules.unpublished)) continue;
+    if (inAny(file.path, rules.unpublished)) {
+      if (!isTestFile(file.path)) unpublished.set(file.path, imports);
+      continue;
+    }
     found.push(...anyTypes(file.path, tree));
     if (isTestFile(file.path)) continue;
     graph.set(file.path, imports.filter((one) => !one.typeOnly).map((one) => one.to));
@@ -118,7 +124,22 @@ export function findings(files: readonly SourceFile[], rules: Rules): string[] {
       found.push(...impurities(file.path, tree, imports));
     }
   }
-  return [...found, ...cycles(graph), ...cycles(folders)];
+  return [...found, ...cycles(graph), ...cycles(folders), ...forbiddenImports(unpublished, rules)];
+}
+
+/** Returns the violations of `rules.independent`, given the imports of each unpublished file. */
+function forbiddenImports(imports: ReadonlyMap<string, readonly Import[]>, rules: Rules): string[] {
+  const found: string[] = [];
+  for (const [folder, forbidden] of Object.entries(rules.independent ?? {})) {
+    const reached = new Set(imports.keys().filter((path) => inAny(path, [folder])));
+    for (const path of reached) {
+      for (const { to, line } of imports.get(path) ?? []) {
+        if (inAny(to, forbidden)) found.push(`${path}:${line}: ${folder} must not depend on ${to}`);
+        else reached.add(to);
+      }
+    }
+  }
+  return found;
 }
 
 function isTestFile(path: string): boolean {

@@ -45,6 +45,19 @@ Deno.test("findings reports an import of a file that is reserved for other files
   ]);
 });
 
+Deno.test("findings reports test code that a build tool imports, also through another tool", () => {
+  const files = Object.entries({
+    "tools/build/a.ts": `import "../b.ts";`,
+    "tools/build/a_test.ts": `import "../../tests/helper.ts";`,
+    "tools/b.ts": `import type { T } from "../tests/helper.ts";`,
+    "tools/c.ts": `import "../tests/helper.ts";`,
+  }).map(([path, text]) => ({ path, text }));
+  const independent = { "tools/build": ["tests"] };
+  assertEquals(findings(files, { ...rules, unpublished: ["tools", "tests"], independent }), [
+    "tools/b.ts:1: tools/build must not depend on tests/helper.ts",
+  ]);
+});
+
 Deno.test("findings reports an array that is spread into push", () => {
   const text = "const all = [...some];\nall.push(1, ...more);";
   assertEquals(check({ "low/b.ts": text, "low/b_test.ts": text }), [

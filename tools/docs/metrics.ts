@@ -9,7 +9,7 @@
 
 import { fileURLToPath } from "node:url";
 import { Client, Scheduler, Worker } from "../../mod.ts";
-import { pythonWithDask } from "../suites/interop.ts";
+import { pythonWithDask } from "../setup/python.ts";
 import { root } from "../common/package.ts";
 import { printLine, run } from "../common/run.ts";
 

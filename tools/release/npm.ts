@@ -10,11 +10,7 @@
 import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 import ts from "typescript";
-import {
-  checkoutPackages,
-  type RegistryPackage,
-  replaceSpecifiers,
-} from "../../tests/support/servers/jsr_registry.ts";
+import { checkoutPackages, type RegistryPackage, replaceSpecifiers } from "./jsr_package.ts";
 import { printLine } from "../common/run.ts";
 
 /** A package for npm. */

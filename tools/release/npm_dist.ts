@@ -10,11 +10,7 @@
 import { createRequire, isBuiltin } from "node:module";
 import { posix } from "node:path";
 import { pathToFileURL } from "node:url";
-import {
-  checkoutPackages,
-  type RegistryPackage,
-  replaceSpecifiers,
-} from "../../tests/support/servers/jsr_registry.ts";
+import { checkoutPackages, type RegistryPackage, replaceSpecifiers } from "./jsr_package.ts";
 import { declarationsOf, javaScriptOf, parseSpecifier, reachable, textOf } from "./npm.ts";
 import { root } from "../common/package.ts";
 

@@ -1,6 +1,6 @@
 /** Installs DuckDB's Python package, for the tests and benchmarks of Bags. */
 
-import { cacheFolder } from "../suites/interop.ts";
+import { cacheFolder } from "./cache_folder.ts";
 import { run } from "../common/run.ts";
 
 /** The pinned version of DuckDB. */

@@ -4,7 +4,7 @@
  * `deno run -A tools/setup/pip.ts NAME VERSION` prints the path of the program.
  */
 
-import { cacheFolder } from "../suites/interop.ts";
+import { cacheFolder } from "./cache_folder.ts";
 import { printLine, run } from "../common/run.ts";
 
 /**

@@ -10,7 +10,8 @@ import { RCLONE, RCLONE_VERSION } from "../../tests/support/servers/s3_server.ts
 import { SSHD } from "../../tests/support/servers/ssh_server.ts";
 import { findChromium } from "./chromium.ts";
 import { extractProgram, installPackage } from "./debian.ts";
-import { cacheFolder, pythonWithDask } from "../suites/interop.ts";
+import { pythonWithDask } from "./python.ts";
+import { cacheFolder } from "./cache_folder.ts";
 import { printLine, run } from "../common/run.ts";
 import { closingLine, none } from "../common/summary.ts";
 

@@ -13,7 +13,7 @@
 import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../../cli/flags/flags.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
-import { pythonWithDask, QUICK_PYTHON } from "./interop.ts";
+import { pythonWithDask, QUICK_PYTHON } from "../setup/python.ts";
 import { root } from "../common/package.ts";
 import { toolFlags } from "../common/flags.ts";
 import { printLine, run } from "../common/run.ts";

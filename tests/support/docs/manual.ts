@@ -8,7 +8,8 @@
 import { assert } from "@std/assert";
 import { cp } from "node:fs/promises";
 import { readPage } from "../../../tools/docs/manual_pages.ts";
-import { checkoutPackages, startRegistry } from "../servers/jsr_registry.ts";
+import { checkoutPackages } from "../../../tools/release/jsr_package.ts";
+import { startRegistry } from "../servers/jsr_registry.ts";
 import { type Block, blocksOf, isSelfContained, needsPython, Reader, withOwnDask } from "./markdown.ts";
 
 /** The section of `docs/cluster.md` that starts the cluster which all pages assume. */

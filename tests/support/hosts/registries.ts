@@ -17,7 +17,8 @@ import { dependencyOf, type Installed, packageOf } from "../../../runtime/module
 import { type NpmPackage, tarballOf } from "../../../tools/release/npm.ts";
 import { printLine } from "../../../tools/common/run.ts";
 import { startNpmRegistry } from "../servers/npm_registry.ts";
-import { checkoutPackages, type RegistryPackage, startRegistry } from "../servers/jsr_registry.ts";
+import { checkoutPackages, type RegistryPackage } from "../../../tools/release/jsr_package.ts";
+import { startRegistry } from "../servers/jsr_registry.ts";
 
 function npm(name: string, version: string, source: string, dependencies = {}, more = {}): NpmPackage {
   const manifest = { name, version, type: "module", exports: "./index.js", dependencies, ...more };

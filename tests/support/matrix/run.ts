@@ -12,7 +12,7 @@
  */
 
 import { forgedKey } from "../pki/pki.ts";
-import { pythonWithDask } from "../../../tools/suites/interop.ts";
+import { pythonWithDask } from "../../../tools/setup/python.ts";
 import { printLine } from "../../../tools/common/run.ts";
 import {
   allCases,

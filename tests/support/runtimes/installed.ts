@@ -1,7 +1,7 @@
 /** Node and Bun with this package, installed as users do it: from a registry, into an empty folder. */
 
 import { npmPackages } from "../../../tools/release/npm.ts";
-import { cacheFolder } from "../../../tools/suites/interop.ts";
+import { cacheFolder } from "../../../tools/setup/cache_folder.ts";
 import { run } from "../../../tools/common/run.ts";
 import { startNpmRegistry } from "../servers/npm_registry.ts";
 

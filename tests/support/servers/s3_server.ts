@@ -1,7 +1,7 @@
 /** A real S3 server on loopback: rclone, which `tools/setup/prepare.ts` installs. It checks signatures. */
 
 import { existsSync } from "node:fs";
-import { cacheFolder } from "../../../tools/suites/interop.ts";
+import { cacheFolder } from "../../../tools/setup/cache_folder.ts";
 import { TestProcess } from "../processes.ts";
 
 /** The pinned version of rclone. */
