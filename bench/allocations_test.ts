@@ -5,7 +5,7 @@ import { assert } from "@std/assert";
 import { getHeapStatistics } from "node:v8";
 import { Client } from "../client/client.ts";
 import { listen } from "../comm/core/listen.ts";
-import { finishAtOnce } from "../tests/support/peers/instant_scheduler.ts";
+import { finishAtOnce } from "../tests/support/peers/fake_scheduler.ts";
 import { computeTasks, live } from "../tests/support/worker/worker_lives.ts";
 import { WarmScheduler } from "./scheduler_state.ts";
 

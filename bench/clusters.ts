@@ -4,9 +4,11 @@
  */
 
 import { dirname } from "node:path";
-import { Security } from "../mod.ts";
+import { Security, type TlsRole } from "../mod.ts";
 import { rolePermissions, runToEnd, type StartOptions, TestProcess } from "../tests/support/processes.ts";
 import { inspectFlag } from "./inspector.ts";
+import { schedulerAddress } from "../tests/support/clusters/role_processes.ts";
+import { Certificates } from "../tests/support/clusters/certificates.ts";
 
 /** Which implementation a cluster runs: Python's Dask or this package. */
 export type Kind = "python" | "deno";
@@ -16,12 +18,6 @@ export type Protocol = "tcp" | "tls";
 
 /** Both transports, the more important one first. */
 export const PROTOCOLS: readonly Protocol[] = ["tls", "tcp"];
-
-/** Temporary certificate files for a CA and all roles, which are deleted on disposal. */
-export interface Certificates extends AsyncDisposable {
-  /** Folder of `ca.pem`, `<role>.pem` and `<role>.key`. */
-  readonly folder: string;
-}
 
 /** A host on which a process runs. */
 export interface Machine {
@@ -83,45 +79,14 @@ const PYTHONPATH = new URL("peers/", import.meta.url).pathname;
 
 /** Makes certificates for all roles. */
 export async function makeCertificates(): Promise<Certificates> {
-  const folder = await Deno.makeTempDir();
-  const security = await Security.temporary();
-  const write = (name: string, text: string | undefined) =>
-    Deno.writeTextFile(`${folder}/${name}`, text ?? "");
-  await write("ca.pem", security.tlsCaFile);
-  await write("scheduler.pem", security.tlsSchedulerCert);
-  await write("scheduler.key", security.tlsSchedulerKey);
-  await write("worker.pem", security.tlsWorkerCert);
-  await write("worker.key", security.tlsWorkerKey);
-  await write("client.pem", security.tlsClientCert);
-  await write("client.key", security.tlsClientKey);
-  return { folder, [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
+  return await Certificates.make(await Security.temporary());
 }
 
 /**
  * Returns the paths of the CA file, and of a role's certificate and key. They are empty strings for `tcp`.
  */
-export function filesOf(
-  { folder }: Certificates,
-  role: string,
-  protocol: Protocol,
-): readonly [ca: string, cert: string, key: string] {
-  return protocol === "tls"
-    ? [`${folder}/ca.pem`, `${folder}/${role}.pem`, `${folder}/${role}.key`]
-    : ["", "", ""];
-}
-
-/** Returns the flags that give a role its certificate. */
-export function tlsFlags(certificates: Certificates, role: string, protocol: Protocol): string[] {
-  const [ca, cert, key] = filesOf(certificates, role, protocol);
-  return protocol === "tls" ? ["--tls-ca-file", ca, "--tls-cert", cert, "--tls-key", key] : [];
-}
-
-/** Returns the certificates for clients and workers in this process. */
-export function securityOf(certificates: Certificates, protocol: Protocol): Security {
-  if (protocol === "tcp") return {};
-  const [tlsCaFile, tlsClientCert, tlsClientKey] = filesOf(certificates, "client", protocol);
-  const [, tlsWorkerCert, tlsWorkerKey] = filesOf(certificates, "worker", protocol);
-  return { tlsCaFile, tlsClientCert, tlsClientKey, tlsWorkerCert, tlsWorkerKey };
+export function filesOf(certificates: Certificates, role: TlsRole, protocol: Protocol): readonly string[] {
+  return protocol === "tls" ? certificates.files(role) : ["", "", ""];
 }
 
 /** Runs a program until it exits, and returns the last line of its output, parsed as JSON. */
@@ -150,7 +115,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     ...memory === undefined ? [] : [`--allow-write=${memory.folder}`],
   ];
   const start = (role: "scheduler" | "worker", machine: Machine, args: readonly string[]) => {
-    const tls = tlsFlags(certificates, role, protocol);
+    const tls = protocol === "tls" ? certificates.flags(role) : [];
     const command = kind === "python"
       ? [python, "-m", `distributed.cli.dask_${role}`, "--no-dashboard", ...args, ...tls] as const
       : [
@@ -169,7 +134,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       ...["--host", first.host, "--port", port, "--protocol", protocol],
       ...journal === undefined ? [] : ["--journal", journal],
     ]);
-    const [, address = ""] = await scheduler.line(/Scheduler at:\s+(t\S+)/);
+    const address = await schedulerAddress(scheduler);
     return { scheduler, address };
   };
   const { scheduler, address } = await startScheduler("0");

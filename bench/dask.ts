@@ -12,8 +12,8 @@ import { TestProcess } from "../tests/support/processes.ts";
 import { pythonWithDask } from "../tools/setup/python.ts";
 import { toolFlags } from "../tools/common/flags.ts";
 import { printLine } from "../tools/common/run.ts";
+import type { Certificates } from "../tests/support/clusters/certificates.ts";
 import {
-  type Certificates,
   filesOf,
   type Kind,
   makeCertificates,
@@ -33,6 +33,7 @@ import {
 } from "./report.ts";
 import { WorkloadRunner } from "./workload_runner.ts";
 import { full, workloads } from "./workloads.ts";
+import type { TlsRole } from "../mod.ts";
 
 /** Workload sizes for `--quick`. */
 const quick: Sizes = {
@@ -87,7 +88,7 @@ async function measure(kind: Kind, protocol: Protocol, comparison: Comparison): 
 /** Measures the baseline: what this machine and Deno achieve without this package. */
 async function measureBare(protocol: Protocol, certificates: Certificates, sizes: Sizes): Promise<Measured> {
   const program = new URL("baseline.ts", import.meta.url).href;
-  const files = (role: string) => filesOf(certificates, role, protocol);
+  const files = (role: TlsRole) => filesOf(certificates, role, protocol);
   const command = [Deno.execPath(), "run", "--allow-net", "--allow-read", program] as const;
   await using server = new TestProcess({
     command: [...command, "serve", ...files("worker")],

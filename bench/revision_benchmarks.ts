@@ -4,7 +4,8 @@
  */
 
 import { run } from "../tools/common/run.ts";
-import type { Certificates, Protocol } from "./clusters.ts";
+import type { Certificates } from "../tests/support/clusters/certificates.ts";
+import type { Protocol } from "./clusters.ts";
 import { runBenchmarks } from "./micro.ts";
 import { quantile, type Sizes } from "./report.ts";
 import { type Revision, succeeded } from "./revisions.ts";

@@ -4,7 +4,7 @@
  */
 
 import { listen } from "../comm/core/listen.ts";
-import { finishAtOnce } from "../tests/support/peers/instant_scheduler.ts";
+import { finishAtOnce } from "../tests/support/peers/fake_scheduler.ts";
 import { Client } from "./client.ts";
 
 const TASKS = 10_000;

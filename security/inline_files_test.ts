@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { Certificates } from "../tests/support/clusters/process_cluster.ts";
+import { Certificates } from "../tests/support/clusters/certificates.ts";
 import { SecurityError } from "./material/errors.ts";
 import { portable } from "./inline_files.ts";
 import { readPem } from "./x509/pem.ts";

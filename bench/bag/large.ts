@@ -11,7 +11,7 @@ import { parseBytes } from "../../internal/units.ts";
 import { Client, closure, type ProgressReport } from "../../mod.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { printLine } from "../../tools/common/run.ts";
-import { makeCertificates, securityOf, startCluster } from "../clusters.ts";
+import { makeCertificates, startCluster } from "../clusters.ts";
 import { LINE_BYTES, type Sale, saleOf, writeSales } from "./data.ts";
 
 const GROUP_ROWS = 50;
@@ -59,7 +59,7 @@ await using cluster = await startCluster({
   nannies: true,
   memory,
 });
-await using client = await Client.connect(cluster.address, { security: securityOf(certificates, "tls") });
+await using client = await Client.connect(cluster.address, { security: certificates.security });
 
 /** Returns the ids of the worker processes that are running now. */
 const workerPids = async () => Object.values(await client.run(() => Deno.pid));

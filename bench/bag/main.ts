@@ -14,7 +14,7 @@ import { DUCKDB, installDuckDb } from "../../tools/setup/duckdb.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { pythonWithDask } from "../../tools/setup/python.ts";
 import { printLine } from "../../tools/common/run.ts";
-import { makeCertificates, printedBy, securityOf, startCluster } from "../clusters.ts";
+import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";
 import { writeSales } from "./data.ts";
 import { JOBS, type Totals } from "./jobs.ts";
@@ -63,7 +63,7 @@ for (const [stem, count] of [[small, Math.ceil(rows / 20)], [large, rows]] as co
 const common = { protocol: "tls", certificates, python, nannies: true } as const;
 await using theirs = hasPeers ? await startCluster({ kind: "python", ...common }) : undefined;
 await using ours = await startCluster({ kind: "deno", ...common });
-await using client = await Client.connect(ours.address, { security: securityOf(certificates, "tls") });
+await using client = await Client.connect(ours.address, { security: certificates.security });
 
 async function onOurs(job: keyof typeof JOBS): Promise<Measured> {
   const impure = client.with({ pure: false }); // so that no round reuses a result

@@ -4,7 +4,7 @@
  */
 
 import { join } from "node:path";
-import type { Certificates } from "../clusters.ts";
+import type { Certificates } from "../../tests/support/clusters/certificates.ts";
 import { quantile } from "../report.ts";
 import { WorkloadRunner } from "../workload_runner.ts";
 import { BUSY_TASKS, full } from "../workloads.ts";

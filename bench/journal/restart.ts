@@ -3,7 +3,8 @@
 import { join } from "node:path";
 import { Client, type Future } from "../../mod.ts";
 import { printLine } from "../../tools/common/run.ts";
-import { type Certificates, securityOf, startCluster } from "../clusters.ts";
+import type { Certificates } from "../../tests/support/clusters/certificates.ts";
+import { startCluster } from "../clusters.ts";
 
 /** Milliseconds that a task takes. So nearly all tasks are still pending when the scheduler is killed. */
 const TASK_MS = 20;
@@ -27,7 +28,7 @@ export async function restartTable(
 /** Returns the cells of one row. Throws if a Future or a worker does not survive the restart. */
 async function restart(certificates: Certificates, journal: string, tasks: number): Promise<string[]> {
   await using cluster = await startCluster({ kind: "deno", protocol: "tls", certificates, journal });
-  await using client = await Client.connect(cluster.address, { security: securityOf(certificates, "tls") });
+  await using client = await Client.connect(cluster.address, { security: certificates.security });
   const futures = client.with({ pure: true }).map(
     async (_: number, ms: number) => {
       const startedAt = Date.now();

@@ -1,7 +1,7 @@
 /** Tests the memory cost of peers that announce huge messages. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { RawPeer } from "../../tests/support/network/comm_pair.ts";
+import { RawPeer } from "../../tests/support/peers/raw_peer.ts";
 import { recordingListener } from "../../tests/support/network/recording_listener.ts";
 import { CommClosed } from "./errors.ts";
 

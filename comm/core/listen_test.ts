@@ -9,13 +9,8 @@ import { Security } from "../../security/security.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage, MsgpackError } from "../../protocol/framing/message.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import {
-  PYTHON_HANDSHAKE,
-  RawPeer,
-  SCHEMES,
-  sidesOf,
-  tlsSides,
-} from "../../tests/support/network/comm_pair.ts";
+import { PYTHON_HANDSHAKE, RawPeer } from "../../tests/support/peers/raw_peer.ts";
+import { SCHEMES, sidesOf, tlsSides } from "../../tests/support/network/comm_pair.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { recordingListener } from "../../tests/support/network/recording_listener.ts";
 import { nodeTls } from "../transport/tls/node_tls.ts";

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { connect } from "../core/connect.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
-import { RawPeer } from "../../tests/support/network/comm_pair.ts";
+import { RawPeer } from "../../tests/support/peers/raw_peer.ts";
 import { pollUntil } from "../../tests/support/poll.ts";
 import { testOperations } from "../../tests/support/network/test_operations.ts";
 import { call } from "./send_recv.ts";

@@ -5,7 +5,8 @@ import { relative } from "node:path";
 import { gzipSync } from "node:zlib";
 import { from, readCsv, readNdjson, readParquet, readText, type SkippedRows } from "../../bag.ts";
 import { Client, closure } from "../../mod.ts";
-import { ProcessCluster, startWorkerProcess } from "../support/clusters/process_cluster.ts";
+import { startWorkerProcess } from "../support/clusters/role_processes.ts";
+import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import { startRole, type TestProcess } from "../support/processes.ts";
 import { withTax } from "./testdata/prices.ts";
 

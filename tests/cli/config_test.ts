@@ -7,9 +7,9 @@ import { X509Certificate } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { Client, CommAuthError, type Security } from "../../mod.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
 import { freePort } from "../support/network/free_port.ts";
-import { RawPeer } from "../support/network/comm_pair.ts";
+import { RawPeer } from "../support/peers/raw_peer.ts";
 import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";
 
 const LISTEN = ["--host", "127.0.0.1", "--port", "0"];

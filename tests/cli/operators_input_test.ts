@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Client, workerClient, workerPlugin } from "../../mod.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
 import { rolePermissions, TestProcess } from "../support/processes.ts";
 
 /** Fails in every way that nobody awaits. A preload's name in the log is its path, so each gets a file. */

@@ -2,7 +2,8 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client } from "../../mod.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
+import { startSchedulerProcess } from "../support/clusters/role_processes.ts";
 import { startRole, type TestProcess } from "../support/processes.ts";
 
 /** Waits for its end; returns its exit code and what it said last on stderr. */
@@ -11,32 +12,9 @@ async function ending(process: TestProcess): Promise<{ code: number; last: strin
   return { code, last: process.stderr.trimEnd().split("\n").at(-1) ?? "" };
 }
 
-/** A scheduler on loopback. */
-async function startScheduler(
-  certificates: Certificates,
-  ...flags: string[]
-): Promise<[TestProcess, string]> {
-  const flagsOfRole = certificates.flags("scheduler");
-  const scheduler = startRole("scheduler.ts", [
-    "--host",
-    "127.0.0.1",
-    "--port",
-    "0",
-    ...flagsOfRole,
-    ...flags,
-  ]);
-  try {
-    const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
-    return [scheduler, address];
-  } catch (error) {
-    await scheduler[Symbol.asyncDispose]();
-    throw error;
-  }
-}
-
 Deno.test("scheduler.ts --idle-timeout exits with code 0 after being idle for that long", async () => {
   await using certificates = await Certificates.make();
-  const [scheduler] = await startScheduler(certificates, "--idle-timeout", "300ms");
+  const [scheduler] = await startSchedulerProcess(certificates, { flags: ["--idle-timeout", "300ms"] });
   await using _ = scheduler;
   assertEquals((await scheduler.ended).code, 0);
   assertMatch(scheduler.stderr, /Scheduler closing after being idle for 0\.3 s/);
@@ -54,7 +32,7 @@ Deno.test("worker.ts --death-timeout exits with code 1 and names the scheduler t
 
 Deno.test("worker.ts --nworkers, --name and --worker-port start named workers on ports in the range", async () => {
   await using certificates = await Certificates.make();
-  const [scheduler, address] = await startScheduler(certificates);
+  const [scheduler, address] = await startSchedulerProcess(certificates);
   await using _ = scheduler;
   const first = freePort();
   const flags = ["--nworkers", "2", "--name", "pair", "--nthreads", "1"];
@@ -89,7 +67,7 @@ function freePort(): number {
 
 Deno.test("worker.ts exits with code 1 and names the address if its port is in use", async () => {
   await using certificates = await Certificates.make();
-  const [scheduler, address] = await startScheduler(certificates);
+  const [scheduler, address] = await startSchedulerProcess(certificates);
   await using _ = scheduler;
   using taken = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const port = String(taken.addr.port);
@@ -125,7 +103,7 @@ Deno.test("scheduler.ts without permission to listen exits with code 1 and names
 for (const signal of ["SIGINT", "SIGTERM"] as const) {
   Deno.test(`${signal} makes a scheduler exit with code 0, and closes its workers and clients`, async () => {
     await using certificates = await Certificates.make();
-    const [scheduler, address] = await startScheduler(certificates);
+    const [scheduler, address] = await startSchedulerProcess(certificates);
     await using _ = scheduler;
     await using worker = startRole("worker.ts", [
       address,
@@ -176,7 +154,9 @@ for (const [what, flag, text, reason] of badFiles) {
 
 Deno.test("A role's log message about a TLS problem names the flag that was passed", async () => {
   await using certificates = await Certificates.make();
-  const [scheduler] = await startScheduler(certificates, "--tls-ciphers", "ECDHE+AESGCM:NONSENSE");
+  const [scheduler] = await startSchedulerProcess(certificates, {
+    flags: ["--tls-ciphers", "ECDHE+AESGCM:NONSENSE"],
+  });
   await using _ = scheduler;
   assertMatch(scheduler.stderr, / - WARNING - --tls-ciphers has "NONSENSE"/);
 });

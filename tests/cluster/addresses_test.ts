@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Scheduler, Security, Worker } from "../../mod.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
 import type { TestProcess } from "../support/processes.ts";
 import { SplitNetwork } from "../support/network/split_network.ts";
 

@@ -14,7 +14,7 @@ import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_opera
 import { call } from "../../comm/rpc/send_recv.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { RawPeer } from "../support/network/comm_pair.ts";
+import { RawPeer } from "../support/peers/raw_peer.ts";
 
 /** What ends the role that is asked, so that it is asked last. */
 const ENDS_ROLE = "terminate";

@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { Client, Config, type Future, Scheduler, type Security, TaskError, Worker } from "../../mod.ts";
 import { freePort } from "../support/network/free_port.ts";
-import { Gate } from "../support/network/gate.ts";
+import { TcpProxy } from "../support/network/tcp_proxy.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
 
@@ -51,11 +51,10 @@ Deno.test("A worker that is unreachable at its address is refused, with the reas
 Deno.test("A worker is refused if a different worker answers at its address", async () => {
   const security = await (await TestCa.make()).security();
   await using scheduler = await start(security, config);
-  await using gate = new Gate();
   const worker = { security, config, nthreads: 1 };
   await using other = await Worker.start(scheduler.address, { ...worker, name: "other" });
-  gate.leadTo(other.address);
-  const contactAddress = `tls://127.0.0.1:${gate.port}`;
+  await using proxy = new TcpProxy(other.address);
+  const contactAddress = proxy.address;
   const stranger = { ...worker, listenAddress: "tls://127.0.0.1:0", contactAddress };
   const { message } = await assertRejects(() => Worker.start(scheduler.address, stranger), Error);
   assertMatch(message, /another worker answers there, "other"/);
@@ -91,32 +90,31 @@ Deno.test("Results on an unreachable worker are computed elsewhere, or the error
   );
 });
 
-/** A worker behind a gate, and one that joins when `before` was done with a client. */
-async function behindGate<T>(
+/** Starts a worker behind a proxy and runs `before`. Then starts another worker, and closes the proxy. */
+async function behindProxy<T>(
   stack: AsyncDisposableStack,
   settings: Config,
   before: (client: Client) => Promise<T>,
 ): Promise<{ client: Client; address: string; made: T }> {
   const security = await (await TestCa.make()).security();
   const scheduler = stack.use(await start(security, settings));
-  const gate = stack.use(new Gate());
-  const address = `tls://127.0.0.1:${gate.port}`;
-  const port = freePort();
-  gate.leadTo(`127.0.0.1:${port}`);
-  const far = { listenAddress: `tls://127.0.0.1:${port}`, contactAddress: address };
+  const listenAddress = `tls://127.0.0.1:${freePort()}`;
+  const proxy = stack.use(new TcpProxy(listenAddress));
+  const { address } = proxy;
+  const far = { listenAddress, contactAddress: address };
   stack.use(await Worker.start(scheduler.address, { security, config, nthreads: 1, ...far }));
   const client = stack.use(await Client.connect(scheduler.address, { security, config }));
   const made = await before(client);
   const good = { security, config: impatient, nthreads: 1, name: "good" };
   stack.use(await Worker.start(scheduler.address, good));
-  await gate.shut();
+  await proxy.close();
   return { client, address, made };
 }
 
 Deno.test("Scattered values on a worker that becomes unreachable are not lost, and task errors name that worker", async () => {
   await using stack = new AsyncDisposableStack();
   const scatter = (client: Client) => client.scatter(large(3));
-  const { client, address, made } = await behindGate(stack, trusting, scatter);
+  const { client, address, made } = await behindProxy(stack, trusting, scatter);
   const far = client.with({ workers: ["good"] }).submit(first, made);
   const { message } = await assertRejects(() => far.result(), Error);
   assert(message.includes(`its input "${made.key}" is on worker ${address}`), message);
@@ -126,7 +124,7 @@ Deno.test("Scattered values on a worker that becomes unreachable are not lost, a
 
 Deno.test("A client gets a recomputed result if the original can no longer be fetched", async () => {
   await using stack = new AsyncDisposableStack();
-  const { address, made: [result, value] } = await behindGate(stack, impatient, async (client) => {
+  const { address, made: [result, value] } = await behindProxy(stack, impatient, async (client) => {
     const result = client.submit(large, 5);
     await isDone(client, result);
     return [result, await client.scatter(large(6))] as const;

@@ -6,8 +6,8 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { listen } from "../../comm/core/listen.ts";
 import { MINOR_RELEASE, VERSION } from "../../internal/versions.ts";
 import { Client, CommClosed, Scheduler, Worker } from "../../mod.ts";
-import { RawPeer } from "../support/network/comm_pair.ts";
-import { registration } from "../support/matrix/peer_scripts.ts";
+import { RawPeer } from "../support/peers/raw_peer.ts";
+import { registration } from "../support/peers/registration.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
 
@@ -34,7 +34,7 @@ Deno.test("Scheduler tells clients and workers of an old Dask which version they
     'pip install --upgrade "dask[distributed]"';
   const versions = packages("2022.12.1");
   assertEquals(await ask(address, registerClient(versions)), [{ op: "stream-start", error: refusal }]);
-  const answer = await ask(address, { ...registration("old", "tcp://127.0.0.1:9"), versions });
+  const answer = await ask(address, { ...registration("tcp://127.0.0.1:9", "old"), versions });
   assertEquals({ ...answer as object, time: 0 }, { status: "error", message: refusal, time: 0 });
 });
 
@@ -48,7 +48,7 @@ Deno.test("Scheduler warns Python clients and workers whose versions differ, as 
     const peer = stack.use(await RawPeer.greet(address));
     const versions = packages(version);
     const server_id = `Worker-${name}`;
-    await peer.write({ ...registration(name, listener.contactAddress), versions, server_id });
+    await peer.write({ ...registration(listener.contactAddress, name), versions, server_id });
     return (await peer.read() as { readonly warning?: unknown }).warning;
   };
   assertEquals(await register("a", "2026.8.0"), "");
@@ -85,7 +85,7 @@ for (const [release, javascript] of Object.entries(OTHER_RELEASES)) {
     const hello = { ...handshakeInfo("tcp://a", "tcp://b", null), javascript };
     const client = await ask(scheduler.address, registerClient({}), hello);
     assertEquals(client, [{ op: "stream-start", error: `The scheduler refuses "register-client": ${why}` }]);
-    const other = await ask(scheduler.address, registration("other", "tcp://127.0.0.1:9"), hello);
+    const other = await ask(scheduler.address, registration("tcp://127.0.0.1:9", "other"), hello);
     const message = `The scheduler refuses "register-worker": ${why}`;
     assertEquals({ ...other as object, time: 0 }, { status: "error", message, time: 0 });
     const request = { op: "get_data", keys: ["x"], who: null };

@@ -5,7 +5,8 @@ import { parse } from "@std/yaml/parse";
 import { rm } from "node:fs/promises";
 import { from, readCsv, readJson, readNdjson, readParquet, readText } from "../../bag.ts";
 import { Client } from "../../mod.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
+import { schedulerAddress } from "../support/clusters/role_processes.ts";
 import { type Image, runHelmChart, runOperator } from "../support/python/dask_launchers.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 import { checkoutPackages } from "../../tools/release/jsr_package.ts";
@@ -401,7 +402,7 @@ async function runBags({ command, cwd, env }: Image): Promise<void> {
     cwd,
     env,
   });
-  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(\S+)/, { deadline: 120 });
+  const address = await schedulerAddress(scheduler);
   const [{ env: variables = [] }] = (await kustomize()).Deployment.spec.template.spec.containers;
   const flags = variables.find(({ name }) => name === "DENO_FLAGS")?.value ?? "";
   const DENO_FLAGS = flags.replace(",/data", `,${data}`);

@@ -2,32 +2,9 @@
 
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { Client, DistributedError, Scheduler, SchedulerClosed, Worker } from "../../mod.ts";
-import { Certificates, startWorkerProcess } from "../support/clusters/process_cluster.ts";
-import { rolePermissions, startRole, TestProcess } from "../support/processes.ts";
-
-const LOOPBACK = ["--host", "127.0.0.1"];
-
-/** A scheduler as a process, on `port` if it is given, which writes `file`. */
-async function startScheduler(
-  certificates: Certificates,
-  { port = 0, file }: { readonly port?: number; readonly file?: string } = {},
-): Promise<{ readonly process: TestProcess; readonly address: string; readonly port: number }> {
-  const url = new URL("../../scheduler.ts", import.meta.url).href;
-  const write = file === undefined ? [] : [`--allow-write=${file}`];
-  const flags = [...LOOPBACK, "--port", String(port), ...certificates.flags("scheduler")];
-  if (file !== undefined) flags.push("--scheduler-file", file);
-  const process = new TestProcess({
-    command: [Deno.execPath(), "run", ...rolePermissions, ...write, url, ...flags],
-    name: "scheduler.ts",
-  });
-  try {
-    const [, address = ""] = await process.line(/Scheduler at:\s+(tls:\S+)/);
-    return { process, address, port: Number(address.slice(address.lastIndexOf(":") + 1)) };
-  } catch (error) {
-    await process[Symbol.asyncDispose]();
-    throw error;
-  }
-}
+import { Certificates } from "../support/clusters/certificates.ts";
+import { startSchedulerProcess, startWorkerProcess } from "../support/clusters/role_processes.ts";
+import { startRole } from "../support/processes.ts";
 
 /** Waits until one worker runs, and has it do something. */
 async function checkWorks(address: string, { security }: Certificates): Promise<void> {
@@ -38,7 +15,7 @@ async function checkWorks(address: string, { security }: Certificates): Promise<
 
 Deno.test("A request to a scheduler that dies fails with a connection error, not with a later timeout", async () => {
   await using certificates = await Certificates.make();
-  const { process: scheduler, address } = await startScheduler(certificates);
+  const [scheduler, address] = await startSchedulerProcess(certificates);
   await using _ = scheduler;
   const options = { security: certificates.security, reconnect: "1s" };
   await using client = await Client.connect(address, options);
@@ -48,7 +25,7 @@ Deno.test("A request to a scheduler that dies fails with a connection error, not
 
 Deno.test("worker.ts exits with code 3 if it can't reconnect to its scheduler, and logs the cause as an error", async () => {
   await using certificates = await Certificates.make();
-  const { process: scheduler, address } = await startScheduler(certificates);
+  const [scheduler, address] = await startSchedulerProcess(certificates);
   await using _ = scheduler;
   await using worker = await startWorkerProcess(address, certificates, "--death-timeout", "5s");
   scheduler.kill("SIGKILL");
@@ -59,12 +36,12 @@ Deno.test("worker.ts exits with code 3 if it can't reconnect to its scheduler, a
 
 Deno.test("worker.ts registers again with a scheduler that restarts at the same address, and exits with code 0 on request", async () => {
   await using certificates = await Certificates.make();
-  const { process: first, address, port } = await startScheduler(certificates);
+  const [first, address] = await startSchedulerProcess(certificates);
   await using _ = first;
   await using worker = await startWorkerProcess(address, certificates, "--name", "phoenix");
   first.kill("SIGKILL");
   await first.ended;
-  const { process: second } = await startScheduler(certificates, { port });
+  const [second] = await startSchedulerProcess(certificates, { port: Number(new URL(address).port) });
   await using __ = second;
   await checkWorks(address, certificates);
   worker.kill("SIGTERM");
@@ -74,7 +51,8 @@ Deno.test("worker.ts registers again with a scheduler that restarts at the same 
 Deno.test("worker.ts --scheduler-file finds a new scheduler through the same file, at start-up and after a disconnect", async () => {
   await using certificates = await Certificates.make();
   const file = `${certificates.folder}/scheduler.json`;
-  const { process: first } = await startScheduler(certificates, { file });
+  const withFile = { flags: ["--scheduler-file", file], denoFlags: [`--allow-write=${file}`] };
+  const [first] = await startSchedulerProcess(certificates, withFile);
   await using _ = first;
   first.kill("SIGKILL"); // its file stays
   await first.ended;
@@ -83,12 +61,12 @@ Deno.test("worker.ts --scheduler-file finds a new scheduler through the same fil
     ...certificates.flags("worker"),
   ]);
   await worker.line(/Waiting to connect to:/);
-  const { process: second, address } = await startScheduler(certificates, { file });
+  const [second, address] = await startSchedulerProcess(certificates, withFile);
   await using __ = second;
   await checkWorks(address, certificates);
   second.kill("SIGKILL");
   await second.ended;
-  const { process: third, address: last } = await startScheduler(certificates, { file });
+  const [third, last] = await startSchedulerProcess(certificates, withFile);
   await using ___ = third;
   assert(last !== address);
   await checkWorks(last, certificates);
@@ -115,7 +93,7 @@ Deno.test("worker.ts exits with code 0 when it is retired", async () => {
 Deno.test("Worker.finished rejects with SCHEDULER_LOST after deathTimeout, and close stops the reconnect attempts", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
-  const { process: scheduler, address } = await startScheduler(certificates);
+  const [scheduler, address] = await startSchedulerProcess(certificates);
   await using _ = scheduler;
   await using lost = await Worker.start(address, { nthreads: 1, security, deathTimeout: 5000 });
   await using closed = await Worker.start(address, { nthreads: 1, security });

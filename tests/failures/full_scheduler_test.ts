@@ -3,6 +3,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Client, DistributedError, fireAndForget, type Future, Worker } from "../../mod.ts";
 import { startRole } from "../support/processes.ts";
+import { schedulerAddress } from "../support/clusters/role_processes.ts";
 
 const inc = (x: number) => x + 1;
 
@@ -29,7 +30,7 @@ for (const [name, overload] of Object.entries(OVERLOADS)) {
         [`--allow-write=${folder}`, "--v8-flags=--max-old-space-size=64"],
       ));
     const scheduler = start();
-    const [, address = ""] = await scheduler.line(/Scheduler at:\s+(\S+)/);
+    const address = await schedulerAddress(scheduler);
     const connect = async () =>
       stack.adopt(await Client.connect(address), (one) => one.close({ cancel: true }));
     const [greedy, other] = [await connect(), await connect()];

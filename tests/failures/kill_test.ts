@@ -2,7 +2,9 @@
 
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { Client, type Future, KilledWorker, Scheduler, SchedulerClosed } from "../../mod.ts";
-import { Certificates, ProcessCluster, startWorkerProcess } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
+import { startWorkerProcess } from "../support/clusters/role_processes.ts";
+import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 
 const LAYER = 1000;
 

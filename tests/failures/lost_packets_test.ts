@@ -1,7 +1,8 @@
 /** Real processes that can't reach each other any more, and others that are only busy. */
 
 import { assert, assertEquals } from "@std/assert";
-import { Certificates, startWorkerProcess } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
+import { schedulerAddress, startWorkerProcess } from "../support/clusters/role_processes.ts";
 import { startRole } from "../support/processes.ts";
 import { TcpProxy } from "../support/network/tcp_proxy.ts";
 import { SplitNetwork } from "../support/network/split_network.ts";
@@ -38,7 +39,7 @@ Deno.test({
       ...["--host", host, "--port", "0"],
       ...await flagsOf(certificates, "scheduler"),
     ]);
-    const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
+    const address = await schedulerAddress(scheduler);
     const worker = ["--nthreads", "2", ...await flagsOf(certificates, "worker")];
     await using far = network.start("left", "worker.ts", [address, "--name", "far", ...worker]);
     await far.line(/Registered to:/);
@@ -79,7 +80,7 @@ for (const protocol of ["tls", "tcp"] as const) {
       };
       const place = ["--host", network.host("right"), "--port", "0"];
       await using scheduler = network.start("right", "scheduler.ts", [...place, ...await flags("scheduler")]);
-      const [, address = ""] = await scheduler.line(/Scheduler at:\s+(t\S+)/);
+      const address = await schedulerAddress(scheduler);
       const options = ["--nthreads", "1", ...await flags("worker")];
       await using worker = network.start("right", "worker.ts", [address, ...options]);
       await worker.line(/Registered to:/);
@@ -104,7 +105,7 @@ Deno.test("Worker and client disconnect from a scheduler behind an unresponsive 
     ...["--host", "127.0.0.1", "--port", "0"],
     ...await flagsOf(certificates, "scheduler", `${limit}s`),
   ]);
-  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
+  const address = await schedulerAddress(scheduler);
   await using proxy = new TcpProxy(address);
   const settings = ["--config", `${certificates.folder}/timeouts.yaml`];
   await using worker = await startWorkerProcess(proxy.address, certificates, ...settings);
@@ -126,7 +127,7 @@ Deno.test("A client that is blocked in synchronous code and a frozen worker are 
     ...["--host", "127.0.0.1", "--port", "0"],
     ...await flagsOf(certificates, "scheduler"),
   ]);
-  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
+  const address = await schedulerAddress(scheduler);
   const settings = ["--config", `${certificates.folder}/timeouts.yaml`];
   await using worker = await startWorkerProcess(address, certificates, ...settings);
   await using client = startRole("tests/support/fixtures/busy_program.ts", [

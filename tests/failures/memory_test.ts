@@ -1,13 +1,14 @@
 /** Workers stay within their memory limit. `tests/support/worker/memory_sweep.ts` has the whole sweep. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { Client, Nanny, Scheduler, Security } from "../../mod.ts";
+import type { Client, Nanny, NannyOptions } from "../../mod.ts";
 import { from, readParquet } from "../../bag.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { seedOf } from "../../internal/random.ts";
 import { Folder } from "../support/files/files.ts";
 import { writeTextPage } from "../support/files/parquet_page.ts";
 import { BAG_SWEEP, nameOf, runBagCase, runCase, SWEEP } from "../support/worker/memory_sweep.ts";
+import { startCluster, type TestCluster } from "../support/clusters/cluster.ts";
 
 const MIB = 2 ** 20;
 /** Selects the sample. `MEMORY_SEED=N` selects another one. */
@@ -36,28 +37,28 @@ for (const file of ["gzip", "row group"]) {
   );
 }
 
+/** Starts a cluster whose one worker has 500 MiB. A task fails if it gets that worker killed once. */
+async function startWithNanny(options: NannyOptions = {}): Promise<TestCluster & { readonly nanny: Nanny }> {
+  await using stack = new AsyncDisposableStack();
+  const cluster = stack.use(await startCluster({ nWorkers: 0, scheduler: { allowedFailures: 0 } }));
+  const nanny = await cluster.addNanny({ memoryLimit: 500 * MIB, ...options });
+  stack.move();
+  return { ...cluster, nanny };
+}
+
 /** Keeps `mib` MiB of arrays in the heap. */
 const keepArrays = (mib: number) => Array.from({ length: mib }, () => new Array(2 ** 17).fill(0.5)).length;
 
 Deno.test("A worker with a nanny takes threadHeap as it is, also above the default for its memory limit", async () => {
-  const security = await Security.temporary();
-  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
-  const options = { nthreads: 1, memoryLimit: 500 * MIB, threadHeap: 1000 * MIB, security };
-  await using _nanny = await Nanny.start(scheduler.address, options);
-  await using client = await Client.connect(scheduler.address, { security });
+  await using cluster = await startWithNanny({ threadHeap: 1000 * MIB });
+  const { client } = cluster;
   const limit = client.submit(async () => (await import("node:v8")).getHeapStatistics().heap_size_limit);
   assert(await limit.result() >= 1000 * MIB);
 });
 
 Deno.test("A task that fills its heap fails alone, also beside idle threads", async () => {
-  const security = await Security.temporary();
-  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
-  await using _nanny = await Nanny.start(scheduler.address, {
-    nthreads: 4,
-    memoryLimit: 500 * MIB,
-    security,
-  });
-  await using client = await Client.connect(scheduler.address, { security });
+  await using cluster = await startWithNanny({ nthreads: 4 });
+  const { client } = cluster;
   const hog = client.submit(() => {
     for (const kept = [];;) kept.push(new Array(124).fill(1));
   });
@@ -66,14 +67,8 @@ Deno.test("A task that fills its heap fails alone, also beside idle threads", as
 
 Deno.test("A worker with 500 MiB reads a large Parquet page, and refuses one that can't fit", async () => {
   using folder = new Folder();
-  const security = await Security.temporary();
-  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
-  await using _nanny = await Nanny.start(scheduler.address, {
-    nthreads: 1,
-    memoryLimit: 500 * MIB,
-    security,
-  });
-  await using client = await Client.connect(scheduler.address, { security });
+  await using cluster = await startWithNanny();
+  const { client } = cluster;
   const count = (encoding: "PLAIN" | "DELTA_LENGTH_BYTE_ARRAY", rows: number) =>
     readParquet(client, writeTextPage(folder, encoding, rows)).filter(({ text }) => text !== "").count();
   assertEquals(await count("PLAIN", 2e6), 2e6);
@@ -83,14 +78,8 @@ Deno.test("A worker with 500 MiB reads a large Parquet page, and refuses one tha
 });
 
 Deno.test("A worker with 500 MiB survives what a task allocates while it runs", async (t) => {
-  const security = await Security.temporary();
-  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
-  await using _nanny = await Nanny.start(scheduler.address, {
-    nthreads: 1,
-    memoryLimit: 500 * MIB,
-    security,
-  });
-  await using client = await Client.connect(scheduler.address, { security });
+  await using cluster = await startWithNanny();
+  const { client } = cluster;
   /** Allocates `total` MB in arrays of 1 kB, and keeps the last `live` MB. */
   const churn = (live: number, total: number) => {
     const ring = new Array(live * 1000);
@@ -115,10 +104,8 @@ Deno.test("A worker with 500 MiB survives what a task allocates while it runs", 
 });
 
 Deno.test("A worker with 500 MiB takes large results, and fails only the tasks that can't fit", async (t) => {
-  const security = await Security.temporary();
-  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, allowedFailures: 0 });
-  await using nanny = await Nanny.start(scheduler.address, { nthreads: 1, memoryLimit: 500 * MIB, security });
-  await using client = await Client.connect(scheduler.address, { security });
+  await using cluster = await startWithNanny();
+  const { client, nanny } = cluster;
   const { pid } = nanny;
   const assertTooLarge = (error: unknown, sizes: RegExp) => {
     assertEquals(codeOf(error), "INPUTS_TOO_LARGE", messageOf(error));
@@ -165,7 +152,7 @@ Deno.test("A worker with 500 MiB takes large results, and fails only the tasks t
   await t.step("a scattered value that does not fit is refused, also through the scheduler", async () => {
     const scatter = (from: Client) => from.scatter(new Uint8Array(320 * MIB), { hash: false, copy: false });
     assertTooLarge(await assertRejects(() => scatter(client)), /320.0 MiB/);
-    await using far = await Client.connect(scheduler.address, { security, directToWorkers: false });
+    const far = await cluster.connect({ directToWorkers: false });
     await assertRejects(
       () => scatter(far),
       Error,

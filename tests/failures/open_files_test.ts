@@ -3,7 +3,7 @@
 import { assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { Client } from "../../mod.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
 import { TestProcess } from "../support/processes.ts";
 
 Deno.test({

@@ -3,7 +3,8 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
 import process from "node:process";
 import { Client, Config, KilledWorker, Scheduler, Worker, workerClient } from "../../mod.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
+import { schedulerAddress } from "../support/clusters/role_processes.ts";
 import { programCommand, runToEnd, startRole, type TestProcess } from "../support/processes.ts";
 
 /** Starts `worker.ts` with the permission to start processes, and waits until its worker is registered. */
@@ -158,7 +159,7 @@ Deno.test("worker.ts exits with its worker's code when the worker loses its sche
   await using certificates = await Certificates.make();
   const flags = ["--host", "127.0.0.1", "--port", "0", ...certificates.flags("scheduler")];
   await using scheduler = startRole("scheduler.ts", flags);
-  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
+  const address = await schedulerAddress(scheduler);
   const { nanny } = await startNanny(address, certificates, "--death-timeout", "6s");
   await using _ = nanny;
   scheduler.kill("SIGKILL");

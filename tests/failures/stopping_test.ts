@@ -4,7 +4,8 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { Client, type Future, Scheduler, type TaskOptions, TaskTimeoutError } from "../../mod.ts";
-import { Certificates, startWorkerProcess } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
+import { startWorkerProcess } from "../support/clusters/role_processes.ts";
 import { runToEnd } from "../support/processes.ts";
 import { CAN_SEE_CPU, untilIdle } from "../support/cpu.ts";
 

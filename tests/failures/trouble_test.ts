@@ -2,7 +2,8 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client, Scheduler, Worker } from "../../mod.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
+import { schedulerAddress } from "../support/clusters/role_processes.ts";
 import { rolePermissions, startRole, TestProcess } from "../support/processes.ts";
 import { TcpProxy } from "../support/network/tcp_proxy.ts";
 
@@ -152,7 +153,7 @@ Deno.test("A program exits when its scheduler is permanently lost, even if it do
     ...["--host", "127.0.0.1", "--port", "0"],
     ...certificates.flags("scheduler"),
   ]);
-  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
+  const address = await schedulerAddress(scheduler);
   await using program = startRole("tests/support/fixtures/lost_program.ts", [address, certificates.folder]);
   await program.line(/waiting/, { stream: "stdout" });
   scheduler.kill("SIGKILL");

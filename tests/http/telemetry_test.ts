@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { Client } from "../../mod.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
 import { OtlpReceiver, type ReceivedSpan } from "../support/servers/otlp.ts";
 import { programCommand, startRole, TestProcess } from "../support/processes.ts";
 

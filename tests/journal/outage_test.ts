@@ -12,7 +12,7 @@ import {
   Worker,
 } from "../../mod.ts";
 import { committed, countedTask, JournaledCluster } from "../support/clusters/journaled_cluster.ts";
-import { startWorkerProcess } from "../support/clusters/process_cluster.ts";
+import { startWorkerProcess } from "../support/clusters/role_processes.ts";
 import { LogWatch } from "../support/logs.ts";
 import { startRole } from "../support/processes.ts";
 

@@ -8,7 +8,7 @@ import { encodeMessage } from "../../protocol/framing/message.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { flat } from "../support/fuzz/corpus.ts";
 import { Victims } from "../support/fuzz/victims.ts";
-import { RawPeer } from "../support/network/comm_pair.ts";
+import { RawPeer } from "../support/peers/raw_peer.ts";
 import { LogWatch } from "../support/logs.ts";
 
 const MIB = 2 ** 20;

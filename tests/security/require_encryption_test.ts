@@ -1,6 +1,7 @@
 // Wherever a plain address comes from: a role that requires encryption does not dial it.
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { type Comm, connectAs, FakeScheduler } from "../support/peers/fake_scheduler.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { connectAs, FakeScheduler } from "../support/peers/fake_scheduler.ts";
 import { Client, Scheduler, Security, Worker } from "../../mod.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { TestCa } from "../support/pki/pki.ts";

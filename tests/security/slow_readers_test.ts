@@ -9,7 +9,7 @@ import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { CancelledError } from "../../mod.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { PYTHON_HANDSHAKE, RawPeer } from "../support/network/comm_pair.ts";
+import { PYTHON_HANDSHAKE, RawPeer } from "../support/peers/raw_peer.ts";
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import type { TestProcess } from "../support/processes.ts";
 
@@ -45,7 +45,9 @@ async function askOn(comm: Comm, key: Key): Promise<number> {
 }
 
 Deno.test("a client that never reads is disconnected, uses little memory, and does not affect other clients", async () => {
-  await using cluster = await ProcessCluster.start(1, "{comm: {limits: {queued-bytes: 16MiB}}}");
+  await using cluster = await ProcessCluster.start(1, {
+    settings: "{comm: {limits: {queued-bytes: 16MiB}}}",
+  });
   const { client, scheduler } = cluster;
   const done = client.submit((x: number) => x + 1, 1);
   await done.result();
@@ -75,7 +77,9 @@ Deno.test("a client that never reads is disconnected, uses little memory, and do
 });
 
 Deno.test("many clients from one host that never read are disconnected before they use much memory in total", async () => {
-  await using cluster = await ProcessCluster.start(1, "{comm: {limits: {queued-bytes-per-host: 32MiB}}}");
+  await using cluster = await ProcessCluster.start(1, {
+    settings: "{comm: {limits: {queued-bytes-per-host: 32MiB}}}",
+  });
   const { client, scheduler } = cluster;
   const done = client.submit((x: number) => x + 1, 1);
   await done.result();
@@ -96,7 +100,9 @@ Deno.test("many clients from one host that never read are disconnected before th
 });
 
 Deno.test("small results are not pushed to a client that falls behind, and it can fetch them later", async () => {
-  await using cluster = await ProcessCluster.start(1, "{comm: {limits: {queued-bytes: 64MiB}}}");
+  await using cluster = await ProcessCluster.start(1, {
+    settings: "{comm: {limits: {queued-bytes: 64MiB}}}",
+  });
   const { client } = cluster;
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const inc = (x: number) => x + 1;
@@ -132,7 +138,9 @@ Deno.test("small results are not pushed to a client that falls behind, and it ca
 });
 
 Deno.test("a peer that reads none of a reply is disconnected after stall-timeout", async () => {
-  await using cluster = await ProcessCluster.start(1, "{comm: {limits: {stall-timeout: 400ms}}}");
+  await using cluster = await ProcessCluster.start(1, {
+    settings: "{comm: {limits: {stall-timeout: 400ms}}}",
+  });
   const { client, scheduler } = cluster;
   const big = client.submit((bytes: number) => new Uint8Array(bytes), 64 * MIB);
   await client.submit((value: Uint8Array) => value.length, big).result();
@@ -146,10 +154,9 @@ Deno.test("a peer that reads none of a reply is disconnected after stall-timeout
 });
 
 Deno.test("a client whose messages are too large is disconnected, and the log names the exceeded limit", async () => {
-  await using cluster = await ProcessCluster.start(
-    1,
-    "{comm: {limits: {message-values: 100000, message-bytes: 1MiB}}}",
-  );
+  await using cluster = await ProcessCluster.start(1, {
+    settings: "{comm: {limits: {message-values: 100000, message-bytes: 1MiB}}}",
+  });
   const { context } = await loadCommOptions(cluster.certificates.security, "client");
   const registerRaw = async (client: string) => {
     const peer = await RawPeer.greet(cluster.address, PYTHON_HANDSHAKE, context);
@@ -171,10 +178,9 @@ Deno.test("a client whose messages are too large is disconnected, and the log na
 });
 
 Deno.test("a client that reads gets large results through the scheduler, however low the queue limit", async () => {
-  await using cluster = await ProcessCluster.start(
-    1,
-    "{comm: {limits: {queued-bytes: 64KiB, queued-bytes-per-host: 64KiB}}}",
-  );
+  await using cluster = await ProcessCluster.start(1, {
+    settings: "{comm: {limits: {queued-bytes: 64KiB, queued-bytes-per-host: 64KiB}}}",
+  });
   const big = cluster.client.submit((bytes: number) => new Uint8Array(bytes), 64 * MIB);
   await cluster.client.submit((value: Uint8Array) => value.length, big).result();
   await using reader = await dial(cluster);

@@ -226,12 +226,17 @@ export function startRole(
   more: readonly string[] = [],
   env: Readonly<Record<string, string>> = {},
 ): TestProcess {
+  return new TestProcess({ command: roleCommand(module, args, more), name: module, env });
+}
+
+/** Returns the command that {@linkcode startRole} runs. */
+export function roleCommand(
+  module: string,
+  args: readonly string[],
+  more: readonly string[] = [],
+): [string, ...string[]] {
   const url = new URL(`../../${module}`, import.meta.url);
-  return new TestProcess({
-    command: [Deno.execPath(), "run", ...rolePermissions, ...more, url.href, ...args],
-    name: module,
-    env,
-  });
+  return [Deno.execPath(), "run", ...rolePermissions, ...more, url.href, ...args];
 }
 
 /** Returns the command that runs a program, given as text, with these flags of Deno. */

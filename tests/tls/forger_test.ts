@@ -12,7 +12,7 @@ import { formatAddress } from "../../comm/core/address.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
 import { NULL } from "../support/pki/odd_certificates.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
 import { startRole, type TestProcess } from "../support/processes.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { IS_TLS_STRICT, UNVERIFIED_SERVER } from "../support/tls/strict_tls.ts";

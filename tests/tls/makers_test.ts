@@ -10,37 +10,19 @@ import {
   Client,
   CommAuthError,
   Scheduler,
-  type Security,
   type TlsRole,
   Worker,
 } from "../../mod.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { certificatesOf, readPems } from "../../security/material/pem.ts";
-import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { LogWatch } from "../support/logs.ts";
 import { madeBy, madePairs } from "../support/pki/third_party_certificates.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { dialAs, readAll, TestListener } from "../support/tls/tls_pair.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 
 const ALL = madePairs();
-
-interface Running extends AsyncDisposable {
-  readonly scheduler: Scheduler;
-  readonly worker: Worker;
-  readonly client: Client;
-}
-
-async function start(security: Security): Promise<Running> {
-  await using cleanup = new AsyncDisposableStack();
-  const stack = cleanup.use(new AsyncDisposableStack());
-  const scheduler = stack.use(
-    await Scheduler.start({ host: "127.0.0.1", port: 0, security, validate: true }),
-  );
-  const worker = stack.use(await Worker.start(scheduler.address, { nthreads: 1, security, validate: true }));
-  const client = stack.use(await Client.connect(scheduler.address, { security }));
-  cleanup.move();
-  return { scheduler, worker, client, [Symbol.asyncDispose]: () => stack.disposeAsync() };
-}
 
 Deno.test("The certificate fixtures from other tools are complete, and valid beyond the year 2100", async () => {
   assertEquals(ALL.map(({ id }) => id.split("-")[0]).filter((maker, at, all) => all.indexOf(maker) === at), [
@@ -63,11 +45,11 @@ for (const made of ALL) {
   for (const version of ["1.2", "1.3"] as const) {
     Deno.test(`A cluster runs over TLS ${version} with certificates of ${made.id}`, async () => {
       const security = { ...made.security(), tlsMinVersion: version, tlsMaxVersion: version };
-      await using cluster = await start(security);
-      const { scheduler, worker, client } = cluster;
+      await using cluster = await startCluster({ nWorkers: 1, securityOf: () => Promise.resolve(security) });
+      const { scheduler, workers, client } = cluster;
       const futures = client.map((x: number) => new Uint8Array(5000).fill(x), [1, 2]);
       assertEquals((await client.gather(futures)).map((bytes) => bytes[4999]), [1, 2]);
-      for (const address of [scheduler.address, worker.address]) {
+      for (const { address } of [scheduler, ...workers]) {
         const links = await client.links(address);
         assert(links.length > 0);
         for (const { tls } of links) assertEquals(tls?.protocol, `TLSv${version}`);
@@ -166,7 +148,7 @@ for (const [id, pattern, name] of RULED) {
     } as const;
     const security = { ...made.security(), authorization };
     using log = new LogWatch();
-    await using cluster = await start(security);
+    await using cluster = await startCluster({ nWorkers: 1, securityOf: () => Promise.resolve(security) });
     const { scheduler, client } = cluster;
 
     // Who may look is told by name that it may do no more.

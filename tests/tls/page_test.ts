@@ -6,7 +6,8 @@ import { Client, CommAuthError, Scheduler, type Security, type TlsRole, Worker }
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { Certificates } from "../support/clusters/process_cluster.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
+import { schedulerAddress } from "../support/clusters/role_processes.ts";
 import { startRole, TestProcess } from "../support/processes.ts";
 import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
 
@@ -64,7 +65,7 @@ Deno.test("One cluster can mix flags, a configuration file, environment variable
     ...["--host", "127.0.0.1", "--port", "0"],
     ...certificates.flags("scheduler"),
   ]);
-  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
+  const address = await schedulerAddress(scheduler);
   const one = ["--nthreads", "1"];
   await using _byFile = startRole("worker.ts", [address, ...one, "--config", config]);
   await using _byVariables = new TestProcess({

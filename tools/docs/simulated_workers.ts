@@ -23,6 +23,7 @@ import { encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { BatchedSend } from "../../comm/rpc/batched.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 import type { Security } from "../../security/security.ts";
+import { registration } from "../../tests/support/peers/registration.ts";
 
 /** What a task costs. */
 export interface SimulatedTask {
@@ -79,7 +80,7 @@ class SimulatedWorker implements AsyncDisposable {
   readonly #options: SimulatedWorkersOptions;
   readonly #address: Address;
   readonly #comm: Comm;
-  readonly #asking: Comm;
+  readonly #requests: Comm;
   readonly #stream: BatchedSend;
   readonly #waiting: ComputeTask[] = [];
   readonly #results = new Map<string, number>();
@@ -88,11 +89,11 @@ class SimulatedWorker implements AsyncDisposable {
   #busySeconds = 0;
   #isClosed = false;
 
-  private constructor(comm: Comm, asking: Comm, address: Address, options: SimulatedWorkersOptions) {
+  private constructor(comm: Comm, requests: Comm, address: Address, options: SimulatedWorkersOptions) {
     this.#options = options;
     this.#address = address;
     this.#comm = comm;
-    this.#asking = asking;
+    this.#requests = requests;
     this.#stream = new BatchedSend(comm);
     this.#threads = Array.from({ length: options.nthreads }, (_, i) => i + 1);
   }
@@ -107,27 +108,18 @@ class SimulatedWorker implements AsyncDisposable {
     const address = comm.localAddress as Address; // nobody dials it
     const worker = new SimulatedWorker(comm, await connect(scheduler, commOptions), address, options);
     const reply = await call(comm, SCHEDULER_OPERATIONS["register-worker"], {
-      address,
-      status: "init",
+      ...registration(address, `worker-${String(number + 1).padStart(String(options.count).length, "0")}`),
       nthreads: options.nthreads,
-      name: `worker-${String(number + 1).padStart(String(options.count).length, "0")}`,
       now: Date.now() / 1000,
-      resources: {},
       memory_limit: options.memoryLimit,
-      local_directory: "",
-      services: {},
-      nanny: null,
-      pid: 1,
-      versions: { host: {}, packages: {} },
       metrics: worker.#metrics(),
       extra: { runtime: "deno" },
-      stimulus_id: "register",
       server_id: `Worker-${number}`,
     });
     if (reply.status !== "OK") throw new Error(reply.message);
     worker.#stream.send({ op: "worker-status-change", status: "running", stimulus_id: "start" });
     void worker.#read();
-    void worker.#beat();
+    void worker.#sendHeartbeats();
     return worker;
   }
 
@@ -149,13 +141,13 @@ class SimulatedWorker implements AsyncDisposable {
     };
   }
 
-  async #beat(): Promise<void> {
+  async #sendHeartbeats(): Promise<void> {
     let pause = 1;
     while (!this.#isClosed) {
       await new Promise<void>((resolve) => this.#later(pause, resolve));
       if (this.#isClosed) return;
       this.#stream.send({ op: "keep-alive" });
-      const reply = await call(this.#asking, SCHEDULER_OPERATIONS.heartbeat_worker, {
+      const reply = await call(this.#requests, SCHEDULER_OPERATIONS.heartbeat_worker, {
         address: this.#address,
         now: Date.now() / 1000,
         metrics: this.#metrics(),
@@ -176,7 +168,7 @@ class SimulatedWorker implements AsyncDisposable {
         this.#run();
       }
     } catch {
-      this.#end(); // the link ended
+      this.#end(); // the connection ended
     }
   }
 
@@ -274,7 +266,7 @@ class SimulatedWorker implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#end();
     this.#comm.abort();
-    this.#asking.abort();
+    this.#requests.abort();
     await this.#stream[Symbol.asyncDispose]().catch(() => {});
   }
 }

@@ -5,7 +5,8 @@
 
 import { wholeNumber } from "../../cli/flags/flags.ts";
 import { Client } from "../../mod.ts";
-import { ProcessCluster, startWorkerProcess } from "../../tests/support/clusters/process_cluster.ts";
+import { startWorkerProcess } from "../../tests/support/clusters/role_processes.ts";
+import { ProcessCluster } from "../../tests/support/clusters/process_cluster.ts";
 import { runOnCluster } from "../../tests/support/programs/clients.ts";
 import { runOnMachines } from "../../tests/support/programs/machines.ts";
 import { makeProgram, type Program } from "../../tests/support/programs/program.ts";

@@ -10,7 +10,8 @@
 
 import { wholeNumber } from "../../cli/flags/flags.ts";
 import { asCompleted, type Client, type Future } from "../../mod.ts";
-import { ProcessCluster, startWorkerProcess } from "../../tests/support/clusters/process_cluster.ts";
+import { startWorkerProcess } from "../../tests/support/clusters/role_processes.ts";
+import { ProcessCluster } from "../../tests/support/clusters/process_cluster.ts";
 import type { TestProcess } from "../../tests/support/processes.ts";
 import { Random } from "../../internal/random.ts";
 import { TcpProxy } from "../../tests/support/network/tcp_proxy.ts";
@@ -223,7 +224,7 @@ const seconds = text["seconds"] === undefined
 const random = new Random(wholeNumber("seed", text["seed"] ?? "1", 0, 2 ** 31));
 const tasks = wholeNumber("tasks", text["tasks"] ?? "0", 0, 1e7);
 
-await using cluster = await ProcessCluster.start(0, SETTINGS);
+await using cluster = await ProcessCluster.start(0, { settings: SETTINGS });
 await using chaos = new Chaos(cluster, random);
 const interrupted = Promise.withResolvers<never>();
 interrupted.promise.catch(() => {}); // a signal may arrive before the first round

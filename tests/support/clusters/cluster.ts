@@ -1,6 +1,17 @@
 /** Whole clusters inside a test: real connections, real threads, states validated after every stimulus. */
 
-import { Client, Scheduler, Security, type TlsRole, Worker, type WorkerOptions } from "../../../mod.ts";
+import {
+  Client,
+  type ClientOptions,
+  Nanny,
+  type NannyOptions,
+  Scheduler,
+  type SchedulerOptions,
+  Security,
+  type TlsRole,
+  Worker,
+  type WorkerOptions,
+} from "../../../mod.ts";
 
 /** A running cluster. Disposing it closes everything, and cancels unfinished tasks. */
 export interface TestCluster extends AsyncDisposable {
@@ -13,9 +24,11 @@ export interface TestCluster extends AsyncDisposable {
   /** A client of it. */
   readonly client: Client;
   /** One more client. */
-  connect(): Promise<Client>;
+  connect(options?: ClientOptions): Promise<Client>;
   /** One more worker. */
   addWorker(options?: WorkerOptions): Promise<Worker>;
+  /** One more worker, in a process under a nanny. */
+  addNanny(options?: NannyOptions): Promise<Nanny>;
 }
 
 /** How a cluster is started. */
@@ -24,9 +37,11 @@ export interface TestClusterOptions {
   readonly nWorkers?: number;
   /** Threads of each. @default {1} */
   readonly nthreads?: number;
-  /** Scheme of all links. @default {"tls"} */
+  /** Scheme of all connections. @default {"tls"} */
   readonly protocol?: "tcp" | "tls";
-  /** What a role has. Default: one record of `Security.temporary` for all. */
+  /** More options of the scheduler. */
+  readonly scheduler?: SchedulerOptions;
+  /** The certificates of each role. Default: one record of `Security.temporary` for all. */
   readonly securityOf?: (role: TlsRole) => Promise<Security>;
 }
 
@@ -47,6 +62,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
       protocol,
       validate: true,
       ...await secured("scheduler"),
+      ...options.scheduler,
     }),
   );
   const workers: Worker[] = [];
@@ -64,10 +80,12 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
     workers.push(worker);
     return worker;
   };
+  const addNanny = async (given: NannyOptions = {}) =>
+    stack.use(await Nanny.start(scheduler.address, { nthreads, ...await secured("worker"), ...given }));
   for (let i = 0; i < nWorkers; i++) await addWorker();
-  const connect = async () =>
+  const connect = async (given: ClientOptions = {}) =>
     stack.adopt(
-      await Client.connect(scheduler.address, await secured("client")),
+      await Client.connect(scheduler.address, { ...await secured("client"), ...given }),
       (client) => client.close({ cancel: true }),
     );
   const client = await connect();
@@ -80,6 +98,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
     client,
     connect,
     addWorker,
+    addNanny,
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
 }

@@ -3,10 +3,9 @@
 import { existsSync } from "node:fs";
 import { Client, type ClientOptions, Scheduler, Worker, type WorkerOptions } from "../../../mod.ts";
 import { pollUntil } from "../poll.ts";
-import { rolePermissions, TestProcess } from "../processes.ts";
-import { Certificates } from "./process_cluster.ts";
-
-const SCHEDULER = new URL("../../../scheduler.ts", import.meta.url).href;
+import { TestProcess } from "../processes.ts";
+import { Certificates } from "./certificates.ts";
+import { launchScheduler, schedulerAddress } from "./role_processes.ts";
 
 /** Where the scheduler runs. A process is stopped with SIGKILL, and one in this process with `close()`. */
 export type SchedulerPlace = "process" | "in-process";
@@ -62,17 +61,10 @@ export class JournaledCluster implements AsyncDisposable {
       this.address = this.scheduler.address;
       return;
     }
-    const flags = [
-      "--host=127.0.0.1",
-      `--port=${port}`,
-      "--no-dashboard",
-      ...this.certificates.flags("scheduler"),
-    ];
-    if (journal !== null) flags.push(`--journal=${journal}`);
-    const deno = [Deno.execPath(), "run", ...rolePermissions, `--allow-write=${this.folder}`];
-    const [program = "", ...args] = [...prefix, ...deno, SCHEDULER, ...flags];
-    this.scheduler = new TestProcess({ command: [program, ...args], name: "scheduler" });
-    [, this.address = ""] = await this.scheduler.line(/Scheduler at:\s+(tls:\S+)\n/);
+    const flags = ["--no-dashboard", ...journal === null ? [] : [`--journal=${journal}`]];
+    const denoFlags = [`--allow-write=${this.folder}`];
+    this.scheduler = launchScheduler(this.certificates, { port, flags, denoFlags, prefix });
+    this.address = await schedulerAddress(this.scheduler);
   }
 
   /** Stops the scheduler, and waits until it is gone. `signal` applies only to a process. */

@@ -1,133 +1,101 @@
-/** Whole clusters of real processes over mutual TLS, for tests that end them in every way. */
+/** A cluster of real processes over mutual TLS, for tests that kill, stop or restart them. */
 
-import { Client, type Security } from "../../../mod.ts";
-import { TestCa } from "../pki/pki.ts";
-import { startRole, type TestProcess } from "../processes.ts";
+import { Client } from "../../../mod.ts";
+import type { TestProcess } from "../processes.ts";
+import { Certificates } from "./certificates.ts";
+import { launchScheduler, launchWorker, schedulerAddress } from "./role_processes.ts";
 
-/** A folder with a CA and certificates of roles, and the flags that name them. Disposing it removes it. */
-export class Certificates implements AsyncDisposable {
-  /** Where the files are. */
-  readonly folder: string;
-  /** The same certificates, for roles inside the test. */
-  readonly security: Security;
-
-  private constructor(folder: string, security: Security) {
-    this.folder = folder;
-    this.security = security;
-  }
-
-  /** Makes them. */
-  static async make(): Promise<Certificates> {
-    const security = await (await TestCa.make()).security();
-    const folder = await Deno.makeTempDir({ prefix: "distributed-test-" });
-    const made = new Certificates(folder, security);
-    await Promise.all([
-      made.#write("ca.pem", security.tlsCaFile),
-      made.#write("scheduler.pem", security.tlsSchedulerCert),
-      made.#write("scheduler.key", security.tlsSchedulerKey),
-      made.#write("worker.pem", security.tlsWorkerCert),
-      made.#write("worker.key", security.tlsWorkerKey),
-      made.#write("client.pem", security.tlsClientCert),
-      made.#write("client.key", security.tlsClientKey),
-    ]);
-    return made;
-  }
-
-  /** Flags of a role. */
-  flags(role: "client" | "scheduler" | "worker"): string[] {
-    return [
-      ...["--tls-ca-file", `${this.folder}/ca.pem`],
-      ...["--tls-cert", `${this.folder}/${role}.pem`],
-      ...["--tls-key", `${this.folder}/${role}.key`],
-    ];
-  }
-
-  async #write(name: string, text: string | undefined): Promise<void> {
-    await Deno.writeTextFile(`${this.folder}/${name}`, text ?? "", { mode: 0o600 });
-  }
-
-  /** Removes the files. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Deno.remove(this.folder, { recursive: true });
-  }
+/** Options of {@linkcode ProcessCluster.start}. */
+export interface ProcessClusterOptions {
+  /** The scheduler's settings: YAML for the key `distributed`. */
+  readonly settings?: string;
+  /** Whether the scheduler has a journal, and tasks may write to {@linkcode ProcessCluster.taskFolder}. */
+  readonly journal?: boolean;
 }
 
-/** Starts a worker of one thread as a process, and waits until it is registered. */
-export async function startWorkerProcess(
-  address: string,
-  certificates: Certificates,
-  ...flags: readonly string[]
-): Promise<TestProcess> {
-  const process = startRole("worker.ts", [
-    address,
-    ...["--nthreads", "1"],
-    ...certificates.flags("worker"),
-    ...flags,
-  ]);
-  try {
-    await process.line(/Registered to:/);
-    return process;
-  } catch (error) {
-    await process[Symbol.asyncDispose]();
-    throw error;
-  }
-}
-
-/** A scheduler and workers as processes, and a client. Disposing it kills what still runs. */
+/** A scheduler and workers as processes, and a client. Disposing closes the client, and kills the rest. */
 export class ProcessCluster implements AsyncDisposable {
-  /** What all of them prove themselves with. */
   readonly certificates: Certificates;
-  /** Address of the scheduler. */
-  readonly address: string;
-  /** The scheduler. */
-  readonly scheduler: TestProcess;
-  /** Workers `w0`, `w1`, … of one thread each. */
-  readonly workers: readonly TestProcess[];
-  /** A client. */
-  readonly client: Client;
-  readonly #stack: AsyncDisposableStack;
+  /** The only folder to which tasks may write; it exists only with a journal. */
+  readonly taskFolder: string;
+  /** Workers `w0`, `w1`, … with one thread each. */
+  readonly workers: TestProcess[] = [];
+  /** The scheduler's address, which stays the same across restarts. */
+  address = "";
+  readonly #schedulers: TestProcess[] = [];
+  readonly #schedulerOptions = { flags: [] as string[], denoFlags: [] as string[] };
+  readonly #stack = new AsyncDisposableStack();
+  #client: Client | undefined;
 
-  private constructor(
-    parts: Pick<ProcessCluster, "certificates" | "address" | "scheduler" | "workers" | "client">,
-    stack: AsyncDisposableStack,
-  ) {
-    this.certificates = parts.certificates;
-    this.address = parts.address;
-    this.scheduler = parts.scheduler;
-    this.workers = parts.workers;
-    this.client = parts.client;
-    this.#stack = stack;
+  private constructor(certificates: Certificates) {
+    this.certificates = this.#stack.use(certificates);
+    this.taskFolder = `${certificates.folder}/tasks`;
   }
 
-  /**
-   * Starts one with `nWorkers` workers; `settings`: YAML below `distributed`, for the scheduler.
-   */
-  static async start(nWorkers: number, settings?: string): Promise<ProcessCluster> {
+  /** Starts a cluster, and waits until its workers are registered. */
+  static async start(nWorkers: number, options: ProcessClusterOptions = {}): Promise<ProcessCluster> {
     await using stack = new AsyncDisposableStack();
-    const certificates = stack.use(await Certificates.make());
-    const flags = ["--host", "127.0.0.1", "--port", "0", ...certificates.flags("scheduler")];
-    if (settings !== undefined) {
-      const file = `${certificates.folder}/settings.yaml`;
-      await Deno.writeTextFile(file, `distributed: ${settings}\n`);
-      flags.push("--config", file);
-    }
-    const scheduler = stack.use(startRole("scheduler.ts", flags));
-    const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
-    const started = await Promise.allSettled(
-      Array.from(
-        { length: nWorkers },
-        (_, i) => startWorkerProcess(address, certificates, "--name", `w${i}`),
-      ),
-    );
-    const workers = started.flatMap((result) => result.status === "fulfilled" ? stack.use(result.value) : []);
-    for (const result of started) if (result.status === "rejected") throw result.reason;
-    const options = { security: certificates.security, reconnect: "1s" }; // schedulers are killed here
-    const client = stack.use(await Client.connect(address, options));
-    await client.waitForWorkers(nWorkers);
-    return new ProcessCluster({ certificates, address, scheduler, workers, client }, stack.move());
+    const cluster = stack.use(new ProcessCluster(await Certificates.make()));
+    await cluster.#start(nWorkers, options);
+    stack.move();
+    return cluster;
   }
 
-  /** Address of worker `w<index>`. */
+  async #start(nWorkers: number, { settings, journal = false }: ProcessClusterOptions): Promise<void> {
+    const { folder, security } = this.certificates;
+    const { flags, denoFlags } = this.#schedulerOptions;
+    if (settings !== undefined) {
+      await Deno.writeTextFile(`${folder}/settings.yaml`, `distributed: ${settings}\n`);
+      flags.push("--config", `${folder}/settings.yaml`);
+    }
+    if (journal) {
+      for (const path of [`${folder}/journal`, this.taskFolder]) await Deno.mkdir(path);
+      flags.push("--journal", `${folder}/journal/scheduler.db`);
+      denoFlags.push(`--allow-write=${folder}/journal`);
+    }
+    this.launchScheduler();
+    await this.listening();
+    const permissions = journal ? [`--allow-write=${this.taskFolder}`] : [];
+    for (let i = 0; i < nWorkers; i++) {
+      const worker = launchWorker(this.address, this.certificates, ["--name", `w${i}`], permissions);
+      this.workers.push(this.#stack.use(worker));
+    }
+    for (const worker of this.workers) await worker.line(/Registered to:/);
+    // Without a journal, a killed scheduler does not come back.
+    this.#client = await Client.connect(this.address, { security, ...!journal && { reconnect: "1s" } });
+    await this.#client.waitForWorkers(nWorkers);
+  }
+
+  get client(): Client {
+    return this.#client as Client;
+  }
+
+  /** The newest scheduler process. */
+  get scheduler(): TestProcess {
+    return this.#schedulers.at(-1) as TestProcess;
+  }
+
+  /** The logs of all processes, for the message of a failure. */
+  get logs(): string {
+    return [
+      ...this.#schedulers.map(({ stderr }, i) => `--- scheduler ${i + 1}\n${stderr}`),
+      ...this.workers.map(({ stderr }, i) => `--- worker w${i}\n${stderr}`),
+    ].join("");
+  }
+
+  /** Starts a scheduler at the cluster's address, without waiting for it. The last one must have ended. */
+  launchScheduler(): void {
+    const port = this.address === "" ? 0 : Number(new URL(this.address).port);
+    const scheduler = launchScheduler(this.certificates, { port, ...this.#schedulerOptions });
+    this.#schedulers.push(this.#stack.use(scheduler));
+  }
+
+  /** Waits until the newest scheduler accepts connections. */
+  async listening(): Promise<void> {
+    this.address = await schedulerAddress(this.scheduler);
+  }
+
+  /** Returns the address of worker `w<index>`. */
   async workerAddress(index: number): Promise<string> {
     const { workers } = await this.client.schedulerInfo();
     const found = Object.entries(workers).find(([, { name }]) => name === `w${index}`);
@@ -135,8 +103,8 @@ export class ProcessCluster implements AsyncDisposable {
     return found[0];
   }
 
-  /** Ends everything. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#stack.disposeAsync();
+    await using _processes = this.#stack;
+    await this.#client?.[Symbol.asyncDispose]();
   }
 }

@@ -11,6 +11,7 @@ import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { serializeArguments, serializeValue } from "../../../protocol/values/serialize.ts";
 import { encodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { fromBase64, loadVectors } from "../protocol/vectors.ts";
+import { registration } from "../peers/registration.ts";
 
 /** One message. */
 export interface Seed {
@@ -116,30 +117,6 @@ const METRICS = {
   time: 0,
   cpu: 0,
 };
-
-/** What a worker at `address` registers with. */
-export function registration(address: string, name: string): RawMessage {
-  return {
-    op: "register-worker",
-    reply: false,
-    address,
-    status: "init",
-    nthreads: 1,
-    name,
-    now: 0,
-    resources: {},
-    memory_limit: null,
-    local_directory: "",
-    services: {},
-    nanny: null,
-    pid: 1,
-    versions: { host: {}, packages: {} },
-    metrics: METRICS,
-    extra: {},
-    server_id: "Worker-fuzz",
-    stimulus_id: "s",
-  };
-}
 
 const BODIES = [new Uint8Array([0x81, 0xa4]), new Uint8Array([0x80])] as const;
 const HASHES = [hashOf(BODIES[0]), hashOf(BODIES[1])] as const;
@@ -292,7 +269,7 @@ function ownMessages(): unknown[] {
       programs: ["Client-fuzz"],
     }],
     [{ op: "program-joined", program: "Client-fuzz" }, { op: "program-left", program: "Client-fuzz" }],
-    { ...registration("tcp://127.0.0.1:9", "fuzz"), rejoin: true },
+    { ...registration("tcp://127.0.0.1:9", "fuzz"), metrics: METRICS, rejoin: true },
     { op: "queue_get", name: "fuzz", timeout: 0.01, batch: false, request_id: ["Client-fuzz", 0, 1] },
     { op: "register-client", client: "Client-fuzz", versions: { host: {}, packages: {} }, reply: false },
     {

@@ -11,7 +11,8 @@ import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/schedu
 import { WORKER_OPERATIONS } from "../../../protocol/messages/requests/worker_operations.ts";
 import { WORKER_STREAM } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Random } from "../../../internal/random.ts";
-import { type Corpus, registration, type Seed } from "./corpus.ts";
+import { registration } from "../peers/registration.ts";
+import type { Corpus, Seed } from "./corpus.ts";
 
 /** What a role is to whom it hears. */
 export type VictimRole = "scheduler" | "worker";

@@ -24,7 +24,8 @@ import { ClientState } from "../../../client/state/client_state.ts";
 import type { Stimulus } from "../../../worker/state/stimulus.ts";
 import { Random } from "../../../internal/random.ts";
 import { WorkerState } from "../../../worker/state/worker_state.ts";
-import { decodeOwn, registration } from "./corpus.ts";
+import { registration } from "../peers/registration.ts";
+import { decodeOwn } from "./corpus.ts";
 import { Knowledge, nameOf, Shell } from "./valid_references.ts";
 
 /** How far an input got, from the outside in. */

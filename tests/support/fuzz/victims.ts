@@ -2,7 +2,7 @@
 
 import { Inspector, waitFlag } from "../../../bench/inspector.ts";
 import { Client } from "../../../mod.ts";
-import { Certificates } from "../clusters/process_cluster.ts";
+import { Certificates } from "../clusters/certificates.ts";
 import { rolePermissions, TestProcess } from "../processes.ts";
 import type { VictimRole } from "./input_routes.ts";
 

@@ -9,7 +9,7 @@ import { orAborted } from "../../../internal/async/deadline.ts";
 import { messageOf } from "../../../internal/errors.ts";
 import { Random } from "../../../internal/random.ts";
 import type { Client } from "../../../mod.ts";
-import { RestartableCluster } from "../clusters/restartable_cluster.ts";
+import { ProcessCluster } from "../clusters/process_cluster.ts";
 import { tapLog } from "../logs.ts";
 import { pollUntil } from "../poll.ts";
 import { countFinished, findRepeats, type Outage, readRuns, type Repeats } from "./task_log.ts";
@@ -43,7 +43,7 @@ const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
 class Killer {
   readonly outages: Outage[] = [];
   readonly unfinished: number[] = [];
-  readonly #cluster: RestartableCluster;
+  readonly #cluster: ProcessCluster;
   readonly #client: Client;
   readonly #log: string;
   readonly #tasks: number;
@@ -51,7 +51,7 @@ class Killer {
   readonly #random: Random;
   readonly #interruptsFirstRecovery: boolean;
 
-  constructor(cluster: RestartableCluster, client: Client, log: string, tasks: number, options: KillOptions) {
+  constructor(cluster: ProcessCluster, client: Client, log: string, tasks: number, options: KillOptions) {
     this.#cluster = cluster;
     this.#client = client;
     this.#log = log;
@@ -93,9 +93,10 @@ class Killer {
   }
 
   async #killAndLaunch(): Promise<void> {
-    const ended = this.#cluster.killScheduler();
+    const { scheduler } = this.#cluster;
+    scheduler.kill("SIGKILL");
     this.unfinished.push(this.#tasks - this.#finished());
-    assertEquals((await ended).signal, "SIGKILL", "The scheduler ended before it was killed");
+    assertEquals((await scheduler.ended).signal, "SIGKILL", "The scheduler ended before it was killed");
     this.#options.signal.throwIfAborted();
     this.#cluster.launchScheduler();
   }
@@ -129,8 +130,8 @@ class Killer {
 export async function runWithKills(workload: Workload, options: KillOptions): Promise<KillReport> {
   const clientLog: string[] = [];
   using _tap = tapLog((line) => clientLog.push(line));
-  await using cluster = await RestartableCluster.start();
-  const client = await cluster.connect();
+  await using cluster = await ProcessCluster.start(2, { journal: true });
+  const { client } = cluster;
   const log = `${cluster.taskFolder}/runs.txt`;
   await Deno.writeTextFile(log, "");
 

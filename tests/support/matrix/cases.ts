@@ -1,6 +1,6 @@
 /** The cases of the matrix: their product, what is expected of each, and a pairwise choice. */
 
-import { HEARD, KINDS, LINKS, PARTIES, VERSIONS } from "./expected.ts";
+import { KINDS, LINKS, PARTIES, REFUSAL_SEEN_BY, VERSIONS } from "./expected.ts";
 import { type End, type Holding, isElsewhere, isOurs, type Kind, type Party } from "./kind.ts";
 import { KEY_TYPES, type KeyType } from "./pki.ts";
 
@@ -100,7 +100,7 @@ export function expectedOf({ kind, odd, parties, version }: Case): Readonly<Reco
     return both({ how: "linked", text: text(holder) }, { how: "linked", text: text(verifier) });
   }
   return both(
-    { how: "refused", text: isOurs(holder) ? kind.refused.told : HEARD[holder] },
+    { how: "refused", text: isOurs(holder) ? kind.refused.told : REFUSAL_SEEN_BY[holder] },
     { how: "refused", text: wordsOf(kind, verifier, odd) },
   );
 }

@@ -39,7 +39,7 @@ const NO_ISSUER =
   /unable to get (?:local )?issuer certificate|unable to verify the first certificate|self[- ]signed certificate in certificate chain/;
 
 /** What the party that was refused hears: an alert, or the end of the link. */
-export const HEARD: Readonly<Record<"openssl" | "python" | "deno", RegExp>> = {
+export const REFUSAL_SEEN_BY: Readonly<Record<"openssl" | "python" | "deno", RegExp>> = {
   openssl: /alert|errno=|reset|unexpected eof|CONNECTION CLOSED|^DONE$|^ERROR$/im,
   python: /alert|closed|reset|EOF|CommClosedError|Timed out|handshake/i,
   deno: /received fatal alert|reset|close|end of file|end of the link|broken pipe/i,

@@ -8,25 +8,25 @@ interface Order {
   readonly cert?: string;
   readonly key?: string;
   /** What to send, in base64. */
-  readonly say: string;
+  readonly send: string;
   /** What to see in the answer, as a pattern. */
-  readonly hear: string;
+  readonly expect: string;
 }
 
 const encoder = new TextEncoder();
 const links = new Map<number, Deno.TlsConn>();
 
-async function dial({ id, port, ca, cert, key, say, hear }: Order): Promise<string> {
+async function dial({ id, port, ca, cert, key, send, expect }: Order): Promise<string> {
   const caCerts = [await Deno.readTextFile(ca)];
   const pair = cert === undefined || key === undefined
     ? {}
     : { cert: await Deno.readTextFile(cert), key: await Deno.readTextFile(key) };
   const conn = await Deno.connectTls({ hostname: "localhost", port, caCerts, ...pair });
   links.set(id, conn);
-  for (let rest = Uint8Array.fromBase64(say); rest.length > 0;) rest = rest.subarray(await conn.write(rest));
+  for (let rest = Uint8Array.fromBase64(send); rest.length > 0;) rest = rest.subarray(await conn.write(rest));
   const buffer = new Uint8Array(65536);
   const decoder = new TextDecoder();
-  for (let text = ""; !new RegExp(hear).test(text);) {
+  for (let text = ""; !new RegExp(expect).test(text);) {
     const count = await conn.read(buffer);
     if (count === null) throw new Error("end of the link");
     text += decoder.decode(buffer.subarray(0, count), { stream: true });

@@ -136,7 +136,7 @@ function order(party: Party, end: EndOptions): { readonly id: number } & Readonl
   const { id, role, whom, ca, cert, key, crl, revoked, version, inMemory, value } = end;
   if (party === "deno") {
     const { bytes, expected } = requestOf(role, whom, value);
-    return { ...end, say: bytes.toBase64(), hear: expected.source };
+    return { ...end, send: bytes.toBase64(), expect: expected.source };
   }
   if (!isOurs(party)) return { ...end };
   const content = (path: string | undefined): string | undefined =>

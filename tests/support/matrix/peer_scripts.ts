@@ -9,6 +9,7 @@ import { encodeFrames } from "../../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../../protocol/framing/message.ts";
 import { serializeValue } from "../../../protocol/values/serialize.ts";
 import type { Role } from "./roles.ts";
+import { registration } from "../peers/registration.ts";
 
 /** Characters of the value that workers give each other and clients. */
 export const VALUE_LENGTH = 2000;
@@ -42,36 +43,12 @@ function script(message: unknown, expected: RegExp): Script {
   return { bytes, expected };
 }
 
-/** What is said first on a link, by one who dials `whom` as `role`. */
+/** Returns the first messages of a `role` that connects to `whom`. */
 export function requestOf(role: Role, whom: Role, key: string): Script {
   if (whom === "worker") return script({ op: "get_data", keys: [key], who: null, reply: true }, /v{100}/);
   return role === "client"
     ? script({ op: "register-client", client: `Client-${key}`, versions: {}, reply: false }, /stream-start/)
-    : script(registration(key, "tls://127.0.0.1:9"), /heartbeat-interval/);
-}
-
-/** What a worker at `address` says first to a scheduler. */
-export function registration(name: string, address: string): Readonly<Record<string, unknown>> {
-  return {
-    op: "register-worker",
-    reply: false,
-    address,
-    status: "running",
-    nthreads: 1,
-    name,
-    now: 0,
-    resources: {},
-    memory_limit: null,
-    local_directory: "",
-    services: {},
-    nanny: null,
-    pid: 0,
-    versions: {},
-    metrics: { bandwidth: { total: 0, workers: {}, types: {} } },
-    extra: {},
-    stimulus_id: "matrix",
-    server_id: "matrix",
-  };
+    : script({ ...registration("tls://127.0.0.1:9", key), status: "running" }, /heartbeat-interval/);
 }
 
 /** What the end that `role` dialled as `whom` answers. */

@@ -20,7 +20,8 @@ import { deserializeValue } from "../../../protocol/values/serialize.ts";
 import { SecurityError } from "../../../security/material/errors.ts";
 import { tapLog } from "../logs.ts";
 import { taskFinished } from "../scheduler/scheduler_simulation.ts";
-import { registration, VALUE_LENGTH } from "./peer_scripts.ts";
+import { registration } from "../peers/registration.ts";
+import { VALUE_LENGTH } from "./peer_scripts.ts";
 
 /** Who can be at an end. */
 export type Role = "client" | "scheduler" | "worker";
@@ -222,7 +223,7 @@ async function startDouble(
 ): Promise<void> {
   const comm = await connect(scheduler.address);
   stack.defer(() => comm.abort());
-  await comm.write(registration("double", address));
+  await comm.write({ ...registration(address, "double"), status: "running" });
   await comm.read();
   const run = async (): Promise<void> => {
     for (;;) {

@@ -1,19 +1,13 @@
-/** Pairs of connected comms, and raw peers that misbehave, for tests. */
+/** Pairs of connected comms for tests. */
 
-import { parseAddress } from "../../../comm/core/address.ts";
 import type { Comm, Listener } from "../../../comm/core/comm.ts";
 import { connect } from "../../../comm/core/connect.ts";
 import type { CommOptions } from "../../../comm/core/connection_options.ts";
 import { listen } from "../../../comm/core/listen.ts";
-import { decodeMessage, encodeMessage } from "../../../protocol/framing/message.ts";
-import { encodeFrames, FrameReader } from "../../../protocol/framing/frames.ts";
-import { loadTlsContext, type TlsContext } from "../../../security/live/tls_context.ts";
+import { loadTlsContext } from "../../../security/live/tls_context.ts";
 import { Security } from "../../../security/security.ts";
-import type { ByteStream } from "../../../comm/transport/byte_stream.ts";
-import { dialTcp } from "../../../comm/transport/tcp.ts";
-import { nodeTls } from "../../../comm/transport/tls/node_tls.ts";
 
-/** Kinds of links, each with an address to listen on. */
+/** An address to listen on, for each scheme. */
 export const SCHEMES: Readonly<Record<"tcp" | "tls" | "inproc", string>> = {
   tcp: "tcp://127.0.0.1:0",
   tls: "tls://127.0.0.1:0",
@@ -22,9 +16,9 @@ export const SCHEMES: Readonly<Record<"tcp" | "tls" | "inproc", string>> = {
 
 /** Options of the dialling and of the listening side. */
 export interface CommSides {
-  /** Who dials. */
+  /** The connecting side. */
   readonly client: CommOptions;
-  /** Who listens. */
+  /** The listening side. */
   readonly server: CommOptions;
 }
 
@@ -43,16 +37,16 @@ export function tlsSides(): Promise<CommSides> {
   return shared ??= makeTlsSides();
 }
 
-/** The options that links of `scheme` need. */
+/** The options that connections of `scheme` need. */
 export async function sidesOf(scheme: keyof typeof SCHEMES): Promise<CommSides> {
   return scheme === "tls" ? await tlsSides() : { client: {}, server: {} };
 }
 
-/** Two ends of one link. */
+/** Two ends of one connection. */
 export class CommPair implements AsyncDisposable {
-  /** Who dialled. */
+  /** The connecting side. */
   readonly client: Comm;
-  /** Who accepted. */
+  /** The listening side. */
   readonly server: Comm;
   readonly #listener: Listener;
 
@@ -62,7 +56,7 @@ export class CommPair implements AsyncDisposable {
     this.#listener = listener;
   }
 
-  /** Makes a link. */
+  /** Connects a pair. */
   static async make(scheme: keyof typeof SCHEMES, options: CommOptions = {}): Promise<CommPair> {
     const sides = await sidesOf(scheme);
     const accepted = Promise.withResolvers<Comm>();
@@ -80,72 +74,3 @@ export class CommPair implements AsyncDisposable {
     await Promise.all([this.client.close(), this.server.close()]);
   }
 }
-
-/** A peer that sends what a test likes, whatever the other end takes. */
-export class RawPeer implements Disposable {
-  readonly #stream: ByteStream;
-  readonly #reader = new FrameReader();
-
-  private constructor(stream: ByteStream) {
-    this.#stream = stream;
-  }
-
-  /** Connects to `address`, and says nothing. `context`: certificates, for `tls://`. */
-  static async dial(address: string, context?: TlsContext): Promise<RawPeer> {
-    const { host, port = 0 } = parseAddress(address);
-    const where = { hostname: host, port };
-    return new RawPeer(
-      context === undefined ? await dialTcp(where) : await nodeTls.dial({ ...where, context }),
-    );
-  }
-
-  /** Connects, and exchanges handshakes. */
-  static async greet(
-    address: string,
-    handshake: unknown = PYTHON_HANDSHAKE,
-    context?: TlsContext,
-  ): Promise<RawPeer> {
-    const peer = await RawPeer.dial(address, context);
-    await peer.write(handshake);
-    await peer.read();
-    return peer;
-  }
-
-  /** Sends bytes as they are. */
-  async send(bytes: Uint8Array): Promise<void> {
-    await this.#stream.write([bytes]);
-  }
-
-  /** Sends a message. */
-  async write(message: unknown): Promise<void> {
-    await this.#stream.write(encodeFrames(encodeMessage(message)));
-  }
-
-  /** Next message; `undefined` if the link ended. */
-  async read(): Promise<unknown> {
-    for (;;) {
-      const frames = this.#reader.next();
-      if (frames !== undefined) return decodeMessage(frames);
-      const chunk = await this.#stream.read().catch(() => null);
-      if (chunk === null) return undefined;
-      this.#reader.push(chunk.slice());
-    }
-  }
-
-  /** Ends the link. Idempotent. */
-  close(): void {
-    this.#stream.abort();
-  }
-
-  /** Ends the link. */
-  [Symbol.dispose](): void {
-    this.close();
-  }
-}
-
-/** What Python's `distributed` says first on one host. */
-export const PYTHON_HANDSHAKE: Readonly<Record<string, unknown>> = {
-  compression: null,
-  python: [3, 11, 2],
-  "pickle-protocol": 5,
-};

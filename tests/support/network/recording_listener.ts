@@ -7,17 +7,17 @@ import { listen, type ListenOptions } from "../../../comm/core/listen.ts";
 import type { Listener } from "../../../comm/core/comm.ts";
 import { SCHEMES, sidesOf } from "./comm_pair.ts";
 
-/** A listener that tells whom it took and whom it refused. */
+/** A listener that records the connections that it accepts and refuses. */
 export interface RecordingListener extends AsyncDisposable {
   /** Where it listens. */
   readonly address: string;
   /** The listener itself. */
   readonly listener: Listener;
-  /** Links that it took. */
+  /** The accepted connections. */
   readonly comms: readonly Comm[];
-  /** Why it refused others. */
+  /** The reasons of the refusals. */
   readonly refusals: readonly string[];
-  /** Waits until it has refused so many. */
+  /** Waits until `count` connections were refused. */
   refused(count: number): Promise<void>;
   /** Fails unless a good peer gets through. */
   stillServes(): Promise<void>;

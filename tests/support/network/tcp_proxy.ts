@@ -1,31 +1,29 @@
-/**
- * A TCP proxy that can fall silent, like a network that fails, or a tunnel that lost its other end. It can
- * also cut its connections, and be slow.
- */
+/** A TCP proxy that injects network faults: it drops traffic, cuts connections, delays, or goes away. */
 
 import { formatAddress, parseAddress } from "../../../comm/core/address.ts";
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { acceptAll } from "../../../comm/transport/tcp.ts";
 
-/** Forwards connections to one address until it falls silent. */
+/** Listens on loopback, and forwards connections to one address. */
 export class TcpProxy implements AsyncDisposable {
-  /** Where it listens: as the target, with another port. */
+  /** The proxy's address, with the target's scheme. */
   readonly address: Address;
   #target: { readonly hostname: string; readonly port: number };
   readonly #listener: Deno.TcpListener;
   readonly #accepting: ReturnType<typeof acceptAll>;
   readonly #conns = new Set<Deno.TcpConn>();
   readonly #pumps = new Set<Promise<void>>();
-  #isSilent = false;
+  #isDropping = false;
+  #closing: Promise<void> | undefined;
   /** Milliseconds that each piece of up to 64 KiB takes. */
   delayMs = 0;
-  /** Called with the bytes that those who connect send, as they come. */
+  /** Called with each chunk that a connecting peer sends. */
   onBytes: (bytes: Uint8Array) => void = () => {};
 
   /** Forwards to `target`, such as `"tls://127.0.0.1:8786"`. */
   constructor(target: string) {
     const { scheme } = parseAddress(target);
-    this.#target = placeOf(target);
+    this.#target = hostAndPort(target);
     this.#listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     this.address = formatAddress(scheme, "127.0.0.1", this.#listener.addr.port);
     this.#accepting = acceptAll(
@@ -37,27 +35,28 @@ export class TcpProxy implements AsyncDisposable {
     );
   }
 
-  /** From now on nothing arrives at either end, and no end is told. New connections are accepted. */
+  /** Discards all data from now on, and closes no connection. New connections are still accepted. */
   dropTraffic(): void {
-    this.#isSilent = true;
+    this.#isDropping = true;
   }
 
-  /** Ends all connections, as a machine does that goes down. New ones are forwarded, also after a silence. */
+  /** Closes all connections. New ones are forwarded, also after `dropTraffic`. */
   cut(): void {
     for (const conn of this.#conns) conn.close();
     this.#conns.clear();
-    this.#isSilent = false;
+    this.#isDropping = false;
   }
 
   /** Forwards new connections to another address. */
   redirect(target: string): void {
-    this.#target = placeOf(target);
+    this.#target = hostAndPort(target);
   }
 
   async #forward(from: Deno.TcpConn): Promise<void> {
     this.#conns.add(from);
-    if (this.#isSilent) return;
+    if (this.#isDropping) return;
     const to = await Deno.connect(this.#target);
+    if (this.#closing !== undefined) return to.close();
     this.#conns.add(to);
     this.#run(this.#pump(from, to, (bytes) => this.onBytes(bytes)));
     this.#run(this.#pump(to, from));
@@ -67,8 +66,8 @@ export class TcpProxy implements AsyncDisposable {
     const buffer = new Uint8Array(65_536);
     for (;;) {
       const count = await from.read(buffer);
-      if (this.#isSilent && count !== null) continue;
-      if (this.#isSilent) return; // what ends is not told either
+      if (this.#isDropping && count !== null) continue;
+      if (this.#isDropping) return; // the other end does not see the close either
       if (this.delayMs > 0) await new Promise((resolve) => setTimeout(resolve, this.delayMs));
       if (count === null) return await to.closeWrite();
       see?.(buffer.subarray(0, count));
@@ -81,8 +80,16 @@ export class TcpProxy implements AsyncDisposable {
     this.#pumps.add(done);
   }
 
-  /** Ends all connections. */
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Ends all connections, and refuses new ones, like a changed firewall rule. Idempotent. */
+  close(): Promise<void> {
+    return this.#closing ??= this.#close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(): Promise<void> {
     this.#accepting.abort();
     this.#listener.close();
     await this.#accepting.finished;
@@ -91,7 +98,7 @@ export class TcpProxy implements AsyncDisposable {
   }
 }
 
-function placeOf(address: string): { readonly hostname: string; readonly port: number } {
+function hostAndPort(address: string): { readonly hostname: string; readonly port: number } {
   const { host, port = 0 } = parseAddress(address);
   return { hostname: host, port };
 }

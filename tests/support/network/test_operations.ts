@@ -5,13 +5,13 @@ import type { RawMessage } from "../../../protocol/messages/types/field_validato
 import { type Operation, untyped } from "../../../protocol/messages/types/operation_table.ts";
 import type { ServedOperation } from "../../../comm/rpc/handlers.ts";
 
-/** Answers one operation, whose request is as it came. */
+/** Answers one operation. The request is not validated. */
 export type UntypedHandler = (request: RawMessage, comm: Comm, signal: AbortSignal) => unknown;
 
 /**
- * Handlers by operation, each with a row that lets everything through.
+ * Returns operations that accept any request, for the handlers by name.
  *
- * @param rows What is different in the rows of some.
+ * @param rows Overrides of the table rows, by operation.
  */
 export function testOperations(
   handlers: Readonly<Record<string, UntypedHandler>>,

@@ -1,4 +1,4 @@
-/** A peer whose messages a test scripts, such as a scheduler that gives wrong information. */
+/** Fake schedulers, and connections whose messages a test scripts. */
 
 import type { Comm, Listener } from "../../../comm/core/comm.ts";
 import { connect } from "../../../comm/core/connect.ts";
@@ -7,14 +7,12 @@ import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
 import type { Security } from "../../../security/security.ts";
 import type { TlsRole } from "../../../security/roles.ts";
 
-export type { Comm } from "../../../comm/core/comm.ts";
-
-/** A link to `address` as `role`. */
+/** Connects to `address` with the certificate of `role`. */
 export async function connectAs(address: string, security: Security, role: TlsRole): Promise<Comm> {
   return await connect(address, await loadCommOptions(security, role));
 }
 
-/** Listens as a scheduler, and hands out who comes by the first thing that it asks. */
+/** Listens as a scheduler, and hands each connection to the test, by its first operation. */
 export class FakeScheduler implements AsyncDisposable {
   readonly #listener: Listener;
   readonly #comms: Comm[];
@@ -58,14 +56,40 @@ export class FakeScheduler implements AsyncDisposable {
     return slot;
   }
 
-  /** The link whose first request is `op`, behind that request. */
+  /** Waits for a connection whose first request is `op`. That request has been read. */
   accept(op: string): Promise<Comm> {
     return this.#slot(op).promise;
   }
 
-  /** Ends all links. */
+  /** Aborts all connections. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const comm of this.#comms) comm.abort();
     await this.#listener.close();
   }
+}
+
+const RESULT = Uint8Array.of(1);
+
+/** Serves one client, and finishes each task at once with the result 1, to measure what a client costs by itself. */
+export async function finishAtOnce(comm: Comm): Promise<void> {
+  await comm.read();
+  await comm.write([{ op: "stream-start" }]);
+  try {
+    for (;;) {
+      const batch = await comm.read() as readonly { readonly op: string; readonly groups?: unknown }[];
+      for (const message of batch) {
+        if (message.op === "update-graph") await comm.write(reports(message.groups));
+      }
+    }
+  } catch {
+    comm.abort(); // the client left
+  }
+}
+
+function reports(groups: unknown): unknown[] {
+  const found: unknown[] = [];
+  for (const { tasks } of groups as readonly { readonly tasks: readonly [string][] }[]) {
+    for (const [key] of tasks) found.push({ op: "key-in-memory", key, workers: [], result: RESULT });
+  }
+  return found;
 }

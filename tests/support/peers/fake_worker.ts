@@ -14,16 +14,15 @@ import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/schedu
 import { CONFIRMATION } from "../../../protocol/messages/types/operation_table.ts";
 import { call } from "../../../comm/rpc/send_recv.ts";
 import type { Security } from "../../../security/security.ts";
-import { METRICS } from "../scheduler/scheduler_fixture.ts";
+import { registration } from "./registration.ts";
 
 /** Returns the answer to a request; undefined for none at all. */
 export type Answerer = (request: RawMessage) => unknown;
 
 /** How a {@linkcode FakeWorker} registers. */
 export interface FakeWorkerOptions {
-  /** Name. */
   readonly name: string;
-  /** Address that others are told. Default: where it listens. */
+  /** Address that it registers. Default: the one at which it listens. */
   readonly contactAddress?: string;
   /** Fields of the registration that it adds or replaces. */
   readonly registration?: RawMessage;
@@ -31,12 +30,12 @@ export interface FakeWorkerOptions {
   readonly onGetData?: Answerer;
 }
 
-/** Milliseconds between signs of life on the stream. */
+/** Milliseconds between keep-alive messages. */
 const KEEP_ALIVE_MS = 200;
 
-/** A worker that may lie. */
+/** A worker without threads, whose messages a test scripts. */
 export class FakeWorker implements AsyncDisposable {
-  /** Where peers are told to dial it. */
+  /** The address that it registered. */
   readonly address: Address;
   /** Answers requests for results. */
   onGetData: Answerer;
@@ -45,7 +44,7 @@ export class FakeWorker implements AsyncDisposable {
   readonly #listener: Listener;
   readonly #accepted: Set<Comm>;
   readonly #commands: RawMessage[] = [];
-  #signsOfLife: ReturnType<typeof setInterval> | undefined;
+  #keepAlive: ReturnType<typeof setInterval> | undefined;
   #wake: PromiseWithResolvers<void> = Promise.withResolvers();
   #dataRequests = 0;
 
@@ -63,7 +62,7 @@ export class FakeWorker implements AsyncDisposable {
     this.#accepted = accepted;
   }
 
-  /** Registers one with the scheduler at `address`, and says that it runs. */
+  /** Registers one with the scheduler at `address`, with the status `running`. */
   static async start(address: string, security: Security, options: FakeWorkerOptions): Promise<FakeWorker> {
     const commOptions: CommOptions = await loadCommOptions(security, "worker");
     const self: { worker?: FakeWorker } = {};
@@ -88,17 +87,17 @@ export class FakeWorker implements AsyncDisposable {
     return worker;
   }
 
-  /** Number of requests for results so far. */
+  /** Number of `get_data` requests so far. */
   get dataRequests(): number {
     return this.#dataRequests;
   }
 
-  /** Says something to the scheduler. */
+  /** Sends messages on its stream to the scheduler. */
   async send(...messages: readonly object[]): Promise<void> {
     await this.#comm.write(messages);
   }
 
-  /** The `nth` command with this operation, when it has come. */
+  /** Waits for the `nth` message from the scheduler with this operation. */
   async command(op: string, nth = 1): Promise<RawMessage> {
     for (;;) {
       const found = this.#commands.filter((command) => command["op"] === op)[nth - 1];
@@ -109,26 +108,11 @@ export class FakeWorker implements AsyncDisposable {
 
   async #register(fields: RawMessage = {}): Promise<void> {
     const reply = await call(this.#comm, SCHEDULER_OPERATIONS["register-worker"], {
-      address: this.address,
-      status: "init",
-      nthreads: 1,
-      name: this.#name,
-      now: 0,
-      resources: {},
-      memory_limit: null,
-      local_directory: "",
-      services: {},
-      nanny: null,
-      pid: 1,
-      versions: { host: {}, packages: {} },
-      metrics: METRICS,
-      extra: {},
-      stimulus_id: "register",
-      server_id: "Worker-false",
+      ...registration(this.address, this.#name),
       ...fields,
     });
     if (reply.status !== "OK") throw new Error(reply.message);
-    this.#signsOfLife = setInterval(
+    this.#keepAlive = setInterval(
       () => void this.send({ op: "keep-alive" }).catch(() => {}),
       KEEP_ALIVE_MS,
     );
@@ -143,7 +127,7 @@ export class FakeWorker implements AsyncDisposable {
         this.#wake = Promise.withResolvers();
       }
     } catch {
-      // The link ended.
+      // The connection ended.
     }
   }
 
@@ -167,9 +151,9 @@ export class FakeWorker implements AsyncDisposable {
     return this.onGetData(request);
   }
 
-  /** Ends it as if it had died. */
+  /** Aborts all its connections, as if it had died. */
   async [Symbol.asyncDispose](): Promise<void> {
-    clearInterval(this.#signsOfLife);
+    clearInterval(this.#keepAlive);
     this.#comm.abort();
     for (const comm of this.#accepted) comm.abort();
     await this.#listener.close();

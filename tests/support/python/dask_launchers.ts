@@ -7,6 +7,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { parse } from "@std/yaml/parse";
 import { runToEnd, TestProcess } from "../processes.ts";
+import { schedulerAddress } from "../clusters/role_processes.ts";
 
 /** A stand-in for the container image. */
 export interface Image {
@@ -117,7 +118,7 @@ export async function runOperator(image: Image, manifest: string): Promise<void>
     args: scheduler.args.flatMap((word) => word === "--host=0.0.0.0" ? HERE : [mounted(word)]),
     env: scheduler.env.map(({ name, value }) => ({ name, value: mounted(value) })),
   });
-  const [, address = ""] = await first.line(/Scheduler at:\s+(\S+)/);
+  const address = await schedulerAddress(first);
   await Deno.stat(`${volume}/journal.db`);
   const added = [{ name: "DASK_WORKER_NAME", value: "w-1" }, {
     name: "DASK_SCHEDULER_ADDRESS",

@@ -17,7 +17,7 @@ import process from "node:process";
 
 const [address = "", folder = ""] = process.argv.slice(2);
 
-function say(...values: readonly unknown[]): void {
+function print(...values: readonly unknown[]): void {
   process.stdout.write(`${values.map((value) => JSON.stringify(value)).join(" ")}\n`);
 }
 
@@ -32,11 +32,11 @@ const security: Security = {
 
   const squares = client.map((x: number): number => x * x, [1, 2, 3]);
   const total = client.submit((all: readonly number[]): number => all.reduce((a, b) => a + b, 0), squares);
-  say("gather", await client.gather(squares), await total.result());
+  print("gather", await client.gather(squares), await total.result());
 
   let done = 0;
   for await (const one of asCompleted(squares)) done += await one.result();
-  say("asCompleted", done);
+  print("asCompleted", done);
 
   const numbers = await client.scatter(new Float64Array([1.5, 2.5]));
   const values = client.submit(
@@ -53,16 +53,16 @@ const security: Security = {
     new Map([["big", 2n ** 70n]]),
   );
   const { doubled, more, when, bytes } = await values.result();
-  say("values", [...doubled], String(more.get("big")), when.toISOString(), bytes.length, bytes.at(-1));
+  print("values", [...doubled], String(more.get("big")), when.toISOString(), bytes.length, bytes.at(-1));
 
   const large = client.submit(
     (length: number) => Uint8Array.from({ length }, (_, i) => i % 251),
     3_000_000,
   );
   const read = await large.result();
-  say("large", read.length, read.every((byte, i) => byte === i % 251));
+  print("large", read.length, read.every((byte, i) => byte === i % 251));
   const given = await client.scatter(new Uint8Array(20_000_000).fill(7));
-  say(
+  print(
     "scatter",
     await client.submit((bytes: Uint8Array) => bytes.length * Number(bytes.at(-1)), given).result(),
   );
@@ -71,27 +71,27 @@ const security: Security = {
   const reverse = delayed((all: typeof rows) => all.toReversed());
   const append = delayed((all: typeof rows, more: typeof rows) => [...all, ...more]);
   const joined = client.compute(append(reverse(rows), rows), { fuse: true });
-  say("fused", joined.key.slice(0, 5), (await joined.result()).slice(999, 1001));
+  print("fused", joined.key.slice(0, 5), (await joined.result()).slice(999, 1001));
 
   const basename = client.submit(
     remoteModule<typeof import("node:path")>("node:path").basename,
     "/data/log.txt",
   );
-  say("remoteModule", await basename.result());
+  print("remoteModule", await basename.result());
 
   const failing = client.submit((drink: string): string => {
     const wanted = drink.toUpperCase();
     throw new RangeError(`no more ${wanted}`); // the line of the error
   }, "tea");
   const error = await failing.exception();
-  say("error", error instanceof RangeError, error instanceof TaskError, error?.message);
-  say("stack", error?.stack?.split("\n")[1]?.trim());
+  print("error", error instanceof RangeError, error instanceof TaskError, error?.message);
+  print("stack", error?.stack?.split("\n")[1]?.trim());
 
   const factor = 3;
   try {
-    say("captured", await client.submit((x: number) => x * factor, 14).result());
+    print("captured", await client.submit((x: number) => x * factor, 14).result());
   } catch (reason) {
-    say("refused", reason instanceof Error && reason.name);
+    print("refused", reason instanceof Error && reason.name);
   }
 
   class Weight {
@@ -113,12 +113,12 @@ const security: Security = {
     new URL("https://example.com/a"),
   )
     .result();
-  say("closure", weight.kilos, url.href);
+  print("closure", weight.kilos, url.href);
 
   const lock = client.lock("program");
   const lease = await lock.acquire();
   await lease.release();
   const links = await client.links();
-  say("tls", links[0]?.tls?.protocol ?? "none");
+  print("tls", links[0]?.tls?.protocol ?? "none");
 }
-say("closed");
+print("closed");
