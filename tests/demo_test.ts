@@ -7,6 +7,7 @@ import { textFiles } from "../examples/demo/files.ts";
 import { fractal, SEAHORSES } from "../examples/demo/fractal.ts";
 import { countWords, mergeStatistics } from "../examples/demo/words.ts";
 import { runToEnd, TestProcess } from "./support/processes.ts";
+import { gateSample } from "../tools/common/commit_sample.ts";
 
 const demo = new URL("../examples/demo.ts", import.meta.url).href;
 const sources = fileURLToPath(new URL("../examples", import.meta.url));
@@ -100,7 +101,7 @@ const MOMENTS: readonly [when: string, line: RegExp][] = [
   ["while the scheduler is down", /^Killing the scheduler/m],
 ];
 
-for (const [when, line] of MOMENTS) {
+for (const [when, line] of gateSample(MOMENTS, 4)) {
   Deno.test({
     name: `demo leaves nothing behind if it is interrupted ${when}`,
     ignore,

@@ -184,7 +184,7 @@ const CHECKS = {
 
 const USAGE = `Usage: deno task test [NAME...] [--folders LIST] [--slowest N]
 
-Without a name, runs all static checks and the suite \`unit\`. \`bash .ci/run\` runs everything.
+Without a name, runs all static checks and the suite \`unit\`. \`bash .ci/run\` runs all suites.
 
 Static checks:
 ${listNames(CHECKS)}

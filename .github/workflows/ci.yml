@@ -16,7 +16,7 @@ env:
   DENO_NO_UPDATE_CHECK: "1"
 
 jobs:
-  # Everything, as on any other machine.
+  # The gate, as on any other machine.
   linux:
     runs-on: ubuntu-latest
     timeout-minutes: 45

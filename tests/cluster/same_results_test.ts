@@ -12,6 +12,7 @@ import { isDeepStrictEqual } from "node:util";
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { type Client, type Delayed, delayed, type Future, LocalCluster, readOnly } from "../../mod.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 
 const SEED = Number(Deno.env.get("SAME_RESULTS_SEED") ?? 1);
 const RUNS = Number(Deno.env.get("SAME_RESULTS_RUNS") ?? 250);
@@ -219,7 +220,7 @@ for (const executor of ["threads", "processes"] as const) {
     });
     await using client = await cluster.connectClient();
     const failures: string[] = [];
-    for (const scenario of fc.sample(scenarios, { seed: SEED, numRuns: RUNS })) {
+    for (const scenario of gateSample(fc.sample(scenarios, { seed: SEED, numRuns: RUNS }), 3)) {
       const faults = await faultsOf(client, scenario);
       if (faults.length > 0) failures.push(`Wrong ${faults.join(", ")}: ${JSON.stringify(scenario)}`);
     }

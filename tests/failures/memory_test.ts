@@ -9,12 +9,13 @@ import { Folder } from "../support/files/files.ts";
 import { writeTextPage } from "../support/files/parquet_page.ts";
 import { BAG_SWEEP, nameOf, runBagCase, runCase, SWEEP } from "../support/worker/memory_sweep.ts";
 import { startCluster, type TestCluster } from "../support/clusters/cluster.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 
 const MIB = 2 ** 20;
 /** Selects the sample. `MEMORY_SEED=N` selects another one. */
 const SEED = Deno.env.get("MEMORY_SEED") ?? "1";
 
-for (const load of [0.25, 2]) {
+for (const load of gateSample([0.25, 2], 2)) {
   // Pieces of 100 bytes take too long for the gate.
   const cases = SWEEP.filter((one) => one.load === load && one.piece > 100);
   const one = cases[seedOf(`${SEED} ${load}`) % cases.length] as typeof cases[number];
@@ -27,7 +28,7 @@ for (const load of [0.25, 2]) {
   );
 }
 
-for (const file of ["gzip", "row group"]) {
+for (const file of gateSample(["gzip", "row group"], 2)) {
   const cases = BAG_SWEEP.filter((one) => one.file === file);
   const one = cases[seedOf(`${SEED} ${file}`) % cases.length] as typeof cases[number];
   Deno.test(

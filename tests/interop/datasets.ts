@@ -12,6 +12,7 @@ import { installDuckDb } from "../../tools/setup/duckdb.ts";
 import { Folder } from "../support/files/files.ts";
 import { runToEnd } from "../support/processes.ts";
 import { pythonProgram } from "../support/python/python.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 
 const SEED = Number(Deno.env.get("DATASETS_SEED") ?? 1);
 const RUNS = Number(Deno.env.get("DATASETS_RUNS") ?? 150);
@@ -114,10 +115,8 @@ Deno.test(`DuckDB and pyarrow read what a Bag writes (seed ${SEED})`, async () =
   using folder = new Folder();
   await using client = await Client.connect(undefined, { nWorkers: 1 });
   const cases = [];
-  for (
-    const [i, { kind, types, layout, rows: lists }] of fc.sample(outputs, { seed: SEED, numRuns: RUNS / 3 })
-      .entries()
-  ) {
+  const sample = gateSample(fc.sample(outputs, { seed: SEED, numRuns: RUNS / 3 }), 3);
+  for (const [i, { kind, types, layout, rows: lists }] of sample.entries()) {
     const named = <T>(values: readonly T[]) =>
       Object.fromEntries(values.map((value, at) => [`c${at}`, value]));
     const rows = lists.map(([key, ...values], id) => ({ id, key, ...named(values) }));

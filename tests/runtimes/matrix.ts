@@ -5,6 +5,7 @@
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { Scheduler } from "../../mod.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 import { allCases, pairwise, titleOf } from "../support/matrix/cases.ts";
 import { MatrixPki } from "../support/matrix/pki.ts";
 import { Matrix } from "../support/matrix/run.ts";
@@ -27,7 +28,7 @@ for (const runtime of installedRuntimes()) {
         kind.name !== "key usage without digitalSignature" || (party === "node" && version === "1.3")
       )
       .map((one) => ({ ...one, parties: { ...one.parties, dialler: party } as const }));
-    const chosen = Deno.env.has("DASK_WHOLE_MATRIX") ? cases : pairwise(cases);
+    const chosen = Deno.env.has("DASK_WHOLE_MATRIX") ? cases : gateSample(pairwise(cases), 3);
     await using matrix = await Matrix.start(undefined, {
       [party]: [runtime.program, await withProgram(runtime, AGENT)],
     });

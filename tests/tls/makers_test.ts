@@ -21,6 +21,7 @@ import { TestCa } from "../support/pki/pki.ts";
 import { dialAs, readAll, TestListener } from "../support/tls/tls_pair.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 
 const ALL = madePairs();
 
@@ -41,7 +42,7 @@ Deno.test("The certificate fixtures from other tools are complete, and valid bey
   }
 });
 
-for (const made of ALL) {
+for (const made of gateSample(ALL, 3)) {
   for (const version of ["1.2", "1.3"] as const) {
     Deno.test(`A cluster runs over TLS ${version} with certificates of ${made.id}`, async () => {
       const security = { ...made.security(), tlsMinVersion: version, tlsMaxVersion: version };
@@ -57,7 +58,9 @@ for (const made of ALL) {
       assertEquals(scheduler.identity().security?.refused.handshake, 0);
     });
   }
+}
 
+for (const made of ALL) {
   Deno.test(`A role with certificates of ${made.id} and a peer with other certificates refuse each other`, async () => {
     const others = await (await TestCa.make("stranger-ca")).security();
     await using ours = await TestListener.start(made.security());

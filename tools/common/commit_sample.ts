@@ -1,6 +1,6 @@
 /**
- * Chooses the part of a long suite that the gate runs. The choice follows from the commit, so a failure can
- * be repeated, and successive commits cover the whole suite.
+ * Chooses the cases of a long sweep that the gate runs. `.ci/run` sets `TEST_SAMPLE` to a number that it
+ * derives from the commit, so successive commits cover the whole sweep. Without it, all cases run.
  */
 
 import { root } from "./package.ts";
@@ -21,4 +21,16 @@ export async function commitSeed(): Promise<number> {
 /** Returns every `oneIn`th of `items`. The `seed` decides which is the first. */
 export function sampleOf<T>(items: readonly T[], oneIn: number, seed: number): T[] {
   return items.filter((_, index) => (index + seed) % oneIn === 0);
+}
+
+/**
+ * Returns every `oneIn`th of `items` if `TEST_SAMPLE` is set, and otherwise all of them.
+ *
+ * @throws {RangeError} If `TEST_SAMPLE` is not a whole number, which would select nothing.
+ */
+export function gateSample<T>(items: readonly T[], oneIn: number): readonly T[] {
+  const seed = Deno.env.get("TEST_SAMPLE");
+  if (seed === undefined) return items;
+  if (!/^\d+$/.test(seed)) throw new RangeError(`TEST_SAMPLE must be a whole number, but is "${seed}"`);
+  return sampleOf(items, oneIn, Number(seed));
 }

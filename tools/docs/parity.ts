@@ -177,7 +177,7 @@ function differenceRows(differences: Readonly<Record<string, Difference>>): stri
 }
 
 if (import.meta.main) {
-  const { pythonWithDask } = await import("../suites/interop.ts");
+  const { pythonWithDask } = await import("../setup/python.ts");
   const names = Deno.args.includes("--offline")
     ? namesIn(await Deno.readTextFile(PAGE))
     : await namesOf(await pythonWithDask());

@@ -1,9 +1,9 @@
 /**
  * Runs Dask's own tests, with Python's clients and workers, on a scheduler of this package.
  *
- * `deno task test conformance [--tests FOLDER] [--only TEXT] [--one-in N] [--write]`. `--tests` names a
+ * `deno task test conformance [--tests FOLDER] [--only TEXT] [--write]`. `--tests` names a
  * checkout of Dask's repository, which contains `distributed/tests`. The default is the older and smaller set
- * of tests that Debian packages. `--one-in` runs a sample, which differs from commit to commit. `--write`
+ * of tests that Debian packages. The gate runs a sixth of them. `--write`
  * writes `docs/conformance.md`.
  *
  * The run fails if the tests cannot be downloaded, if a test fails that `failures.tsv` does not list, or if
@@ -11,7 +11,6 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { wholeNumber } from "../../cli/flags/flags.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { pythonWithDask, QUICK_PYTHON } from "../setup/python.ts";
 import { root } from "../common/package.ts";
@@ -19,7 +18,7 @@ import { toolFlags } from "../common/flags.ts";
 import { printLine, run } from "../common/run.ts";
 import { wrapped } from "../common/wrap_text.ts";
 import { judge, type Result, type Results, RETRY_BUDGET, runWithRetries } from "./conformance_results.ts";
-import { commitSeed, sampleOf } from "../common/commit_sample.ts";
+import { gateSample } from "../common/commit_sample.ts";
 import { download } from "../setup/download.ts";
 import { exitWithCounts } from "./suite_runner.ts";
 import type { Counts } from "../common/summary.ts";
@@ -216,12 +215,10 @@ async function main(args: readonly string[]): Promise<Counts> {
   const { text, on } = toolFlags(args, {
     tests: { type: "string", value: "FOLDER", help: "Checkout of Dask's repository" },
     only: { type: "string", value: "TEXT", help: "Run only the tests with this in their names" },
-    "one-in": { type: "string", value: "N", help: "Run every Nth test; the commit decides which [1]" },
     write: { type: "boolean", help: "Write docs/conformance.md" },
   });
-  const oneIn = wholeNumber("one-in", text["one-in"] ?? "1", 1, 1000);
-  if (on["write"] === true && (text["only"] !== undefined || oneIn > 1)) {
-    throw new Error("--write needs the results of all tests: leave out --only and --one-in");
+  if (on["write"] === true && (text["only"] !== undefined || Deno.env.has("TEST_SAMPLE"))) {
+    throw new Error("--write needs the results of all tests: leave out --only, and unset TEST_SAMPLE");
   }
   const work = await Deno.makeTempDir({ prefix: "conformance-" });
   try {
@@ -230,7 +227,7 @@ async function main(args: readonly string[]): Promise<Counts> {
       : await fromRepository(text["tests"], work);
     const known = await knownFailures();
     const named = (await readLines(suite.list)).filter((id) => id.includes(text["only"] ?? ""));
-    const ids = oneIn === 1 ? named : sampleOf(named, oneIn, await commitSeed());
+    const ids = gateSample(named, 6);
     const ran = await runAll(suite, await pythonWithDask(), known, ids);
     const { counts, lines } = judge(ran, known);
     for (const line of lines) printLine(line);

@@ -1,26 +1,27 @@
 /**
- * Simulates the seeds that the suite `integration` leaves out: `deno task test seeds [--minutes N]`. First
- * come a few seeds that are derived from the hash of the current commit, whatever the time limit is. Then
- * come the extra seeds of each series, while there is time.
+ * Simulates the seeds that the suite `integration` leaves out: `deno task test seeds`. First come a few seeds
+ * that are derived from the hash of the current commit, then the extra seeds of each series. The gate runs a
+ * tenth of those.
  */
 
-import { constants, setPriority } from "node:os";
-import { wholeNumber } from "../../cli/flags/flags.ts";
 import { SimulationFailure } from "../../testing/world/simulation_loop.ts";
 import { SERIES, type Series, USUAL } from "../../tests/support/simulation/seeds.ts";
 import { repeatCommand, runSimulation } from "../../tests/support/simulation/simulation.ts";
-import { commitSeed } from "../common/commit_sample.ts";
+import { commitSeed, gateSample } from "../common/commit_sample.ts";
 import { toolFlags } from "../common/flags.ts";
 import { printLine } from "../common/run.ts";
-import { closingLine, type Counts, none, skipLine } from "../common/summary.ts";
+import { closingLine, none } from "../common/summary.ts";
 
 /** Number of seeds of each series that are derived from the commit. */
 const COMMIT_SEEDS = 3;
 
-/** Runs one seed of a series. Returns the message of its failure, or undefined if it passes. */
-async function failureOf({ options }: Series, seed: number): Promise<string | undefined> {
+/** Runs seeds of a series until one fails. Returns the message of that failure, if there is one. */
+export async function firstFailure(
+  { options }: Series,
+  seeds: readonly number[],
+): Promise<string | undefined> {
   try {
-    await runSimulation({ ...options, seed });
+    for (const seed of seeds) await runSimulation({ ...options, seed });
     return undefined;
   } catch (error) {
     if (error instanceof SimulationFailure) return error.message;
@@ -28,53 +29,28 @@ async function failureOf({ options }: Series, seed: number): Promise<string | un
   }
 }
 
-/** Runs the extra seeds of a series while `hasTime` returns true. Returns the result and a message. */
-export async function runRest(
-  series: Series,
-  hasTime: () => boolean,
-): Promise<readonly [keyof Counts, string]> {
-  const { tested, last } = series;
-  for (let seed = tested + 1; seed <= last; seed++) {
-    if (!hasTime()) return ["skipped", `no time for the seeds ${seed} to ${last}`];
-    const failure = await failureOf(series, seed);
-    if (failure !== undefined) return ["failed", failure];
-  }
-  return ["passed", `seeds ${tested + 1} to ${last}`];
-}
-
 if (import.meta.main) {
-  const { text } = toolFlags(Deno.args, {
-    minutes: {
-      type: "string",
-      value: "N",
-      help: "Skip the extra seeds that have not begun by then [no limit]",
-    },
-  });
-  const minutes = text["minutes"] === undefined ? Infinity : wholeNumber("minutes", text["minutes"], 0, 1e6);
+  toolFlags(Deno.args, {});
   const counts = { ...none };
   const failures: string[] = [];
-  const report = (name: string, result: keyof Counts, why: string): void => {
-    printLine(result === "skipped" ? skipLine(name, why) : `${name} ... ${result}: ${why}`);
+  const check = async (name: string, series: Series, seeds: readonly number[], summary: string) => {
+    const failure = await firstFailure(series, seeds);
+    const result = failure === undefined ? "passed" : "failed";
+    printLine(`${name} ${series.what} ... ${result}: ${failure ?? summary}`);
     counts[result]++;
-    if (result === "failed") failures.push(...why.split("\nLast events:", 1));
+    if (failure !== undefined) failures.push(...failure.split("\nLast events:", 1));
   };
   const all = [...SERIES, USUAL];
   const first = await commitSeed();
   for (let seed = first; seed < first + COMMIT_SEEDS; seed++) {
     for (const series of all) {
-      const failure = await failureOf(series, seed);
-      const why = failure ?? repeatCommand({ ...series.options, seed });
-      report(`seed of this commit ${series.what}`, failure === undefined ? "passed" : "failed", why);
+      await check("seed of this commit", series, [seed], repeatCommand({ ...series.options, seed }));
     }
   }
-  // Lower the priority, so that the extra seeds use only idle CPU time. Starting with `nice` would not do:
-  // while Deno loads modules, it holds cache locks that the other tests need.
-  setPriority(constants.priority.PRIORITY_LOW);
   for (const series of all) {
-    report(
-      `extra seeds ${series.what}`,
-      ...await runRest(series, () => performance.now() < minutes * 60_000),
-    );
+    const { tested, last } = series;
+    const seeds = gateSample(Array.from({ length: last - tested }, (_, i) => tested + 1 + i), 10);
+    await check("extra seeds", series, seeds, `${seeds.length} of the seeds ${tested + 1} to ${last}`);
   }
   for (const failure of failures) printLine(failure); // repeated, because CI shows the last lines
   printLine(`\n${closingLine(counts)}`);

@@ -4,7 +4,6 @@ import { createHash } from "node:crypto";
 import { encodeFrames, FrameReader } from "../../../protocol/framing/frames.ts";
 import { COMPACT_FORMS } from "../../../protocol/messages/streams/compact_forms.ts";
 import { decodeLimits, decodeMessage, encodeMessage } from "../../../protocol/framing/message.ts";
-import type { RawMessage } from "../../../protocol/messages/types/field_validators.ts";
 import { DASK_MESSAGES, DASK_REQUESTS } from "./python_requests.ts";
 import { splitPayload } from "../../../protocol/framing/payload_shards.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";

@@ -70,7 +70,10 @@ export class FakeScheduler implements AsyncDisposable {
 
 const RESULT = Uint8Array.of(1);
 
-/** Serves one client, and finishes each task at once with the result 1, to measure what a client costs by itself. */
+/**
+ * Serves one client, and finishes each task at once with the result 1, to measure what a client costs by
+ * itself.
+ */
 export async function finishAtOnce(comm: Comm): Promise<void> {
   await comm.read();
   await comm.write([{ op: "stream-start" }]);

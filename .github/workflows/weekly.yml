@@ -1,0 +1,38 @@
+name: weekly
+on:
+  schedule:
+    - cron: "17 4 * * 1"
+  workflow_dispatch:
+permissions:
+  contents: read
+env:
+  DENO_NO_UPDATE_CHECK: "1"
+jobs:
+  # The gate, with all cases of the sweeps that it samples for a commit.
+  full:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.12"
+      - uses: mamba-org/setup-micromamba@v2
+      # As root: the script installs packages, and some tests create namespaces and mounts.
+      - run: sudo env "PATH=$PATH" bash .ci/run --full
+
+  # The only job whose Deno is not pinned. It shows what a release breaks, without failing unrelated changes.
+  newest-deno:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: denoland/setup-deno@v2
+        with:
+          deno-version: latest
+      - run: deno task test
+      - run: deno task test integration
+        if: ${{ !cancelled() }}
