@@ -1,8 +1,8 @@
 /**
  * Checks architecture rules that the compiler does not: imports go only down the layer table of
- * `docs/architecture.md` and form no cycle; pure folders use no Deno, Node or clock API; no type is `any`; no
- * array is spread into `push`; comments and documents are at most 110 columns wide; only the owners of
- * memory force garbage collection; the release tools import no test code.
+ * `docs/architecture.md` and form no cycle, except small ones of types; pure folders use no Deno, Node or
+ * clock API; no type is `any`; no array is spread into `push`; comments and documents are at most 110 columns
+ * wide; only the owners of memory force garbage collection; the release tools import no test code.
  *
  * Run with `deno task test arch`.
  */
@@ -81,7 +81,19 @@ const rules: Rules = {
   ],
   unpublished: ["tests", "tools", "vendor", "examples", "bench"],
   independent: { "tools/release": ["tests", "bench"] }, // the npm build runs when users install a clone
+  // The scheduler's records of tasks, workers, clients, groups and pools refer to each other.
+  typeCycleMax: 6,
   importers: {
+    // The core of the scheduler's state machine knows its features only by their hooks.
+    "scheduler/state/features": [
+      "scheduler/state/scheduler_state.ts",
+      "scheduler/state/stimuli.ts",
+      "scheduler/state/views",
+      "scheduler/extensions",
+      "scheduler/handlers",
+      "scheduler/http",
+      "scheduler/scheduler_server.ts",
+    ],
     // Only the memory governor and the client's one rule force garbage collection.
     "internal/v8/garbage_collection.ts": [
       "worker/memory/governor.ts",

@@ -1,7 +1,7 @@
 /**
  * Checks calls that may share a task with an earlier call, because they are pure or have a user-chosen key.
  * The scheduler checks against the tasks that this client holds no Future of
- * (`scheduler/state/handlers/key_conflicts.ts` and `ignored_options.ts`).
+ * (`scheduler/state/handlers/graph.ts` and `ignored_options.ts`).
  */
 
 import { StringMap } from "../../internal/collections/string_map.ts";

@@ -32,8 +32,10 @@ export interface Rules {
   readonly unpublished: readonly string[];
   /** For some unpublished folders, the folders that they must not import, even indirectly. */
   readonly independent?: Readonly<Record<string, readonly string[]>>;
-  /** For some files, the only published files that may import them. */
+  /** For some files and folders, the only published files and folders that may import them. */
   readonly importers?: Readonly<Record<string, readonly string[]>>;
+  /** Maximum number of files that may all reach each other through imports of types. */
+  readonly typeCycleMax: number;
 }
 
 interface Import {
@@ -99,6 +101,7 @@ export function misdescribed(layers: readonly Layer[], path: string, page: strin
 export function findings(files: readonly SourceFile[], rules: Rules): string[] {
   const found: string[] = [];
   const graph = new Map<string, readonly string[]>();
+  const withTypes = new Map<string, readonly string[]>();
   const folders = new Map<string, Set<string>>();
   const unpublished = new Map<string, readonly Import[]>();
   for (const file of files) {
@@ -111,6 +114,7 @@ export function findings(files: readonly SourceFile[], rules: Rules): string[] {
     found.push(...anyTypes(file.path, tree));
     if (isTestFile(file.path)) continue;
     graph.set(file.path, imports.filter((one) => !one.typeOnly).map((one) => one.to));
+    withTypes.set(file.path, imports.map((one) => one.to));
     addFolders(folders, file.path, imports);
     found.push(...spreadsIntoLists(file.path, tree));
     const layer = layerOf(file.path, rules);
@@ -124,7 +128,13 @@ export function findings(files: readonly SourceFile[], rules: Rules): string[] {
       found.push(...impurities(file.path, tree, imports));
     }
   }
-  return [...found, ...cycles(graph), ...cycles(folders), ...forbiddenImports(unpublished, rules)];
+  return [
+    ...found,
+    ...cycles(graph),
+    ...cycles(folders),
+    ...largeCycles(withTypes, rules.typeCycleMax),
+    ...forbiddenImports(unpublished, rules),
+  ];
 }
 
 /** Returns the violations of `rules.independent`, given the imports of each unpublished file. */
@@ -222,9 +232,9 @@ function direction(path: string, imports: readonly Import[], layer: Layer, rules
       found.push(`${path}:${line}: imports ${to}, which is not published`);
       continue;
     }
-    const importers = rules.importers?.[to];
-    if (importers?.includes(path) === false) {
-      found.push(`${path}:${line}: only ${importers.join(", ")} may import ${to}`);
+    for (const [place, importers] of Object.entries(rules.importers ?? {})) {
+      if (!inAny(to, [place]) || inAny(path, [place, ...importers])) continue;
+      found.push(`${path}:${line}: only ${importers.join(", ")} may import ${place}`);
     }
     const home = layerOf(to, rules);
     if (to === "deno.json" || home === layer || (home !== undefined && layer.imports.includes(home.folder))) {
@@ -325,5 +335,33 @@ function cycles(graph: ReadonlyMap<string, Iterable<string>>): string[] {
     done.add(file);
   };
   for (const file of graph.keys()) walk(file);
+  return found;
+}
+
+/**
+ * Returns a violation for each strongly connected component of more than `most` files (Tarjan's algorithm).
+ */
+function largeCycles(graph: ReadonlyMap<string, readonly string[]>, most: number): string[] {
+  const found: string[] = [];
+  const stack: string[] = [];
+  /**
+   * For each visited file, the lowest stack index that it reaches; `Infinity` once its component is complete.
+   */
+  const lowest = new Map<string, number>();
+  const walk = (file: string): number => {
+    const index = stack.push(file) - 1;
+    let low = index;
+    lowest.set(file, low);
+    for (const next of graph.get(file) ?? []) low = Math.min(low, lowest.get(next) ?? walk(next));
+    lowest.set(file, low);
+    if (low < index) return low;
+    const component = stack.splice(index).sort();
+    for (const member of component) lowest.set(member, Infinity);
+    if (component.length > most) {
+      found.push(`${file}:1: more than ${most} files import each other's types: ${component.join(", ")}`);
+    }
+    return Infinity;
+  };
+  for (const file of graph.keys()) if (!lowest.has(file)) walk(file);
   return found;
 }

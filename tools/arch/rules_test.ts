@@ -11,6 +11,7 @@ const rules: Rules = {
   pureFiles: [],
   needDeno: ["top"],
   unpublished: ["testing"],
+  typeCycleMax: 2,
 };
 
 function check(files: Record<string, string>): string[] {
@@ -133,7 +134,7 @@ Deno.test("findings ignores comments, strings and property names", () => {
   );
 });
 
-Deno.test("findings reports a file cycle once, and ignores cycles of type imports", () => {
+Deno.test("findings reports a file cycle once, and allows a small cycle of type imports", () => {
   const a = `import { b } from "./b.ts"; export const a = b;`;
   assertEquals(check({ "low/a.ts": a, "low/b.ts": `import { a } from "./a.ts"; export const b = a;` }), [
     "low/a.ts:1: import cycle: low/a.ts -> low/b.ts -> low/a.ts",
@@ -142,6 +143,30 @@ Deno.test("findings reports a file cycle once, and ignores cycles of type import
     check({ "low/a.ts": a, "low/b.ts": `import type { A } from "./a.ts"; export const b: A = 1;` }),
     [],
   );
+});
+
+Deno.test("findings reports a large cycle of type imports, without the files that only lead to it", () => {
+  const importing = (...names: string[]) =>
+    names.map((name) => `import type {} from "./${name}.ts";`).join("");
+  const files = {
+    "low/user.ts": importing("a"),
+    "low/a.ts": importing("leaf", "b"),
+    "low/b.ts": importing("a", "c"),
+    "low/c.ts": importing("leaf", "b"),
+    "low/leaf.ts": "",
+  };
+  assertEquals(check(files), [
+    "low/a.ts:1: more than 2 files import each other's types: low/a.ts, low/b.ts, low/c.ts",
+  ]);
+  assertEquals(check({ ...files, "low/c.ts": importing("leaf") }), []);
+});
+
+Deno.test("findings lets only the listed folders import from a restricted folder", () => {
+  const files = ["low/inner/b.ts", "low/friend/a.ts", "low/other/a.ts"]
+    .map((path) => ({ path, text: `import type {} from "../inner/a.ts";` }));
+  assertEquals(findings(files, { ...rules, importers: { "low/inner": ["low/friend"] } }), [
+    "low/other/a.ts:1: only low/friend may import low/inner",
+  ]);
 });
 
 Deno.test("findings rejects the type any, and folders that are in no layer", () => {

@@ -46,7 +46,7 @@ export class OutboxBuilder {
 
   /**
    * Adds a message to a client. If the client is disconnected, the message is dropped, because the client is
-   * sent the status of its keys when it reconnects (`client_reconnect.ts`).
+   * sent the status of its keys when it reconnects (`disconnected_clients.ts`).
    */
   sendToClient(cs: ClientState, report: ClientReport): void { // hot: per task
     assert(!cs.hasLeft, "Cannot send a message to a removed client");

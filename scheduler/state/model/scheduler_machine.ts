@@ -22,7 +22,14 @@ import { PromisedKeys } from "./promised_keys.ts";
 import type { ErrorPayload, TaskDetails } from "./task_details.ts";
 import { GROUP_RULES, type GroupRules, type TaskGroup } from "./task_group.ts";
 import { TaskGroups } from "./task_groups.ts";
-import { comparePriority, type Rank, type State, STATE_NAMES, type StateName, TaskState } from "./task_state.ts";
+import {
+  comparePriority,
+  type Rank,
+  type State,
+  STATE_NAMES,
+  type StateName,
+  TaskState,
+} from "./task_state.ts";
 import { WorkerNames } from "./worker_names.ts";
 import type { WorkerState } from "./worker_state.ts";
 import type { Journal } from "./journal.ts";

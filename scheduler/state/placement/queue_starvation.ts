@@ -2,7 +2,7 @@
  * Prevents starvation of queued tasks, by letting one go to a worker that other clients' tasks keep full.
  *
  * Tasks that are not root-ish are all sent to workers immediately. Those workers have no room until nearly
- * all of these tasks are done, so queued tasks would not get their fair share (`model/fair_share.ts`).
+ * all of these tasks are done, so queued tasks would not get their fair share (`fair_share.ts`).
  */
 
 import { mayRun } from "./constraints.ts";

@@ -1,5 +1,5 @@
 /**
- * Asks workers to fetch replicas of results. `replica_placement.ts` chooses the workers, and
+ * Asks workers to fetch replicas of results. `receivers.ts` chooses the workers, and
  * `replica_retry_schedule.ts` decides when to repeat a request.
  */
 

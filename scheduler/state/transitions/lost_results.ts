@@ -5,7 +5,7 @@
  *   as finished for them. It runs again when a dependent must run, or a client fetches the result.
  * - Even then it does not run if the result was small enough to reach the scheduler, whose copy goes to a
  *   worker instead. That happens as late as possible: until then, the copy does not keep the inputs of its
- *   task from changing (`handlers/changed_results.ts`).
+ *   task from changing (`changed_results.ts`).
  */
 
 import { assert } from "../../../internal/assert.ts";
