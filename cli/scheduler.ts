@@ -4,7 +4,7 @@ import { parseAddress } from "../comm/core/address.ts";
 import { checkOptions } from "../internal/options/options.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/driver/options.ts";
-import { SchedulerShell } from "../scheduler/scheduler_server.ts";
+import { SchedulerServer } from "../scheduler/scheduler_server.ts";
 import { hasAuthority, seedTls } from "../security/live/tls_warm_up.ts";
 import {
   durationMs,
@@ -112,7 +112,7 @@ export async function startScheduler(
     ...idleTimeout !== undefined && { idleTimeout: durationMs("idle-timeout", idleTimeout) },
   };
   checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
-  const scheduler = await withPidFile(flags, () => SchedulerShell.start(options));
+  const scheduler = await withPidFile(flags, () => SchedulerServer.start(options));
   if (journal !== undefined && options.port === 0 && contactAddress === undefined) {
     getLogger("distributed.scheduler").warning(
       "Clients and workers wait only at this address, and --port 0 picks another at each start. " +

@@ -17,7 +17,7 @@ import { whileSeeding } from "../security/live/tls_warm_up.ts";
 import type { Security } from "../security/security.ts";
 import { identities } from "./handlers/identity.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "./driver/options.ts";
-import type { SchedulerShell } from "./scheduler_server.ts";
+import type { SchedulerServer } from "./scheduler_server.ts";
 import type { RetireOptions } from "./state/model/stimulus.ts";
 
 export type { SchedulerOptions } from "./driver/options.ts";
@@ -47,9 +47,9 @@ const RETIRE_OPTIONS: Validators<RetireOptions> = {
  * ```
  */
 export class Scheduler implements AsyncDisposable {
-  readonly #shell: SchedulerShell;
+  readonly #shell: SchedulerServer;
 
-  private constructor(shell: SchedulerShell) {
+  private constructor(shell: SchedulerServer) {
     this.#shell = shell;
   }
 
@@ -65,8 +65,8 @@ export class Scheduler implements AsyncDisposable {
     needsDeno("Scheduler.start");
     const all = { ...options, config: configOf(options.config) };
     // Loaded lazily, because most programs that import this package start no scheduler.
-    const { SchedulerShell } = await whileSeeding(import("./scheduler_server.ts"), all.security, all.config);
-    return new Scheduler(await SchedulerShell.start(all));
+    const { SchedulerServer } = await whileSeeding(import("./scheduler_server.ts"), all.security, all.config);
+    return new Scheduler(await SchedulerServer.start(all));
   }
 
   /** Unique id of the form `Scheduler-<uuid>`. */

@@ -49,17 +49,17 @@ import { GraphSpans } from "./driver/graph_spans.ts";
 import { schedulerIdentity } from "./handlers/identity.ts";
 import type { SchedulerDashboard } from "./http/dashboard.ts";
 import { ConnectionCounters, type MetricsHost, metricsOf } from "./http/prometheus.ts";
-import { Observers } from "./handlers/monitoring_requests.ts";
+import { MonitoringRequests } from "./handlers/monitoring_requests.ts";
 import { schedulerOperations } from "./handlers/operations.ts";
 import { type SchedulerOptions, type SchedulerSettings, schedulerSettings } from "./driver/options.ts";
 import { graphValuesThatFit } from "./driver/memory_limits.ts";
 import { PeerLiveness } from "./streams/peer_liveness.ts";
-import { Peers } from "./driver/peer_registry.ts";
+import { PeerRegistry } from "./driver/peer_registry.ts";
 import { closingError, Driver } from "./driver/driver.ts";
 import { GraphQueue } from "./python/graph_queue.ts";
 import { firstReader, otherReader, withOtherReaders } from "./python/graph_readers.ts";
 import { materialise } from "./python/materialiser.ts";
-import { Recorder, RecordingFile } from "./driver/stimulus_recorder.ts";
+import { RecordingFile, StimulusRecorder } from "./driver/stimulus_recorder.ts";
 import { ScatterRelay } from "./handlers/scatter_relay.ts";
 import { SchedulerFile } from "./scheduler_file.ts";
 import { SchedulerPlugins } from "./scheduler_plugins.ts";
@@ -102,7 +102,7 @@ interface OpenedJournal {
 }
 
 /** A running scheduler. */
-export class SchedulerShell {
+export class SchedulerServer {
   /** Unique id of the form `Scheduler-<uuid>`. */
   readonly id: string;
   /** Resolves when the scheduler has closed, by `close` or by itself; rejects if it failed. */
@@ -111,7 +111,7 @@ export class SchedulerShell {
   readonly #platform: Platform;
   readonly #state: SchedulerView;
   readonly #driver: Driver;
-  readonly #peers = new Peers();
+  readonly #peers = new PeerRegistry();
   readonly #machines = new WorkerMachines();
   readonly #server: Server;
   readonly #pool: ConnectionPool;
@@ -120,7 +120,7 @@ export class SchedulerShell {
   readonly #gatherer: Gatherer;
   readonly #scatterRelay: ScatterRelay;
   readonly #graphs: GraphQueue;
-  readonly #observers: Observers;
+  readonly #observers: MonitoringRequests;
   readonly #credentials: Credentials;
   readonly #started: number;
   readonly #plugins: SchedulerPlugins;
@@ -169,7 +169,9 @@ export class SchedulerShell {
       clock,
       peers: this.#peers,
       spans: GraphSpans.open(clock),
-      recorder: parts.onRecord === undefined ? undefined : new Recorder(settings.state, parts.onRecord),
+      recorder: parts.onRecord === undefined
+        ? undefined
+        : new StimulusRecorder(settings.state, parts.onRecord),
       journal: journal?.writer,
       onEvent: (event) => this.#onEvent(event),
       onFailure: (error) => this.#fail(error),
@@ -201,7 +203,7 @@ export class SchedulerShell {
       noWorkersTimeout: settings.state.noWorkersTimeout ?? Infinity,
       clock,
     });
-    this.#observers = new Observers({
+    this.#observers = new MonitoringRequests({
       state,
       clock,
       request: (request, signal) => driver.request(request, signal),
@@ -283,7 +285,7 @@ export class SchedulerShell {
   }
 
   /** Same as `Scheduler.start`, but `parts` can replace the scheduler's dependencies. */
-  static async start(options: SchedulerOptions, parts: SchedulerParts = {}): Promise<SchedulerShell> {
+  static async start(options: SchedulerOptions, parts: SchedulerParts = {}): Promise<SchedulerServer> {
     const { security, schedulerFile } = options;
     const config = configOf(options.config);
     announceConfig(config, "scheduler");
@@ -300,7 +302,7 @@ export class SchedulerShell {
       : await openJournal(options.journal, parts, opened);
     const recording = options.record === undefined ? undefined : await RecordingFile.open(options.record);
     const onRecord = recording === undefined ? parts.onRecord : (line: string) => recording.write(line);
-    const shell = new SchedulerShell(settings, commOptions, {
+    const shell = new SchedulerServer(settings, commOptions, {
       ...parts,
       ...onRecord !== undefined && { onRecord },
     }, journal);

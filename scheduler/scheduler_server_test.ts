@@ -9,7 +9,7 @@ import { call } from "../comm/rpc/send_recv.ts";
 import { RawPeer } from "../tests/support/peers/raw_peer.ts";
 import { registration } from "../tests/support/peers/registration.ts";
 import { Scheduler } from "./scheduler.ts";
-import { SchedulerShell } from "./scheduler_server.ts";
+import { SchedulerServer } from "./scheduler_server.ts";
 import type { RetireOptions } from "./state/model/stimulus.ts";
 
 /** A clock that advances only when the test sets it, and whose timers never fire. */
@@ -25,7 +25,7 @@ class StoppedClock implements Clock {
 
 Deno.test("A refused registration does not drop other effects that were due at the same time", async () => {
   const clock = new StoppedClock();
-  const shell = await SchedulerShell.start({ protocol: "inproc" }, {
+  const shell = await SchedulerServer.start({ protocol: "inproc" }, {
     platform: { ...systemPlatform, clock },
   });
   const comms: Comm[] = [];
@@ -100,7 +100,7 @@ Deno.test("A worker that disconnects during the reachability check is not regist
     },
   };
   const options = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
-  const shell = await SchedulerShell.start(options, { platform: { ...systemPlatform, network } });
+  const shell = await SchedulerServer.start(options, { platform: { ...systemPlatform, network } });
   using worker = await RawPeer.greet(shell.address);
   await worker.write(registration("tcp://127.0.0.1:9", "w"));
   const signal = await dialled.promise;

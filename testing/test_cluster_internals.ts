@@ -11,7 +11,7 @@ import { Session } from "../client/session/session.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
-import { SchedulerShell } from "../scheduler/scheduler_server.ts";
+import { SchedulerServer } from "../scheduler/scheduler_server.ts";
 import { standardState } from "../scheduler/driver/create_state_machine.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import { MemoryStore } from "../worker/memory/memory_store.ts";
@@ -161,7 +161,7 @@ export class Engine {
     const started: RunningScheduler = this.#scheduler = { role, state: undefined };
     const { config } = this.#options;
     const options = { host: SCHEDULER_HOST, port: SCHEDULER_PORT, protocol: "tcp", config } as const;
-    await this.timeDriver.during(SchedulerShell.start(options, {
+    await this.timeDriver.during(SchedulerServer.start(options, {
       platform: role.platform,
       makeState: (given) => started.state = standardState(given),
     }));

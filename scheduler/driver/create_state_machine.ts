@@ -14,13 +14,13 @@ import { Variables } from "../extensions/coordination/variables.ts";
 import { Dashboard } from "../extensions/dashboard/dashboard.ts";
 import { MemorySampler } from "../extensions/diagnostics/memory_sampler.ts";
 import { MetadataCollector } from "../extensions/diagnostics/metadata_collector.ts";
-import { Performance } from "../extensions/diagnostics/performance_metrics.ts";
+import { PerformanceMetrics } from "../extensions/diagnostics/performance_metrics.ts";
 import { Progress } from "../extensions/diagnostics/progress.ts";
 import { RunTotals } from "../extensions/diagnostics/run_totals.ts";
 import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
 import { ProgramNotices } from "../extensions/programs/program_notices.ts";
-import { NoWorkers } from "../extensions/no_workers/no_workers_timeout.ts";
+import { NoWorkersTimeout } from "../extensions/no_workers/no_workers_timeout.ts";
 import { Shuffles } from "../extensions/shuffles/shuffles.ts";
 import { Introspection } from "../extensions/introspection/introspection.ts";
 import { MemoryManager, type MemoryManagerOptions } from "../extensions/memory_manager/memory_manager.ts";
@@ -35,7 +35,7 @@ const MEMORY_MANAGER: MemoryManagerOptions = { start: true, interval: 2, reduces
  * Maximum number of tasks in a linear chain that are sent to a worker before their inputs are ready. If each
  * task takes 1 ms or more, this many are enough to hide the network round trips to the scheduler.
  */
-const FOLLOWERS = 16;
+const PIPELINE_DEPTH = 16;
 
 const TASK_STREAM_LENGTH = 100_000;
 
@@ -68,7 +68,7 @@ export function standardArguments(
   options: StandardOptions,
   functions?: FunctionBodies,
 ): [options: SchedulerStateOptions, extensions: Extension[]] {
-  return [{ followersMax: FOLLOWERS, ...options }, standardExtensions(options, functions)];
+  return [{ pipelineDepth: PIPELINE_DEPTH, ...options }, standardExtensions(options, functions)];
 }
 
 /** Creates the standard extensions. */
@@ -94,8 +94,8 @@ export function standardExtensions(options: StandardOptions, functions = new Fun
     new MetadataCollector(),
     new MemorySampler(),
     new Progress(),
-    new Performance(),
+    new PerformanceMetrics(),
     new Shuffles(),
-    new NoWorkers(options.noWorkersTimeout ?? Infinity),
+    new NoWorkersTimeout(options.noWorkersTimeout ?? Infinity),
   ];
 }

@@ -12,8 +12,8 @@ import type { StoryEntry } from "../../runtime/machine/story.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { GraphSpans } from "./graph_spans.ts";
-import type { Peers } from "./peer_registry.ts";
-import type { Recorder } from "./stimulus_recorder.ts";
+import type { PeerRegistry } from "./peer_registry.ts";
+import type { StimulusRecorder } from "./stimulus_recorder.ts";
 import type { Answer, AnswerTo, Effects, SchedulerEvent } from "../state/model/effects.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
@@ -43,11 +43,11 @@ export interface DriverParts {
   /** Source of time and timers. */
   readonly clock: Clock;
   /** Sends messages to workers and clients. */
-  readonly peers: Pick<Peers, "sendToWorker" | "sendToClient">;
+  readonly peers: Pick<PeerRegistry, "sendToWorker" | "sendToClient">;
   /** Creates task spans; undefined if tracing is off. */
   readonly spans?: GraphSpans | undefined;
   /** Records all stimuli. */
-  readonly recorder: Recorder | undefined;
+  readonly recorder: StimulusRecorder | undefined;
   /** Commits the state machine's facts; undefined without a journal. */
   readonly journal?: Pick<JournalWriter, "commit"> | undefined;
   /** Called with each event. */

@@ -189,7 +189,7 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
     blockedHandlers: blockedHandlers(config, `${SCHEDULER}.blocked-handlers`),
     verifiesContact: config.boolean(VERIFY_CONTACT_ADDRESS) ?? true,
     state: {
-      awayPerHost: limits.linksPerHost,
+      disconnectedPerHost: limits.linksPerHost,
       // A client can't reconnect while its program is busy, and a restart must not cost it its tasks.
       restoredClientTtl: config.isGiven(CLIENT_TTL) ? clientTtl : JOURNAL_WAIT_MS / 1000,
       validate: options.validate ?? config.boolean(`${SCHEDULER}.validate`) ?? false,

@@ -10,7 +10,7 @@ Deno.test("schedulerSettings: options override configuration, which overrides th
   assertEquals(built.state, {
     validate: false,
     allowedFailures: 3,
-    awayPerHost: 4096,
+    disconnectedPerHost: 4096,
     restoredClientTtl: 300,
     workerSaturation: 1.1,
     stealingInterval: 0.1,

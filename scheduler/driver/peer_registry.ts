@@ -50,7 +50,7 @@ export interface ClientPeer extends Peer<ClientReport | StreamStart> {
   /**
    * Connection of the client's heartbeat thread, which keeps sending while user code blocks the event loop.
    */
-  pulse: Comm | undefined;
+  heartbeatComm: Comm | undefined;
   /** Number of heartbeats received from the heartbeat thread. */
   threadHeartbeats: number;
   /** Whether the client may reconnect and resume its session if the connection breaks. */
@@ -73,7 +73,16 @@ export function clientPeer(
   const replace = splitting<ClientReport | StreamStart>(CLIENT_REPORTS, logLost);
   const linger = isPython(comm.peerInfo) ? new ReportBatching(clock) : undefined;
   const stream = new BatchedSend<ClientReport | StreamStart>(comm, { backlogs, replace, linger });
-  return { comm, stream, secret, pulse: undefined, threadHeartbeats: 0, mayReconnect, isJournaled, linger };
+  return {
+    comm,
+    stream,
+    secret,
+    heartbeatComm: undefined,
+    threadHeartbeats: 0,
+    mayReconnect,
+    isJournaled,
+    linger,
+  };
 }
 
 /**
@@ -122,7 +131,7 @@ function logLost({ op }: { readonly op: string }, error: Error): void {
  * The registered peers. A peer that was replaced by a newer registration is not listed, although its stream
  * may stay open for a while.
  */
-export class Peers {
+export class PeerRegistry {
   /** Workers by address. */
   readonly workers: Map<Address, WorkerPeer> = new StringMap();
   /** Clients by name. */

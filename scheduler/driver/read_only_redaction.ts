@@ -10,19 +10,19 @@ import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_
 import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
 
 /** Whether the peer is a read-only client: one without `submit` access. */
-export function mayOnlyLook({ tls }: Comm): boolean {
+export function isReadOnly({ tls }: Comm): boolean {
   const grant = tls?.peer.grant;
   return grant?.role === "client" && !includes(grant.access, "submit");
 }
 
 /** Returns task stream records, without error messages if the peer is read-only. */
 export function runsFor(comm: Comm, runs: readonly TaskRecord[]): readonly TaskRecord[] {
-  return mayOnlyLook(comm) ? runs.map(({ exception_text: _, ...run }) => run) : runs;
+  return isReadOnly(comm) ? runs.map(({ exception_text: _, ...run }) => run) : runs;
 }
 
 /** Returns a progress report, without its exception if the peer is read-only. */
 export function progressFor(comm: Comm, report: ProgressReport): ProgressReport {
-  return report.status === "error" && mayOnlyLook(comm) ? { ...report, exception: null } : report;
+  return report.status === "error" && isReadOnly(comm) ? { ...report, exception: null } : report;
 }
 
 /**
@@ -30,7 +30,7 @@ export function progressFor(comm: Comm, report: ProgressReport): ProgressReport 
  * read-only peers.
  */
 export function eventsFor(comm: Comm, topic: string | null, events: unknown): unknown {
-  if (!mayOnlyLook(comm)) return events;
+  if (!isReadOnly(comm)) return events;
   if (topic !== null) return isTaskOutputTopic(topic) ? [] : events;
   return Object.fromEntries(Object.entries(events as object).filter(([name]) => !isTaskOutputTopic(name)));
 }

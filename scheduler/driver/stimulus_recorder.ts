@@ -43,7 +43,7 @@ function withoutBigInts(_name: string, value: unknown): unknown {
 }
 
 /** Encodes stimuli as lines of text. */
-export class Recorder {
+export class StimulusRecorder {
   /** The header line; undefined once it is written. */
   #header: RecordingEntry | undefined;
   readonly #write: (line: string) => void;

@@ -8,9 +8,9 @@ import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import { Broadcast, type BroadcastHost } from "../driver/broadcast.ts";
 import { writeDump } from "./cluster_dump.ts";
-import { Measurements } from "./worker_profiling.ts";
+import { WorkerProfiling } from "./worker_profiling.ts";
 import { runtimeOfPeer } from "../python/peer_adapter.ts";
-import { PluginRegistry } from "../streams/worker_plugin_registry.ts";
+import { WorkerPluginRegistry } from "../streams/worker_plugin_registry.ts";
 import { type RestartHost, restartWorkers } from "./restart.ts";
 
 /** What fan-out requests need from the scheduler. */
@@ -24,17 +24,17 @@ export class FanOutRequests {
   /** Sends requests to workers. */
   readonly broadcast: Broadcast;
   /** Plugins of workers and nannies. */
-  readonly plugins: PluginRegistry;
+  readonly plugins: WorkerPluginRegistry;
   /** Handlers of requests, by operation. */
   readonly handlers: Handlers<Named<typeof FAN_OUT_REQUESTS>>;
   readonly #host: FanOutHost;
-  readonly #measurements: Measurements;
+  readonly #measurements: WorkerProfiling;
 
   constructor(host: FanOutHost) {
     this.#host = host;
     const broadcast = this.broadcast = new Broadcast(host);
-    this.plugins = new PluginRegistry(broadcast, host.driver);
-    const measurements = this.#measurements = new Measurements({ ...host, broadcast });
+    this.plugins = new WorkerPluginRegistry(broadcast, host.driver);
+    const measurements = this.#measurements = new WorkerProfiling({ ...host, broadcast });
     this.handlers = {
       broadcast: ({ msg, workers, hosts, nanny, on_error: onError }, comm, signal) => {
         const recipients = broadcast.recipients(msg.op, workers, hosts, nanny, runtimeOfPeer(comm));

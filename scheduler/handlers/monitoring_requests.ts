@@ -15,7 +15,7 @@ export interface ObserverHost extends FeedHost {
 }
 
 /** Serves feeds, worker status subscriptions and state dumps. */
-export class Observers {
+export class MonitoringRequests {
   readonly #host: ObserverHost;
   readonly #workerStatus: WorkerStatusStreams;
 

@@ -37,9 +37,9 @@ import type { DashboardOperation } from "../http/dashboard_operation.ts";
 import { identities } from "./identity.ts";
 import type { Gatherer } from "./gatherer.ts";
 import { eventsFor, runsFor } from "../driver/read_only_redaction.ts";
-import type { Observers } from "./monitoring_requests.ts";
+import type { MonitoringRequests } from "./monitoring_requests.ts";
 import type { PeerLiveness } from "../streams/peer_liveness.ts";
-import type { Peers } from "../driver/peer_registry.ts";
+import type { PeerRegistry } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import {
@@ -51,7 +51,7 @@ import {
 } from "../python/peer_adapter.ts";
 import { restart } from "./restart.ts";
 import type { ScatterRelay } from "./scatter_relay.ts";
-import type { PluginRegistry } from "../streams/worker_plugin_registry.ts";
+import type { WorkerPluginRegistry } from "../streams/worker_plugin_registry.ts";
 import { endInputs } from "./shuffle_barrier.ts";
 import type { Streams } from "../streams/streams.ts";
 import { checkRetireOptions } from "../state/features/retirement/workers_to_close.ts";
@@ -67,7 +67,7 @@ export interface OperationHost {
   /** Runs the state machine. */
   readonly driver: Driver;
   /** Registered peers. */
-  readonly peers: Peers;
+  readonly peers: PeerRegistry;
   /** Connections to nannies and workers. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** Source of time and timers. */
@@ -83,7 +83,7 @@ export interface OperationHost {
   /** Receives clients' stream messages. */
   readonly graphs: GraphQueue;
   /** Serves feeds, worker status subscriptions and state dumps. */
-  readonly observers: Observers;
+  readonly observers: MonitoringRequests;
   /** Serves the requests that fan out to workers. */
   readonly fanOut: FanOutRequests;
   /**
@@ -330,7 +330,7 @@ function speaksFor(host: OperationHost, comm: Comm, op: string, address: Address
  * confirms the start and closes the connection. If a client registers a nanny plugin in the meantime, that
  * request waits until the nanny has started.
  */
-async function serveNanny(comm: Comm, plugins: PluginRegistry): Promise<void> {
+async function serveNanny(comm: Comm, plugins: WorkerPluginRegistry): Promise<void> {
   using _start = plugins.nannyStarts();
   const shipped = plugins.forNanny(runtimeOfPeer(comm));
   await comm.write({ status: "OK", "nanny-plugins": shipped } satisfies RegisterNannyReply);

@@ -16,7 +16,7 @@ import type { Restart } from "../../protocol/messages/requests/membership.ts";
 import { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { PeerLiveness } from "../streams/peer_liveness.ts";
-import type { Peers } from "../driver/peer_registry.ts";
+import type { PeerRegistry } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
@@ -38,7 +38,7 @@ export interface RestartHost {
   /** Runs the state machine. */
   readonly driver: Driver;
   /** Registered peers. */
-  readonly peers: Pick<Peers, "orderRestart">;
+  readonly peers: Pick<PeerRegistry, "orderRestart">;
   /** Source of time and timers. */
   readonly clock: Clock;
   /** Keeps answering the heartbeats of removed workers until their nannies restart them. */

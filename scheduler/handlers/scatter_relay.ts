@@ -27,7 +27,7 @@ import {
   scatterToWorkers,
   type Values,
 } from "../../comm/rpc/scatter_to_workers.ts";
-import type { Peers } from "../driver/peer_registry.ts";
+import type { PeerRegistry } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import { BroadcastTree, type Source } from "./broadcast_tree.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
@@ -72,7 +72,7 @@ export interface ScatterHost {
   /** Runs the state machine. */
   readonly driver: Driver;
   /** Registered workers and clients. */
-  readonly peers: Pick<Peers, "hurry" | "isPythonClient">;
+  readonly peers: Pick<PeerRegistry, "hurry" | "isPythonClient">;
 }
 
 /** Stores values on workers. */

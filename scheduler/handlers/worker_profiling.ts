@@ -11,7 +11,7 @@ import type { Broadcast, Recipient } from "../driver/broadcast.ts";
 import { checkTasks } from "../python/peer_adapter.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
-/** What {@linkcode Measurements} need from their scheduler. */
+/** What {@linkcode WorkerProfiling} needs from its scheduler. */
 export interface MeasurementHost {
   /** Sends requests to workers. */
   readonly broadcast: Broadcast;
@@ -22,7 +22,7 @@ export interface MeasurementHost {
 }
 
 /** Handles `call_stack`, `profile` and `benchmark_hardware`. */
-export class Measurements {
+export class WorkerProfiling {
   readonly #host: MeasurementHost;
 
   constructor(host: MeasurementHost) {

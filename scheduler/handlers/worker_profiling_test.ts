@@ -1,14 +1,14 @@
 import { assertEquals } from "@std/assert";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { canonicalKey } from "../../protocol/msgpack/canonical_keys.ts";
-import { type MeasurementHost, Measurements } from "./worker_profiling.ts";
+import { type MeasurementHost, WorkerProfiling } from "./worker_profiling.ts";
 
 const ADDRESS = "tcp://10.0.0.1:1" as Address;
 const { signal } = new AbortController();
 
 /** Measurements of a cluster with one worker, which answers every request with `answer`. */
-function measurementsOf(key: Key, answer: unknown): Measurements {
-  return new Measurements(
+function measurementsOf(key: Key, answer: unknown): WorkerProfiling {
+  return new WorkerProfiling(
     {
       broadcast: { recipients: () => [{ worker: ADDRESS, address: ADDRESS }] },
       pool: { call: () => Promise.resolve(answer) },

@@ -180,8 +180,8 @@ async function taskPage(
     signal,
   ) as readonly StoryRow[];
   const key = keys.find((key) => scheduler.state.tasks.describe(key) !== undefined) ?? part as Key;
-  const facts = scheduler.state.tasks.describe(key);
-  if (facts === undefined && story.length === 0) return missing(`task ${part}`);
+  const task = scheduler.state.tasks.describe(key);
+  if (task === undefined && story.length === 0) return missing(`task ${part}`);
   const [why] = await scheduler.request({ op: "explain", keys: [key] }, signal) as readonly TaskExplanation[];
   const times = story.slice(-ROWS).map(([, from, to, , cause, time]) => {
     return [new Date(time * 1000).toISOString(), from, to, cause];
@@ -189,12 +189,12 @@ async function taskPage(
   return htmlPage(
     `Task ${keyText(key)}`,
     ROOT,
-    markup`${facts === undefined ? markup`<p>This task has been forgotten.</p>` : factsTable(facts, why)}
-${facts?.failure && includes(access, "submit") ? failureText(facts.failure) : ""}
+    markup`${task === undefined ? markup`<p>This task has been forgotten.</p>` : factsTable(task, why)}
+${task?.failure && includes(access, "submit") ? failureText(task.failure) : ""}
 ${
-      facts === undefined ? "" : [
-        markup`<h2>Dependencies</h2>${refsTable(facts.dependencies)}`,
-        markup`<h2>Dependents</h2>${refsTable(facts.dependents)}`,
+      task === undefined ? "" : [
+        markup`<h2>Dependencies</h2>${refsTable(task.dependencies)}`,
+        markup`<h2>Dependents</h2>${refsTable(task.dependents)}`,
       ]
     }
 <h2>Transitions</h2>
@@ -202,19 +202,19 @@ ${table(["Time", "From", "To", "Stimulus"], times)}`,
   );
 }
 
-function factsTable(facts: TaskDescription, why: TaskExplanation | undefined): Content {
+function factsTable(task: TaskDescription, why: TaskExplanation | undefined): Content {
   const rows: (readonly [string, Content])[] = [
-    ["State", facts.state],
+    ["State", task.state],
     ["Reason", why?.reason],
-    ["Processing on", facts.processingOn && workerLink(facts.processingOn)],
-    ["Workers with data", facts.whoHas.map((address) => [workerLink(address), " "])],
-    ["Bytes", facts.nbytes && bytesText(facts.nbytes)],
-    ["Priority", facts.priority.join(", ")],
-    ["Wanted by", facts.whoWants.join(", ")],
-    ["Worker restrictions", facts.restrictions?.map(keyText).join(", ")],
-    ["Resources", facts.resources && JSON.stringify(facts.resources)],
-    ["Retries left", facts.retries || ""],
-    ["Workers that died running it", facts.suspicious || ""],
+    ["Processing on", task.processingOn && workerLink(task.processingOn)],
+    ["Workers with data", task.whoHas.map((address) => [workerLink(address), " "])],
+    ["Bytes", task.nbytes && bytesText(task.nbytes)],
+    ["Priority", task.priority.join(", ")],
+    ["Wanted by", task.whoWants.join(", ")],
+    ["Worker restrictions", task.restrictions?.map(keyText).join(", ")],
+    ["Resources", task.resources && JSON.stringify(task.resources)],
+    ["Retries left", task.retries || ""],
+    ["Workers that died running it", task.suspicious || ""],
   ];
   return table(["", ""], rows.filter(([, value]) => (Array.isArray(value) ? value.length : value)));
 }

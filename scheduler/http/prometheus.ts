@@ -200,7 +200,7 @@ export async function metricsOf(
     connectionCounters,
     ticks,
     runTotals,
-    semaphores: await scheduler.request({ op: "semaphore_facts" }, signal) as readonly SemaphoreStats[],
+    semaphores: await scheduler.request({ op: "semaphore_stats" }, signal) as readonly SemaphoreStats[],
     identity: scheduler.identity(),
     tally: state.monitoringCounts(),
     prefixStates: state.tasks.prefixStates(),

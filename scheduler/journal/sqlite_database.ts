@@ -10,7 +10,7 @@ import { DatabaseSync } from "node:sqlite";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { journalDamaged, journalTooNew, journalUnusable } from "./errors.ts";
-import { Eraser } from "./sqlite_eraser.ts";
+import { SqliteEraser } from "./sqlite_eraser.ts";
 import { RESERVE_BYTES, reserveSpace } from "./sqlite_files.ts";
 import { checksum, CREATE_TABLES, PAYLOAD_VERSION, SCHEMA_VERSION } from "./sqlite_format.ts";
 import type { JournalRow, RowChange } from "./store.ts";
@@ -32,10 +32,10 @@ export interface JournalContents {
 }
 
 /** A connection to a journal that the caller has claimed. Its methods throw the errors of `errors.ts`. */
-export class JournalDatabase {
+export class SqliteDatabase {
   readonly #name: string;
   readonly #db: DatabaseSync;
-  readonly #eraser: Eraser;
+  readonly #eraser: SqliteEraser;
 
   /** Opens `file`, and creates the tables if it is empty. `name` names the journal in errors. */
   constructor(name: string, file: string) {
@@ -49,7 +49,7 @@ export class JournalDatabase {
         PRAGMA journal_mode = PERSIST; PRAGMA journal_size_limit = ${RESERVE_BYTES};
         PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON; PRAGMA cache_size = -16000`);
       reserveSpace(file);
-      this.#eraser = new Eraser(file);
+      this.#eraser = new SqliteEraser(file);
     } catch (error) {
       db?.close();
       throw explain(name, "open", error);

@@ -13,7 +13,7 @@ import { PAGE_BYTES, sectionCount, unusedRanges } from "./sqlite_pages.ts";
 const ZEROS = new Uint8Array(16 * PAGE_BYTES);
 
 /** Goes round a database, and remembers how much is left to erase. */
-export class Eraser implements Disposable {
+export class SqliteEraser implements Disposable {
   readonly #path: string;
   /** Stays open, because closing any descriptor of a file ends all POSIX locks of the process on it. */
   readonly #file: Deno.FsFile;
@@ -27,7 +27,7 @@ export class Eraser implements Disposable {
     this.#file = Deno.openSync(path, { read: true, write: true });
   }
 
-  /** Whether {@linkcode Eraser.step} has something to do. */
+  /** Whether {@linkcode SqliteEraser.step} has something to do. */
   get isPending(): boolean {
     return this.#erased < Infinity;
   }

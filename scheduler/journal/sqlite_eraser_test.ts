@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
 import { Random } from "../../internal/random.ts";
 import { Folder } from "../../tests/support/files/files.ts";
-import { JournalDatabase } from "./sqlite_database.ts";
+import { SqliteDatabase } from "./sqlite_database.ts";
 import type { RowChange } from "./store.ts";
 
 /** Returns a row whose value repeats its number. A few keys are too long for a page of the index. */
@@ -22,10 +22,10 @@ function numbersIn(path: string): Set<number> {
 }
 
 for (const most of [300, 5000, 40_000]) {
-  Deno.test(`JournalDatabase erases deleted rows of up to ${most} bytes, and keeps the others`, () => {
+  Deno.test(`SqliteDatabase erases deleted rows of up to ${most} bytes, and keeps the others`, () => {
     using folder = new Folder();
     const path = folder.file("journal", "");
-    const [database, random, live] = [new JournalDatabase("test", path), new Random(most), new Set<number>()];
+    const [database, random, live] = [new SqliteDatabase("test", path), new Random(most), new Set<number>()];
     try {
       for (let round = 0, next = 0; round < 40; round++) {
         const changes = Array.from({ length: most > 5000 ? 10 : 60 }, () => {
@@ -49,10 +49,10 @@ for (const most of [300, 5000, 40_000]) {
   });
 }
 
-Deno.test("JournalDatabase erases what an earlier release or a crash has left, in a large file too", () => {
+Deno.test("SqliteDatabase erases what an earlier release or a crash has left, in a large file too", () => {
   using folder = new Folder();
   const path = folder.file("journal", "");
-  const first = new JournalDatabase("test", path);
+  const first = new SqliteDatabase("test", path);
   first.commit(Array.from({ length: 1200 }, (_, number) => row(number, 9000)));
   first.close();
   const other = new DatabaseSync(path);
@@ -60,7 +60,7 @@ Deno.test("JournalDatabase erases what an earlier release or a crash has left, i
     UPDATE summary SET count = 120, crc_sum = (SELECT sum(crc) % 4294967296 FROM facts)`);
   other.close();
   for (const _ of ["erases", "finds no damage"]) {
-    const database = new JournalDatabase("test", path);
+    const database = new SqliteDatabase("test", path);
     const live = new Set(database.read().map(({ key }) => parseInt(key)));
     database.close();
     assertEquals([live.size, numbersIn(path).difference(live)], [120, new Set()]);

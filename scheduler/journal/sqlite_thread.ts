@@ -4,7 +4,7 @@
  */
 
 import { DistributedError } from "../../internal/errors.ts";
-import { JournalDatabase } from "./sqlite_database.ts";
+import { SqliteDatabase } from "./sqlite_database.ts";
 import type { JournalRow, RowChange } from "./store.ts";
 
 /** A message to the journal's thread. The first one is `open`. */
@@ -22,7 +22,7 @@ export type ThreadReply =
 const ERASE_PAUSE_MS = 100;
 
 const port = globalThis as unknown as MessagePort;
-let database: JournalDatabase | undefined;
+let database: SqliteDatabase | undefined;
 let timer: ReturnType<typeof setTimeout> | undefined;
 
 function planErasing(): void {
@@ -35,7 +35,7 @@ function planErasing(): void {
 }
 
 function handle(request: ThreadRequest): JournalRow[] {
-  if (request.op === "open") database = new JournalDatabase(request.name, request.file);
+  if (request.op === "open") database = new SqliteDatabase(request.name, request.file);
   else if (request.op === "close") database?.close();
   else if (database === undefined) throw new Error("The journal is not open");
   else if (request.op === "commit") database.commit(request.changes);

@@ -65,7 +65,7 @@ interface Mailbox {
   /** Messages that arrived after that batch. */
   messages: ClientStreamMessage[];
   /** Number of graphs that wait because there is no Python worker; 0 if there is one. */
-  stranded: number;
+  waitingGraphs: number;
   readonly gone: AbortController;
   /** Resolves when all messages are delivered or dropped. */
   readonly end: PromiseWithResolvers<void>;
@@ -104,11 +104,17 @@ export class GraphQueue {
     const mailbox = this.#mailboxes.get(client);
     for (const message of messages) if (isPickled(message)) this.#pending.add(client, message);
     if (mailbox !== undefined) {
-      const held = mailbox.stranded > 0 ? this.#announce(client, mailbox, messages) : messages;
+      const held = mailbox.waitingGraphs > 0 ? this.#announce(client, mailbox, messages) : messages;
       for (const message of held) mailbox.messages.push(message);
     } else if (messages.some(isPickled)) {
       const end = Promise.withResolvers<void>();
-      const opened = { taken: [], messages: [...messages], stranded: 0, gone: new AbortController(), end };
+      const opened = {
+        taken: [],
+        messages: [...messages],
+        waitingGraphs: 0,
+        gone: new AbortController(),
+        end,
+      };
       this.#mailboxes.set(client, opened);
       void this.#drain(client, opened);
     } else {
@@ -315,7 +321,7 @@ export class GraphQueue {
     mailbox.taken = this.#announce(client, mailbox, mailbox.taken);
     mailbox.messages = this.#announce(client, mailbox, mailbox.messages);
     const timedOut = await this.#waitForWorker(this.#host.noWorkersTimeout, signal);
-    mailbox.stranded = 0;
+    mailbox.waitingGraphs = 0;
     this.#host.onWait(client, 0, [], []);
     return timedOut;
   }
@@ -329,10 +335,12 @@ export class GraphQueue {
     mailbox: Mailbox,
     messages: readonly ClientStreamMessage[],
   ): ClientStreamMessage[] {
-    mailbox.stranded += messages.filter(isPickled).length;
+    mailbox.waitingGraphs += messages.filter(isPickled).length;
     const { submitted, cancelled } = latestRequests(messages);
-    if (mailbox.stranded > 0 && messages.some(({ op }) => op === "pickled-graph" || op === "cancel-keys")) {
-      this.#host.onWait(client, mailbox.stranded, submitted, cancelled);
+    if (
+      mailbox.waitingGraphs > 0 && messages.some(({ op }) => op === "pickled-graph" || op === "cancel-keys")
+    ) {
+      this.#host.onWait(client, mailbox.waitingGraphs, submitted, cancelled);
     }
     const flushes = messages.filter((message) => message.op === "publish_flush_batched_send");
     if (flushes.length > 0) this.#host.deliver(client, flushes);

@@ -219,7 +219,7 @@ Deno.test("Graphs continue with the next Python worker after crashing all existi
 Deno.test("A graph retries the only Python worker if it closed the connection but is still registered", async () => {
   const delivered = Promise.withResolvers<readonly ClientMessage[]>();
   const worker = "tls://10.0.0.1:1" as Address;
-  const pauses: number[] = [];
+  const delays: number[] = [];
   let tries = 0;
   const queue = new GraphQueue({
     chooseWorker: (tried) => tried.has(worker) ? undefined : worker,
@@ -234,7 +234,7 @@ Deno.test("A graph retries the only Python worker if it closed the connection bu
     clock: {
       ...systemClock,
       timer: (milliseconds, callback) => {
-        pauses.push(milliseconds);
+        delays.push(milliseconds);
         queueMicrotask(callback);
         return () => {};
       },
@@ -242,7 +242,7 @@ Deno.test("A graph retries the only Python worker if it closed the connection bu
   });
   queue.receive(ALICE, [graphOf("x")]);
   assertEquals((await delivered.promise).map(({ op }) => op), ["python-graph"]);
-  assertEquals([tries, pauses], [2, [1000]]);
+  assertEquals([tries, delays], [2, [1000]]);
 });
 
 Deno.test("GraphQueue reports a worker as materializing until its last request has finished", async () => {

@@ -219,7 +219,7 @@ Deno.test("SchedulerState answers heartbeats, and learns the bandwidth from them
   assertEquals(fixture.state.clients.get(ALICE)?.lastSeen, 6);
 });
 
-Deno.test("SchedulerState.isIdle tells whether anything waits or runs", () => {
+Deno.test("TaskQueries.isIdle tells whether anything waits or runs", () => {
   const fixture = new SchedulerFixture();
   const idle = [fixture.state.view.tasks.isIdle];
   fixture.client(ALICE, updateGraph([["x"]]));
@@ -231,7 +231,7 @@ Deno.test("SchedulerState.isIdle tells whether anything waits or runs", () => {
   assertEquals(idle, [true, false, false, true]);
 });
 
-Deno.test("SchedulerState.story tells what happened to a task, and by which stimulus", () => {
+Deno.test("TaskQueries.story tells what happened to a task, and by which stimulus", () => {
   const fixture = new SchedulerFixture({ transitionLogLength: 3 });
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]]));

@@ -69,9 +69,9 @@ export function handleStimulus(
       return clients.registerClient(m, stimulus);
     case "remove-client":
       m.begin(`remove-client-${now}`, now);
-      return clients.removeClient(m, stimulus.client, stimulus.saidGoodbye);
-    case "client-away":
-      m.begin(`client-away-${now}`, now);
+      return clients.removeClient(m, stimulus.client, stimulus.closedGracefully);
+    case "client-disconnected":
+      m.begin(`client-disconnected-${now}`, now);
       return disconnectedClients.disconnect(stimulus.client);
     case "resume-client":
       m.begin(`resume-client-${now}`, now);

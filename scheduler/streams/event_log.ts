@@ -25,12 +25,12 @@ export function logEvent(event: SchedulerEvent): void {
       return logClient(event.client, `Receive client connection: ${event.client}`);
     case "client-removed":
       return logClient(event.client, `Remove client ${event.client}`);
-    case "client-away":
+    case "client-disconnected":
       return logger.warning(
         `The connection to client ${event.client} broke. Its tasks and results are kept for ${event.seconds} s, ` +
           "but no more of its tasks start unless it reconnects",
       );
-    case "client-back":
+    case "client-reconnected":
       return logger.info(`Client ${event.client} reconnected`);
     case "tasks-refused":
       return logger.warning(`Refusing new tasks of client ${event.client}, because ${event.reason}`);

@@ -23,7 +23,7 @@ import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_
 import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { type OnMessages, parseBatch } from "../../comm/rpc/handle_stream.ts";
 import { checkFunctions } from "../driver/function_hashes.ts";
-import type { ClientPeer, Peers, WorkerPeer } from "../driver/peer_registry.ts";
+import type { ClientPeer, PeerRegistry, WorkerPeer } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import { extraFieldsFor, isAutomaticSubscription } from "../python/peer_adapter.ts";
@@ -40,7 +40,7 @@ export interface InboxHost {
   /** Counts a message that was denied for lack of permission. */
   readonly countRefusal: () => void;
   /** The registered peers. Used to ignore messages from a stream whose peer is no longer registered. */
-  readonly peers: Peers;
+  readonly peers: PeerRegistry;
   /** Receives clients' messages. */
   readonly graphs: GraphQueue;
   /** Receives workers' messages. */

@@ -14,7 +14,7 @@ import type {
   StreamStart,
 } from "../../protocol/messages/requests/membership.ts";
 import type { LivenessMonitor } from "../../comm/rpc/liveness.ts";
-import type { ClientPeer, Peers, WorkerPeer } from "../driver/peer_registry.ts";
+import type { ClientPeer, PeerRegistry, WorkerPeer } from "../driver/peer_registry.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -30,7 +30,7 @@ const REPLACED_INTERVAL = 1;
 /** Watches the peers of a scheduler. */
 export class PeerLiveness {
   readonly #liveness: LivenessMonitor;
-  readonly #peers: Peers;
+  readonly #peers: PeerRegistry;
   /** Workers that were declared lost, oldest first. */
   readonly #lost = new Set<Address>();
   /** Workers that were removed, and whose nannies are being asked to restart them. */
@@ -38,7 +38,7 @@ export class PeerLiveness {
   /** Multiplexed connections that are already being watched. Each carries the streams of several clients. */
   readonly #carriers = new WeakSet<Comm>();
 
-  constructor(liveness: LivenessMonitor, peers: Peers) {
+  constructor(liveness: LivenessMonitor, peers: PeerRegistry) {
     this.#liveness = liveness;
     this.#peers = peers;
   }
@@ -137,15 +137,15 @@ export class PeerLiveness {
     if (peer.threadHeartbeats === 0 && !ends) {
       logger.debug(`Client ${client} sends heartbeats from a separate thread`);
     }
-    peer.pulse = comm;
+    peer.heartbeatComm = comm;
     peer.threadHeartbeats = ends ? 0 : peer.threadHeartbeats + 1;
   }
 
-  #dropClient(client: ClientId, { comm, pulse, mayReconnect }: ClientPeer, reason: CommClosed): void {
+  #dropClient(client: ClientId, { comm, heartbeatComm, mayReconnect }: ClientPeer, reason: CommClosed): void {
     const end = mayReconnect ? "may still reconnect" : "is removed, and its keys are released";
     logger.warning(`${reason.message}. Client ${client} ${end}`);
     comm.abort(reason);
-    pulse?.abort(reason);
+    heartbeatComm?.abort(reason);
   }
 
   /**

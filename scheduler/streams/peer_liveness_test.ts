@@ -9,7 +9,7 @@ import type { LivenessMonitor, WatchedConnection } from "../../comm/rpc/liveness
 import { CommPair } from "../../tests/support/network/comm_pair.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { PeerLiveness } from "./peer_liveness.ts";
-import { type ClientPeer, Peers, type WorkerPeer } from "../driver/peer_registry.ts";
+import { type ClientPeer, PeerRegistry, type WorkerPeer } from "../driver/peer_registry.ts";
 import { Scheduler } from "../scheduler.ts";
 
 Deno.test("PeerLiveness accepts a client's heartbeats only with the client's secret", async () => {
@@ -33,7 +33,7 @@ Deno.test("PeerLiveness tells a returning worker that it was declared lost, unti
   await using pair = await CommPair.make("tcp");
   const links: WatchedConnection[] = [];
   const liveness = { watch: (link: WatchedConnection) => void links.push(link) };
-  const watch = new PeerLiveness(liveness as unknown as LivenessMonitor, new Peers());
+  const watch = new PeerLiveness(liveness as unknown as LivenessMonitor, new PeerRegistry());
   const address = "tcp://10.0.0.1:1" as Address;
   const peer = { comm: pair.server } as Parameters<PeerLiveness["addWorker"]>[1];
   watch.addWorker(address, peer, true);
@@ -46,7 +46,7 @@ Deno.test("PeerLiveness tells a returning worker that it was declared lost, unti
 });
 
 Deno.test("PeerLiveness tells a removed worker that it was not lost, as long as it has its stream", () => {
-  const peers = new Peers();
+  const peers = new PeerRegistry();
   const watch = new PeerLiveness({} as LivenessMonitor, peers);
   const address = "tcp://10.0.0.1:1" as Address;
   assertEquals(watch.heartbeat(address, { status: "missing" }, 0), { status: "missing" });
@@ -59,7 +59,7 @@ Deno.test("PeerLiveness watches a multiplexed connection once for all its client
   await using pair = await CommPair.make("tcp");
   const links: WatchedConnection[] = [];
   const liveness = { watch: (link: WatchedConnection) => void links.push(link) };
-  const watch = new PeerLiveness(liveness as unknown as LivenessMonitor, new Peers());
+  const watch = new PeerLiveness(liveness as unknown as LivenessMonitor, new PeerRegistry());
   const channels = pair.client.startMultiplexing?.();
   const comms = [channels?.open(), channels?.open()];
   for (const [i, comm] of comms.entries()) {

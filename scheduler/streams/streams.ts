@@ -26,7 +26,7 @@ import { handleStream } from "../../comm/rpc/handle_stream.ts";
 import { contactRefusal } from "./authorization.ts";
 import { contactFailure } from "../driver/reachability_check.ts";
 import { clientInbox, type InboxHost, workerInbox } from "./message_validation.ts";
-import { mayOnlyLook } from "../driver/read_only_redaction.ts";
+import { isReadOnly } from "../driver/read_only_redaction.ts";
 import type { PeerLiveness } from "./peer_liveness.ts";
 import { type ClientPeer, clientPeer, type WorkerPeer, workerPeer } from "../driver/peer_registry.ts";
 import { extraFieldsFor, runtimeOfPeer } from "../python/peer_adapter.ts";
@@ -101,7 +101,7 @@ export class Streams {
     }
     const seconds = Math.min(request.reconnect ?? 0, this.#host.clientTtl);
     const wouldReconnect = seconds > 0 && comm.receivedBytes !== undefined; // in-process connections can't break
-    const isJournaled = wouldReconnect && this.#survivesRestart(comm) && !mayOnlyLook(comm);
+    const isJournaled = wouldReconnect && this.#survivesRestart(comm) && !isReadOnly(comm);
     // The client of a task needs a session only to outlive a restart of the scheduler, as its task does.
     const mayReconnect = request.task === undefined ? wouldReconnect : isJournaled;
     const peer = clientPeer(comm, clock, backlogs, ids.uuid(), mayReconnect, isJournaled);
@@ -150,7 +150,7 @@ export class Streams {
       client,
       ...peer.mayReconnect && { session },
       ...task !== undefined && { task },
-      ...mayOnlyLook(peer.comm) && { mayOnlyLook: true },
+      ...isReadOnly(peer.comm) && { isReadOnly: true },
     } as const;
     const { refusal } = driver.ask<"add-client">(question);
     if (refusal !== undefined) return refusal;
@@ -173,14 +173,14 @@ export class Streams {
       client,
       proof: proofOf(secret),
       owner: ownerOf(peer.comm),
-      ...mayOnlyLook(peer.comm) && { mayOnlyLook: true },
+      ...isReadOnly(peer.comm) && { isReadOnly: true },
     };
-    return driver.ask<"resume-client">({ op: "resume-client", ...question }, ({ refusal, heard }) => {
+    return driver.ask<"resume-client">({ op: "resume-client", ...question }, ({ refusal, lastHandled }) => {
       if (refusal !== undefined) return;
       const before = peers.clients.get(client);
-      this.#welcomeClient(client, versions, peer, { heard });
+      this.#welcomeClient(client, versions, peer, { heard: lastHandled });
       before?.stream.abort();
-      before?.pulse?.abort();
+      before?.heartbeatComm?.abort();
     }).refusal;
   }
 
@@ -210,22 +210,22 @@ export class Streams {
    * materialized, its keys are released only after those graphs reach the state machine. The connection is
    * closed without waiting for that.
    */
-  async #removeClient(client: ClientId, comm: Comm, saidGoodbye = false): Promise<void> {
+  async #removeClient(client: ClientId, comm: Comm, closedGracefully = false): Promise<void> {
     const { peers, graphs, driver, state } = this.#host;
     peers.clients.delete(client);
     const delivered = driver.isStopped
       ? undefined
       : graphs.whenDeliveredIfNeeded(client, state.clients.hasSharedPromises(client));
-    if (delivered === undefined) return await this.#releaseClient(client, comm, saidGoodbye);
+    if (delivered === undefined) return await this.#releaseClient(client, comm, closedGracefully);
     const removed = delivered.then(async () => {
-      await this.#releaseClient(client, comm, saidGoodbye);
+      await this.#releaseClient(client, comm, closedGracefully);
       this.#departed.delete(client);
     });
     this.#departed.set(client, { owner: ownerOf(comm), removed });
   }
 
   /** Releases a client's keys, in chunks if there are many, then removes it from the state machine. */
-  async #releaseClient(client: ClientId, comm: Comm, saidGoodbye: boolean): Promise<void> {
+  async #releaseClient(client: ClientId, comm: Comm, closedGracefully: boolean): Promise<void> {
     const { graphs, driver, state } = this.#host;
     graphs.forget(client);
     const wanted = () => driver.isStopped ? [] : state.clients.wantedBy(client, PART_SIZE);
@@ -233,17 +233,17 @@ export class Streams {
       driver.onClientMessages(client, [{ op: "client-releases-keys", keys }]);
       await comm.pause();
     }
-    driver.handle([{ op: "remove-client", client, saidGoodbye }]);
+    driver.handle([{ op: "remove-client", client, closedGracefully }]);
     // A closing client waits for its connection to end, so all that it has sent is durable by then. If the
     // scheduler is closing, its last commit has the same effect.
-    if (saidGoodbye && state.hasJournal) await driver.committed().catch(() => {});
+    if (closedGracefully && state.hasJournal) await driver.committed().catch(() => {});
   }
 
   /** Marks a client as disconnected; it may still reconnect. */
   #suspendClient(client: ClientId): void {
     const { peers, driver } = this.#host;
     peers.clients.delete(client);
-    driver.handle([{ op: "client-away", client }]);
+    driver.handle([{ op: "client-disconnected", client }]);
   }
 
   /** Registers a worker, and serves its stream until it ends. */

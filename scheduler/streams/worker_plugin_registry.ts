@@ -58,7 +58,7 @@ class PluginStore {
 type Stores = Readonly<Record<Runtime, PluginStore>>;
 
 /** The plugins that clients have registered for workers and nannies. */
-export class PluginRegistry {
+export class WorkerPluginRegistry {
   readonly #broadcast: Broadcast;
   readonly #driver: Pick<Driver, "handle" | "committed">;
   #registrations = 0;

@@ -7,7 +7,7 @@ import axe from "axe-core/script" with { type: "text" };
 import type { Page } from "playwright-core";
 import { bytesText } from "../../internal/units.ts";
 import { Client, type Future, LocalCluster, Security, Worker } from "../../mod.ts";
-import { SchedulerShell } from "../../scheduler/scheduler_server.ts";
+import { SchedulerServer } from "../../scheduler/scheduler_server.ts";
 import { standardState } from "../../scheduler/driver/create_state_machine.ts";
 import { machineOf, type SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 import type { WorkerState } from "../../scheduler/state/model/worker_state.ts";
@@ -17,7 +17,7 @@ import { TestBrowser } from "../support/browser.ts";
 const PATIENCE = 60_000;
 
 interface Shown extends AsyncDisposable {
-  readonly scheduler: SchedulerShell;
+  readonly scheduler: SchedulerServer;
   readonly state: SchedulerState;
   readonly url: string;
 }
@@ -25,7 +25,7 @@ interface Shown extends AsyncDisposable {
 /** A scheduler whose state can be compared with what the page shows. */
 async function startScheduler(security: Security, port = 0, webPort = 0): Promise<Shown> {
   let state: SchedulerState | undefined;
-  const scheduler = await SchedulerShell.start(
+  const scheduler = await SchedulerServer.start(
     { host: "127.0.0.1", port, security, dashboardAddress: `127.0.0.1:${webPort}` },
     { makeState: (options) => state = standardState(options) },
   );

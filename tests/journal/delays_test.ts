@@ -7,7 +7,7 @@ import { Client, type Future, Worker } from "../../mod.ts";
 import type { JournalRow, JournalStore, RowChange } from "../../scheduler/journal/store.ts";
 import { waitForFile } from "../support/worker/executor_harness.ts";
 import { Folder } from "../support/files/files.ts";
-import { type SchedulerParts, SchedulerShell } from "../../scheduler/scheduler_server.ts";
+import { type SchedulerParts, SchedulerServer } from "../../scheduler/scheduler_server.ts";
 import { pollUntil } from "../support/poll.ts";
 
 /** A store in memory, whose commits can be held up. */
@@ -42,7 +42,7 @@ class SlowStore implements JournalStore {
 }
 
 async function startScheduler(store: JournalStore, port = 0, parts: SchedulerParts = {}) {
-  const shell = await SchedulerShell.start(
+  const shell = await SchedulerServer.start(
     { host: "127.0.0.1", port, protocol: "tcp", journal: store.name, validate: true },
     { ...parts, openJournal: () => Promise.resolve(store) },
   );

@@ -18,7 +18,7 @@ import { Client, Scheduler, Worker } from "../../mod.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
 import { EnumMember, Float, Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
-import { DIGEST_EVERY, Recorder, RecordingFile } from "../../scheduler/driver/stimulus_recorder.ts";
+import { DIGEST_EVERY, RecordingFile, StimulusRecorder } from "../../scheduler/driver/stimulus_recorder.ts";
 import type { SchedulerSnapshot } from "../../scheduler/state/views/snapshot.ts";
 import { standardArguments, standardState } from "../../scheduler/driver/create_state_machine.ts";
 import { replay, ReplayError } from "./replay.ts";
@@ -42,7 +42,7 @@ class Recording {
   constructor(state: SchedulerState, options: SchedulerStateOptions = {}) {
     const { encodeError, ...recorded } = options;
     this.encodeError = encodeError;
-    const recorder = new Recorder(recorded, (line) => this.lines.push(line));
+    const recorder = new StimulusRecorder(recorded, (line) => this.lines.push(line));
     const handle = state.handle.bind(state);
     let count = 0;
     state.handle = (stimuli, now) => {
@@ -228,9 +228,9 @@ Deno.test("RecordingFile stops the recording, not the scheduler, if a write fail
   }
 });
 
-Deno.test("Recorder stops the recording, not the scheduler, if a stimulus cannot be encoded", () => {
+Deno.test("StimulusRecorder stops the recording, not the scheduler, if a stimulus cannot be encoded", () => {
   const lines: string[] = [];
-  const recorder = new Recorder({}, (line) => lines.push(line));
+  const recorder = new StimulusRecorder({}, (line) => lines.push(line));
   const state = new SchedulerDriver();
   const endless: { self?: unknown } = {};
   endless.self = endless;
@@ -243,9 +243,9 @@ Deno.test("Recorder stops the recording, not the scheduler, if a stimulus cannot
   assert(log[0]?.includes("Stopped recording scheduler events"), log[0]);
 });
 
-Deno.test("Recorder and replay handle integers from workers that exceed the safe range", async () => {
+Deno.test("StimulusRecorder and replay handle integers from workers that exceed the safe range", async () => {
   const lines: string[] = [];
-  const recorder = new Recorder({}, (line) => lines.push(line));
+  const recorder = new StimulusRecorder({}, (line) => lines.push(line));
   const state = new SchedulerDriver();
   const metrics = { more: 2n ** 60n } as unknown as WorkerMetrics;
   const worker = {
@@ -265,10 +265,10 @@ Deno.test("Recorder and replay handle integers from workers that exceed the safe
   assertEquals((await replay(lines)).digests, 1);
 });
 
-Deno.test("Recorder takes digests less often when there are many tasks", () => {
+Deno.test("StimulusRecorder takes digests less often when there are many tasks", () => {
   let digests = 0;
   const machine = { snapshot: () => (digests++, { tasks: new Array(5000) } as unknown as SchedulerSnapshot) };
-  const recorder = new Recorder({}, () => {});
+  const recorder = new StimulusRecorder({}, () => {});
   for (let i = 0; i < 10_000; i++) recorder.record([{ op: "tick" }], 1, machine);
   assertEquals(digests, 10);
 });

@@ -9,7 +9,7 @@ Deno.test("A queue loses no item to a request that thousands of cancellations ov
   fixture.ask("queue_create", { name });
   fixture.ask("queue_put", { name, data: 1 });
   const ended = (i: number) => ({ op: "queue-get-ended", name, token: `${ALICE}/${i}`, got: false });
-  fixture.say(ALICE, ...Array.from({ length: 3000 }, (_, i) => ended(i)));
+  fixture.send(ALICE, ...Array.from({ length: 3000 }, (_, i) => ended(i)));
   assertEquals(fixture.answer("queue_get", { name, token: `${ALICE}/0` }), null);
   assertEquals(fixture.answer("queue_qsize", { name }), 1);
 });

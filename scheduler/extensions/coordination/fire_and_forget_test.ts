@@ -12,7 +12,7 @@ import {
 function leave(fixture: ExtensionFixture, ...keys: string[]): void {
   const graph = updateGraph(keys.map((key) => [key]), { workers: [A] });
   fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
-  fixture.say(
+  fixture.send(
     ALICE,
     { op: "client-desires-keys", keys, client: "fire-and-forget" },
     { op: "client-releases-keys", keys },
@@ -33,7 +33,7 @@ Deno.test("Fire-and-forget tasks are kept until they finish or fail", () => {
 Deno.test("Fire-and-forget outlives the client, and keeps no finished or unknown task", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("done");
-  fixture.say(ALICE, { op: "client-desires-keys", keys: ["done", "unknown"], client: "fire-and-forget" });
+  fixture.send(ALICE, { op: "client-desires-keys", keys: ["done", "unknown"], client: "fire-and-forget" });
   leave(fixture, "runs");
   fixture.handle({ op: "remove-client", client: ALICE });
   assertEquals([...fixture.machine.tasks.keys()] as string[], ["runs"]);

@@ -7,7 +7,7 @@ import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 
 /** Items by client. Items without a known client share one entry. */
-export class ByClient<Item> {
+export class IndexByClient<Item> {
   /**
    * A `KeyTable` is used because a `Map` slows down when the same key is deleted and inserted again and
    * again.

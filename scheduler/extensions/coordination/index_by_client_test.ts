@@ -2,10 +2,10 @@ import { assertEquals } from "@std/assert";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
 import { ALICE, BOB } from "../../../tests/support/scheduler/scheduler_fixture.ts";
-import { ByClient } from "./index_by_client.ts";
+import { IndexByClient } from "./index_by_client.ts";
 
-Deno.test("ByClient separates items by client, including items without a client", () => {
-  const items = new ByClient<number>();
+Deno.test("IndexByClient separates items by client, including items without a client", () => {
+  const items = new IndexByClient<number>();
   for (const [item, client] of [ALICE, BOB, undefined, ALICE, "" as ClientId].entries()) {
     items.add(client, item);
   }
@@ -14,9 +14,9 @@ Deno.test("ByClient separates items by client, including items without a client"
   assertEquals([ALICE, BOB, undefined].map((client) => items.of(client)), [[0, 3], [], [2]]);
 });
 
-Deno.test("ByClient stays fast when one client repeatedly adds and deletes items among many others", () => {
+Deno.test("IndexByClient stays fast when one client repeatedly adds and deletes items among many others", () => {
   const count = 270_000; // it takes minutes in a Map
-  const items = new ByClient<number>();
+  const items = new IndexByClient<number>();
   for (let i = 0; i < count; i++) items.add(`client-${i}` as ClientId, i);
   for (let i = 0; i < count; i++) {
     items.add(ALICE, i);
@@ -44,8 +44,8 @@ Deno.test("Removing a client does not scan the leases and requests of all other 
     fixture.ask("queue_get", { name: "q", batch: false, token: id, timeout: null });
     fixture.ask("variable_get", { name: "v", client, token: id, timeout: null });
   }
-  for (const client of clients) fixture.handle({ op: "remove-client", client, saidGoodbye: true });
-  fixture.say(ALICE, { op: "variable_delete", name: "v" });
+  for (const client of clients) fixture.handle({ op: "remove-client", client, closedGracefully: true });
+  fixture.send(ALICE, { op: "variable_delete", name: "v" });
   assertEquals(fixture.machine.requests.size, 0);
   assertEquals(fixture.answer("semaphore_value", { name: "shared" }), 0);
   assertEquals(fixture.wanters("x"), [ALICE]);

@@ -189,7 +189,7 @@ Deno.test("Semaphores releases the leases and waits of a client only if it close
   const answers = () => asks.map((ask) => fixture.answers.get(ask));
   fixture.handle({ op: "remove-client", client: BOB }); // it may still be using its lease
   assertEquals(answers(), [undefined, undefined]);
-  fixture.handle({ op: "remove-client", client: ALICE, saidGoodbye: true });
+  fixture.handle({ op: "remove-client", client: ALICE, closedGracefully: true });
   assertEquals(answers(), [false, true]);
   fixture.ask("semaphore_release", { name: "s", lease_id: "next" });
   // These requests were in flight.
@@ -248,16 +248,16 @@ Deno.test("Locks of a client are not confused with those of a client with a simi
     fixture.answer("multi_lock_acquire", { locks: ["m"], id, num_locks: 1, timeout: 0 }),
   ];
   assertEquals(take(`${nightly}/1`), [true, true]);
-  fixture.handle({ op: "remove-client", client: ALICE, saidGoodbye: true });
+  fixture.handle({ op: "remove-client", client: ALICE, closedGracefully: true });
   assertEquals(take("next"), [false, false]);
 });
 
 Deno.test("Semaphores does not let a client keep or release the lease of a lost client with the same name", () => {
-  for (const saysGoodbye of [false, true]) {
+  for (const closesGracefully of [false, true]) {
     const { fixture, isFree } = lockOfAlice();
     fixture.handle({ op: "remove-client", client: ALICE });
     fixture.handle({ op: "add-client", ask: 1000, client: ALICE });
-    if (saysGoodbye) fixture.handle({ op: "remove-client", client: ALICE, saidGoodbye: true });
+    if (closesGracefully) fixture.handle({ op: "remove-client", client: ALICE, closedGracefully: true });
     assertEquals(isFree(), false);
     fixture.pass(30);
     assertEquals(isFree(), true);
@@ -270,7 +270,7 @@ Deno.test("Semaphores reports a limited number in metrics: held ones first, then
     fixture.ask("semaphore_register", { name: `s${i}`, max_leases: 1, lease_timeout: null });
   }
   fixture.ask("semaphore_acquire", { name: "s7", lease_id: "a", timeout: null });
-  const facts = fixture.askItself({ op: "semaphore_facts" }) as readonly SemaphoreStats[];
+  const facts = fixture.askItself({ op: "semaphore_stats" }) as readonly SemaphoreStats[];
   const names = facts.map(({ name }) => name);
   assertEquals([names.length, names[0], names[1], names.at(-1)], [1000, "s7", "s1499", "s501"]);
 });
@@ -317,7 +317,7 @@ Deno.test("Semaphores keeps a lease for a full period after its client's connect
   fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
   fixture.ask("semaphore_acquire", { name: "s", lease_id: `${client}/1`, timeout: null });
   fixture.pass(29); // the client is busy
-  fixture.handle({ op: "client-away", client });
+  fixture.handle({ op: "client-disconnected", client });
   fixture.pass(29);
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 1);
   fixture.pass(1);

@@ -10,7 +10,7 @@ import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { ByClient } from "./index_by_client.ts";
+import { IndexByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
 import { checkOwner, leftOwnerOf, ownerOf, wait } from "./request_helpers.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
@@ -29,7 +29,7 @@ interface Request {
 export class MultiLocks implements Extension {
   readonly #queues = new StringMap<Key, Set<Request>>();
   readonly #byId = new StringMap<string, Request>();
-  readonly #byClient = new ByClient<Request>();
+  readonly #byClient = new IndexByClient<Request>();
   readonly #cancelled = new CancelledRequests();
 
   /** Handlers of requests, by operation. */

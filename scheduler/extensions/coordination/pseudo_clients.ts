@@ -23,7 +23,7 @@ export function holdAs(m: SchedulerMachine, id: ClientId, keys: readonly Key[]):
   let cs = m.clients.get(id);
   if (cs === undefined) {
     m.clients.set(id, cs = new ClientState(id, m.now));
-    cs.isHolder = true;
+    cs.isInternal = true;
   }
   for (const key of keys) {
     const ts = m.tasks.get(key);

@@ -14,7 +14,7 @@ import { desireKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { LATER, RequestError } from "../../state/model/extension_requests.ts";
-import { ByClient } from "./index_by_client.ts";
+import { IndexByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
 import { hold, releaseAllHeld, releaseHeld } from "./pseudo_clients.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
@@ -127,8 +127,8 @@ class Queue {
 /** The queues of a scheduler. */
 export class Queues implements Extension {
   readonly #byName = new StringMap<Key, Queue>();
-  readonly #getting = new ByClient<PendingGet>();
-  readonly #sent = new ByClient<InFlight>();
+  readonly #getting = new IndexByClient<PendingGet>();
+  readonly #sent = new IndexByClient<InFlight>();
   readonly #arrivals = new Arrivals();
   readonly #cancelled = new CancelledRequests();
 

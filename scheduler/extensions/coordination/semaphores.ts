@@ -16,7 +16,7 @@ import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { ByClient } from "./index_by_client.ts";
+import { IndexByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
 import { checkOwner, leftOwnerOf, ownerOf, shown, wait } from "./request_helpers.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
@@ -94,8 +94,8 @@ export interface SemaphoreStats extends Pick<Semaphore, "most" | "acquired" | "r
 /** The semaphores of a scheduler. */
 export class Semaphores implements Extension {
   readonly #byName = new StringMap<Key, Semaphore>();
-  readonly #waiters = new ByClient<Waiter>();
-  readonly #leases = new ByClient<Lease>();
+  readonly #waiters = new IndexByClient<Waiter>();
+  readonly #leases = new IndexByClient<Lease>();
   /** All leases, ordered by expiry time. */
   readonly #byExpiry = new Heap<Lease>((left, right) => expiryOf(left) < expiryOf(right));
   /** Ids of expired leases that their client has not released yet. */
@@ -181,7 +181,7 @@ export class Semaphores implements Extension {
       }
       return hadEnded;
     },
-    semaphore_facts: (): SemaphoreStats[] =>
+    semaphore_stats: (): SemaphoreStats[] =>
       this.#forMetrics().map(([name, { leases, waiting, ...facts }]) => {
         const { most, acquired, released, averageWait } = facts;
         const [active, pending] = [leases.size, waiting.size];
@@ -239,7 +239,7 @@ export class Semaphores implements Extension {
   /** Lets Python's idle semaphores leave the journal, once no client is left that may be Python's. */
   #reviewPython(m: SchedulerMachine): void {
     if (this.#ofPython.size === 0 || m.now < this.#pythonAwayUntil) return;
-    if (m.clients.values().some((cs) => cs.session === null && !cs.isHolder)) return;
+    if (m.clients.values().some((cs) => cs.session === null && !cs.isInternal)) return;
     for (const name of this.#ofPython) this.#store(m, name);
     this.#ofPython.clear();
   }
@@ -258,7 +258,7 @@ export class Semaphores implements Extension {
    */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     this.#reviewPython(m);
-    if (!cs.saidGoodbye) return;
+    if (!cs.closedGracefully) return;
     for (const waiter of this.#waiters.of(cs.id)) {
       this.#endWait(waiter);
       m.reply(waiter.ask, false);

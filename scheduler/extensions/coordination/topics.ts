@@ -24,7 +24,7 @@ interface Subscriber {
   /** Number of events since the subscription, including those lost with a broken connection. */
   events: number;
   /** The client's reconnect count when it subscribed. After a reconnect it must subscribe again. */
-  returns: number;
+  reconnects: number;
 }
 
 /** The topics of a scheduler. */
@@ -71,10 +71,13 @@ export class Topics implements Extension {
       this.#subscriptions.set(cs, topics.add(topic));
       const subscribers = this.#subscribers.get(topic) ?? new Map<ClientState, Subscriber>();
       const before = subscribers.get(cs);
-      this.#subscribers.set(topic, subscribers.set(cs, { events: before?.events ?? 0, returns: cs.returns }));
+      this.#subscribers.set(
+        topic,
+        subscribers.set(cs, { events: before?.events ?? 0, reconnects: cs.reconnects }),
+      );
       if (topic === CONSOLE_TOPIC) { for (const ws of m.workers.values()) this.#forwardConsole(m, ws); }
       // Only a client that has reconnected can have missed events, so only such a client is sent them again.
-      const isBack = before !== undefined && before.returns < cs.returns;
+      const isBack = before !== undefined && before.reconnects < cs.reconnects;
       if (!isBack || heard === undefined || heard >= before.events) return;
       const missed = before.events - heard;
       for (const event of this.#log.of(topic).slice(-missed)) {
@@ -136,7 +139,7 @@ export class Topics implements Extension {
     for (const topic of topics) {
       for (const [cs, subscriber] of this.#subscribers.get(topic) ?? []) {
         subscriber.events++;
-        if (subscriber.returns === cs.returns) m.outbox.sendToClient(cs, { op: "event", topic, event });
+        if (subscriber.reconnects === cs.reconnects) m.outbox.sendToClient(cs, { op: "event", topic, event });
       }
     }
   }
@@ -144,7 +147,7 @@ export class Topics implements Extension {
   /** Removes the subscriptions of a client that left, and schedules the cleanup of its own topic. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     for (const topic of this.#subscriptions.get(cs) ?? []) this.#unsubscribe(m, topic, cs);
-    if (cs.mayOnlyLook) return; // a read-only client has no topic of its own
+    if (cs.isReadOnly) return; // a read-only client has no topic of its own
     this.#scheduleCleanup(m, cs.id);
     // Evict this client's topic first. There can be very many such topics, because any task may open a
     // client.

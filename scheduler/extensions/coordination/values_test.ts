@@ -22,14 +22,14 @@ Deno.test("Variables keeps a task alive until its reader claims it or leaves", (
   const fixture = new ExtensionFixture();
   fixture.compute("x", "y");
   fixture.ask("variable_set", { name, key: "x" });
-  fixture.say(ALICE, { op: "client-releases-keys", keys: ["x", "y"] });
+  fixture.send(ALICE, { op: "client-releases-keys", keys: ["x", "y"] });
   assertEquals([fixture.wanters("x"), fixture.wanters("y")], [["variable-v"], []]);
   const read = fixture.answer("variable_get", { name, client: BOB }) as { token: string; state: string };
   assertEquals(read.state, "memory");
   fixture.ask("variable_get", { name, client: ALICE }); // and never claims it
   fixture.ask("variable_set", { name, data: 1 });
   assertEquals(fixture.wanters("x"), ["variable-v"], "two readers have not taken it yet");
-  fixture.say(BOB, { op: "variable-future-received-confirm", name, key: "x", token: read.token });
+  fixture.send(BOB, { op: "variable-future-received-confirm", name, key: "x", token: read.token });
   assertEquals(fixture.wanters("x"), ["variable-v", BOB]);
   fixture.handle({ op: "remove-client", client: ALICE });
   assertEquals(fixture.wanters("x"), [BOB]);
@@ -39,10 +39,10 @@ Deno.test("Variables keeps a task for its reader also if the variable is deleted
   const fixture = new ExtensionFixture();
   fixture.compute("x");
   fixture.ask("variable_set", { name, key: "x" });
-  fixture.say(ALICE, { op: "client-releases-keys", keys: ["x"] });
+  fixture.send(ALICE, { op: "client-releases-keys", keys: ["x"] });
   const { token } = fixture.answer("variable_get", { name, client: BOB }) as { token: string };
-  fixture.say(ALICE, { op: "variable_delete", name });
-  fixture.say(BOB, { op: "variable-future-received-confirm", name, key: "x", token });
+  fixture.send(ALICE, { op: "variable_delete", name });
+  fixture.send(BOB, { op: "variable-future-received-confirm", name, key: "x", token });
   assertEquals(fixture.wanters("x"), [BOB]);
   assertEquals([...fixture.machine.clients.keys()], [ALICE, BOB]);
 });
@@ -50,7 +50,7 @@ Deno.test("Variables keeps a task for its reader also if the variable is deleted
 Deno.test("Variables keeps no task for a reader that cancelled, whichever message arrives first", () => {
   const fixture = new ExtensionFixture();
   const get = (token: string) => fixture.ask("variable_get", { name, client: BOB, token, timeout: null });
-  const ended = (token: string) => fixture.say(BOB, { op: "variable-get-ended", name, token });
+  const ended = (token: string) => fixture.send(BOB, { op: "variable-get-ended", name, token });
   fixture.compute("x");
   get("waiting");
   ended("waiting");
@@ -58,7 +58,7 @@ Deno.test("Variables keeps no task for a reader that cancelled, whichever messag
   ended("overtaken");
   get("overtaken");
   get("answered");
-  fixture.say(ALICE, { op: "variable_delete", name });
+  fixture.send(ALICE, { op: "variable_delete", name });
   assertEquals(fixture.wanters("x"), [ALICE, "variable-v"]);
   ended("answered");
   assertEquals(fixture.wanters("x"), [ALICE]);
@@ -74,7 +74,7 @@ Deno.test("Variables waits for a task whose graph comes later", () => {
   fixture.compute("x");
   assertEquals(fixture.answers.get(set), null);
   assertEquals(fixture.wanters("x"), [ALICE, "variable-v"]);
-  fixture.say(ALICE, { op: "variable_delete", name });
+  fixture.send(ALICE, { op: "variable_delete", name });
   assertEquals(fixture.wanters("x"), [ALICE]);
   assertEquals(fixture.machine.extensions.awaitedKeys.size, 0);
 });
@@ -112,25 +112,25 @@ Deno.test("Queues keeps its tasks alive until they are taken out, also without a
   fixture.compute("x", "y");
   for (let i = 0; i < 2; i++) fixture.ask("queue_create", { name });
   for (const key of ["x", "x", "y"]) fixture.ask("queue_put", { name, key });
-  fixture.say(ALICE, { op: "client-releases-keys", keys: ["x", "y"] });
+  fixture.send(ALICE, { op: "client-releases-keys", keys: ["x", "y"] });
   fixture.ask("queue_get", { name });
-  fixture.say(BOB, { op: "queue-future-release", name, key: "x" });
+  fixture.send(BOB, { op: "queue-future-release", name, key: "x" });
   assertEquals(fixture.wanters("x"), ["queue-v", BOB], "it is in the queue once more");
   const waiting = fixture.ask("queue_get", { name, batch: 3 });
-  fixture.say(ALICE, { op: "queue_release", name });
+  fixture.send(ALICE, { op: "queue_release", name });
   assertEquals(fixture.wanters("y"), ["queue-v"]);
-  fixture.say(BOB, { op: "queue_release", name });
+  fixture.send(BOB, { op: "queue_release", name });
   assertEquals(fixture.answers.get(waiting), "RuntimeError: Queue v was closed");
   assertEquals((fixture.answer("queue_get", { name, batch: true }) as unknown[]).length, 2);
-  fixture.say(BOB, { op: "queue-future-release", name, key: "x" });
+  fixture.send(BOB, { op: "queue-future-release", name, key: "x" });
   assertEquals([fixture.wanters("x"), fixture.wanters("y")], [[BOB], ["queue-v"]]);
-  fixture.say(BOB, { op: "queue-future-release", name, key: "y" });
+  fixture.send(BOB, { op: "queue-future-release", name, key: "y" });
   assertEquals([fixture.wanters("y"), fixture.answer("queue_qsize", { name })], [[BOB], "KeyError: v"]);
 });
 
 Deno.test("Queues keeps items and pending puts for the next handle, and deletes only an empty queue", () => {
   const fixture = new ExtensionFixture();
-  const close = () => fixture.say(ALICE, { op: "queue_release", name });
+  const close = () => fixture.send(ALICE, { op: "queue_release", name });
   fixture.ask("queue_create", { name, maxsize: 1 });
   const puts = [1, 2].map((data) => fixture.ask("queue_put", { name, data }));
   close();
@@ -150,7 +150,7 @@ Deno.test("Queues releases a task that nobody claimed when its empty queue is cl
   fixture.ask("queue_create", { name });
   fixture.ask("queue_put", { name, key: "x" });
   fixture.ask("queue_get", { name });
-  fixture.say(ALICE, { op: "queue_release", name });
+  fixture.send(ALICE, { op: "queue_release", name });
   assertEquals([fixture.wanters("x"), fixture.answer("queue_qsize", { name })], [[ALICE], "KeyError: v"]);
 });
 
@@ -160,12 +160,12 @@ Deno.test("Queues keeps a queue without handles until its last item is acknowled
   fixture.ask("queue_create", { name });
   fixture.ask("queue_put", { name, data: 1 });
   fixture.ask("queue_get", { name, token: `${BOB}/1` });
-  fixture.say(BOB, { op: "queue_release", name });
+  fixture.send(BOB, { op: "queue_release", name });
   fixture.handle({ op: "remove-client", client: BOB });
   assertEquals(size(), 1);
   fixture.ask("queue_get", { name, token: `${ALICE}/1` });
   assertEquals(size(), 0);
-  fixture.say(ALICE, { op: "queue-get-ended", name, token: `${ALICE}/1`, got: true });
+  fixture.send(ALICE, { op: "queue-get-ended", name, token: `${ALICE}/1`, got: true });
   assertEquals(size(), "KeyError: v");
 });
 
@@ -174,7 +174,7 @@ Deno.test("Queues requeues undelivered items in their original order", () => {
   fixture.ask("queue_create", { name });
   const get = (token?: string) => fixture.ask("queue_get", { name, ...token !== undefined && { token } });
   const ended = (token: string, got: boolean) =>
-    fixture.say(ALICE, { op: "queue-get-ended", name, token, got });
+    fixture.send(ALICE, { op: "queue-get-ended", name, token, got });
   const values = (...asks: number[]) =>
     asks.map((ask) => (fixture.answers.get(ask) as { readonly value?: unknown } | undefined)?.value);
   for (const data of [1, 2, 3, 4, 5]) fixture.ask("queue_put", { name, data });
@@ -201,7 +201,7 @@ Deno.test("Queues requeues an item without scanning the items requeued earlier",
   };
   try {
     for (const i of numbers) {
-      fixture.say(ALICE, { op: "queue-get-ended", name, token: `${ALICE}/${7 * i % 1000}`, got: false });
+      fixture.send(ALICE, { op: "queue-get-ended", name, token: `${ALICE}/${7 * i % 1000}`, got: false });
     }
   } finally {
     Fifo.prototype.at = at;
@@ -215,7 +215,7 @@ Deno.test("Queues gives no item to a request that was cancelled, or whose client
   const fixture = new ExtensionFixture();
   fixture.ask("queue_create", { name });
   const get = (token: string) => fixture.ask("queue_get", { name, token });
-  const ended = (token: string) => fixture.say(ALICE, { op: "queue-get-ended", name, token, got: false });
+  const ended = (token: string) => fixture.send(ALICE, { op: "queue-get-ended", name, token, got: false });
   const waiting = get(`${ALICE}/a`);
   ended(`${ALICE}/a`);
   ended(`${ALICE}/b`); // overtakes its request
@@ -245,15 +245,15 @@ Deno.test("Datasets are published after their client's graphs have arrived", () 
   const put = { names: ["d"], keys: [["x"]], data: [Uint8Array.of(7)], override: false, client: ALICE, uid };
   const early = fixture.ask("publish_put", put);
   assertEquals([fixture.answers.has(early), fixture.answer("publish_list")], [false, []]);
-  fixture.say(ALICE, { op: "publish_flush_batched_send", uid });
+  fixture.send(ALICE, { op: "publish_flush_batched_send", uid });
   assertEquals([fixture.answers.get(early), fixture.answer("publish_list")], [null, ["d"]]);
   assertEquals(fixture.answer("publish_get", { names: ["d", "e"] }), [
     { data: Uint8Array.of(7), keys: ["x"] },
     null,
   ]);
-  fixture.say(ALICE, { op: "publish_flush_batched_send", uid }, { op: "client-releases-keys", keys: ["x"] });
+  fixture.send(ALICE, { op: "publish_flush_batched_send", uid }, { op: "client-releases-keys", keys: ["x"] });
   assertEquals(fixture.answer("publish_put", put), "KeyError: Dataset d already exists");
-  fixture.say(ALICE, { op: "publish_flush_batched_send", uid });
+  fixture.send(ALICE, { op: "publish_flush_batched_send", uid });
   assertEquals(fixture.answer("publish_put", { ...put, override: true }), null);
   assertEquals(fixture.wanters("x"), ["published-d"]);
   const late = fixture.ask("publish_delete", { names: ["d"], client: ALICE, uid: "another" });
@@ -272,7 +272,7 @@ Deno.test("Datasets: clients of Dask 2025.4 wait with a separate request, and na
   const flush = { op: "publish_flush_batched_send", uid };
   const waiting = [1, 2].map(() => fixture.ask("publish_wait_flush", { uid }));
   assertEquals(waiting.map((ask) => fixture.answers.has(ask)), [false, false]);
-  fixture.say(ALICE, flush);
+  fixture.send(ALICE, flush);
   assertEquals(waiting.map((ask) => fixture.answers.get(ask)), [null, null]);
   for (const _ of [1, 2]) {
     assertEquals(fixture.answer("publish_wait_flush", { uid }), null, "one for each dataset");
@@ -308,36 +308,36 @@ Deno.test("Metadata is looked up by key path", () => {
 
 Deno.test("Topics allows 100 subscriptions per client, read-only clients included", () => {
   const fixture = new ExtensionFixture();
-  const told = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event");
+  const sent = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event");
   const topics = Array.from({ length: 101 }, (_, i) => `t${i}`);
-  fixture.say(BOB, ...topics.map((topic) => ({ op: "subscribe-topic", topic })));
-  assertEquals(told(), [
+  fixture.send(BOB, ...topics.map((topic) => ({ op: "subscribe-topic", topic })));
+  assertEquals(sent(), [
     {
       op: "event",
       topic: "t100",
       event: [1000, "Not subscribed: a client can subscribe to at most 100 topics"],
     },
   ]);
-  fixture.say(BOB, { op: "unsubscribe-topic", topic: "t0" }, { op: "subscribe-topic", topic: "t100" });
+  fixture.send(BOB, { op: "unsubscribe-topic", topic: "t0" }, { op: "subscribe-topic", topic: "t100" });
   fixture.ask("log_event", { topic: ["t0", "t100"], msg: 1 });
-  assertEquals(told().length, 2);
+  assertEquals(sent().length, 2);
   fixture.handle({ op: "remove-client", client: BOB });
   fixture.ask("log_event", { topic: "t100", msg: 2 });
-  assertEquals(told().length, 2);
+  assertEquals(sent().length, 2);
 });
 
 Deno.test("Topics turns console forwarding on once per worker, and off when no subscriber is left", () => {
   const fixture = new ExtensionFixture();
-  const told = () => fixture.commands.splice(0).filter((line) => line.includes("tell-console")).length;
-  fixture.say(BOB, { op: "subscribe-topic", topic: "console" });
-  assertEquals(told(), 2);
-  fixture.say(ALICE, { op: "subscribe-topic", topic: "console" });
+  const sent = () => fixture.commands.splice(0).filter((line) => line.includes("tell-console")).length;
+  fixture.send(BOB, { op: "subscribe-topic", topic: "console" });
+  assertEquals(sent(), 2);
+  fixture.send(ALICE, { op: "subscribe-topic", topic: "console" });
   fixture.compute("x");
-  assertEquals(told(), 0);
-  fixture.say(BOB, { op: "unsubscribe-topic", topic: "console" });
-  assertEquals(told(), 0);
+  assertEquals(sent(), 0);
+  fixture.send(BOB, { op: "unsubscribe-topic", topic: "console" });
+  assertEquals(sent(), 0);
   fixture.handle({ op: "remove-client", client: ALICE });
-  assertEquals(told(), 2);
+  assertEquals(sent(), 2);
 });
 
 Deno.test("Metadata under a task's key is deleted with the task", () => {
@@ -346,7 +346,7 @@ Deno.test("Metadata under a task's key is deleted with the task", () => {
   fixture.ask("set_metadata", { keys: ["x-1"], value: 1 });
   fixture.ask("set_metadata", { keys: ["x-1", "a"], value: 2 });
   assertEquals(fixture.answer("get_metadata", { keys: ["x-1"] }), { a: 2 });
-  fixture.say(ALICE, { op: "client-releases-keys", keys: ["x-1"], client: ALICE });
+  fixture.send(ALICE, { op: "client-releases-keys", keys: ["x-1"], client: ALICE });
   assertEquals(fixture.answer("get_metadata", { keys: ["x-1"] }), "KeyError: x-1");
   assertEquals(fixture.machine.extensions.watched.size, 0);
 });
@@ -354,7 +354,7 @@ Deno.test("Metadata under a task's key is deleted with the task", () => {
 Deno.test("Datasets answers a request, however many flush ids have overtaken it", () => {
   const fixture = new ExtensionFixture();
   const uids = Array.from({ length: 2000 }, (_, i) => new TextEncoder().encode(`id-${i}`));
-  fixture.say(ALICE, ...uids.map((uid) => ({ op: "publish_flush_batched_send", uid })));
+  fixture.send(ALICE, ...uids.map((uid) => ({ op: "publish_flush_batched_send", uid })));
   const answers = uids.map((uid) => fixture.answer("publish_delete", { names: [name], client: ALICE, uid }));
   assertEquals(new Set(answers), new Set([null]));
   const again = [uids[0], uids.at(-1)].map((uid) => fixture.answer("publish_wait_flush", { uid }));
@@ -363,14 +363,14 @@ Deno.test("Datasets answers a request, however many flush ids have overtaken it"
 
 Deno.test("Topics stores events, and sends them to subscribers until they unsubscribe", () => {
   const fixture = new ExtensionFixture();
-  const heard = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event").length;
-  fixture.say(BOB, { op: "subscribe-topic", topic: "t" });
+  const received = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event").length;
+  fixture.send(BOB, { op: "subscribe-topic", topic: "t" });
   fixture.ask("log_event", { topic: ["t", "u"], msg: "one" });
-  assertEquals([fixture.answer("events", { topic: "t" }), heard()], [[[1000, "one"]], 1]);
-  fixture.say(BOB, { op: "unsubscribe-topic", topic: "t" });
+  assertEquals([fixture.answer("events", { topic: "t" }), received()], [[[1000, "one"]], 1]);
+  fixture.send(BOB, { op: "unsubscribe-topic", topic: "t" });
   for (let i = 0; i < 1001; i++) fixture.ask("log_event", { topic: "t", msg: i });
   const events = fixture.answer("events", { topic: "t" }) as [number, unknown][];
-  assertEquals([events.length, events[0]?.[1], heard()], [1000, 1, 1]);
+  assertEquals([events.length, events[0]?.[1], received()], [1000, 1, 1]);
   const all = fixture.answer("events") as Record<string, [number, Record<string, unknown>][]>;
   assertEquals(all["all"]?.map(([, { action }]) => action), [
     "add-client",
@@ -386,7 +386,7 @@ Deno.test("Deleting a dataset, queue or variable is not reported as a client lea
   fixture.ask("log_event", { topic: "queue-v", msg: "of a program" });
   const before = structuredClone(fixture.answer("events"));
   const flushed = { client: ALICE, uid: "u" };
-  fixture.say(ALICE, { op: "publish_flush_batched_send", uid: "u" });
+  fixture.send(ALICE, { op: "publish_flush_batched_send", uid: "u" });
   fixture.ask("publish_put", { names: [name], keys: [["x"]], data: [1], ...flushed });
   fixture.ask("variable_set", { name, key: "x" });
   fixture.ask("queue_create", { name });
@@ -394,8 +394,8 @@ Deno.test("Deleting a dataset, queue or variable is not reported as a client lea
   assertEquals(fixture.wanters("x").length, 4);
   fixture.ask("publish_delete", { names: [name], ...flushed });
   fixture.ask("queue_get", { name });
-  fixture.say(ALICE, { op: "queue-future-release", name, key: "x" });
-  fixture.say(ALICE, { op: "variable_delete", name }, { op: "queue_release", name });
+  fixture.send(ALICE, { op: "queue-future-release", name, key: "x" });
+  fixture.send(ALICE, { op: "variable_delete", name }, { op: "queue_release", name });
   assertEquals([fixture.wanters("x"), fixture.answer("events")], [[ALICE], before]);
   fixture.pass(7200); // the topic of a client that left is forgotten by then
   assertEquals(fixture.answer("events", { topic: "queue-v" }), [[1000, "of a program"]]);
@@ -404,7 +404,7 @@ Deno.test("Deleting a dataset, queue or variable is not reported as a client lea
 Deno.test("Topics limits the bytes that it stores, but still sends larger events to subscribers", () => {
   const fixture = new ExtensionFixture();
   const kept = (topic: string) => (fixture.answer("events", { topic }) as unknown[]).length;
-  fixture.say(BOB, { op: "subscribe-topic", topic: "t" });
+  fixture.send(BOB, { op: "subscribe-topic", topic: "t" });
   for (let i = 0; i < 4; i++) fixture.ask("log_event", { topic: "t", msg: "x".repeat(2e6) });
   assertEquals(kept("t"), 2);
   fixture.ask("log_event", { topic: "t", msg: { deep: [new Uint8Array(6e6)] } });
@@ -450,7 +450,7 @@ Deno.test("Queues refuses a task that becomes known after the queue was closed",
   const fixture = new ExtensionFixture();
   fixture.ask("queue_create", { name, maxsize: 0 });
   const ask = fixture.ask("queue_put", { name, key: "late", timeout: null });
-  fixture.say(ALICE, { op: "queue_release", name });
+  fixture.send(ALICE, { op: "queue_release", name });
   fixture.compute("late");
   assertEquals([fixture.answers.get(ask), fixture.machine.requests.size], ["KeyError: v", 0]);
 });
@@ -471,7 +471,7 @@ Deno.test("Variables releases a task whose only reader has left", () => {
   fixture.ask("variable_set", { name, key: "x" });
   fixture.ask("variable_get", { name, client: BOB });
   fixture.ask("variable_set", { name, data: 1 });
-  fixture.say(ALICE, { op: "client-releases-keys", keys: ["x"] });
+  fixture.send(ALICE, { op: "client-releases-keys", keys: ["x"] });
   assertEquals(fixture.wanters("x"), ["variable-v"]);
   fixture.handle({ op: "remove-client", client: BOB });
   assertEquals(fixture.machine.tasks.size, 0);
@@ -481,19 +481,19 @@ Deno.test("A queue can close although a subscribed client has the name of its ps
   const fixture = new ExtensionFixture();
   const client = "queue-v" as ClientId;
   fixture.handle({ op: "add-client", ask: 1000, client });
-  fixture.say(client, { op: "subscribe-topic", topic: "t" });
+  fixture.send(client, { op: "subscribe-topic", topic: "t" });
   fixture.ask("queue_create", { name, maxsize: 0 });
-  fixture.say(ALICE, { op: "queue_release", name });
+  fixture.send(ALICE, { op: "queue_release", name });
   assertEquals(fixture.answer("log_event", { topic: "t", msg: 1 }), null);
 });
 
 Deno.test("Topics replays lost events at most once per reconnect", () => {
   const fixture = new ExtensionFixture();
-  const heard = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event").length;
-  fixture.say(BOB, { op: "subscribe-topic", topic: "t" });
+  const received = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event").length;
+  fixture.send(BOB, { op: "subscribe-topic", topic: "t" });
   for (let i = 0; i < 10; i++) fixture.ask("log_event", { topic: "t", msg: i });
-  for (let i = 0; i < 5; i++) fixture.say(BOB, { op: "subscribe-topic", topic: "t", heard: -1_000_000 });
-  assertEquals(heard(), 10);
+  for (let i = 0; i < 5; i++) fixture.send(BOB, { op: "subscribe-topic", topic: "t", heard: -1_000_000 });
+  assertEquals(received(), 10);
 });
 
 Deno.test("Queues keeps its item from a request that comes after its client has left", () => {
@@ -528,7 +528,7 @@ Deno.test("Variables keeps no task for a request that comes after its client has
   fixture.ask("variable_set", { name, key: "x" });
   fixture.handle({ op: "remove-client", client: BOB });
   fixture.ask("variable_get", { name, client: BOB, token: `${BOB}/a` });
-  fixture.say(ALICE, { op: "variable_delete", name });
+  fixture.send(ALICE, { op: "variable_delete", name });
   assertEquals(fixture.wanters("x"), [ALICE]);
 });
 
@@ -555,8 +555,11 @@ Deno.test("A client with the name of a variable's pseudo-client is not waited fo
   fixture.compute("x");
   fixture.ask("variable_set", { name, key: "x" });
   fixture.ask("variable_get", { name, client: reader });
-  fixture.say(ALICE, { op: "variable_delete", name });
-  fixture.handle({ op: "client-away", client: reader }, { op: "client-away", client: namesake });
+  fixture.send(ALICE, { op: "variable_delete", name });
+  fixture.handle({ op: "client-disconnected", client: reader }, {
+    op: "client-disconnected",
+    client: namesake,
+  });
   fixture.pass(2);
   assertEquals(fixture.machine.features.disconnectedClients.size, 0);
 });

@@ -7,7 +7,7 @@ import { desireKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { ByClient } from "./index_by_client.ts";
+import { IndexByClient } from "./index_by_client.ts";
 import { CancelledRequests } from "./cancelled_requests.ts";
 import { hold, releaseAllHeld, releaseHeld } from "./pseudo_clients.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
@@ -40,7 +40,7 @@ class Variable {
 /** The variables of a scheduler. */
 export class Variables implements Extension {
   readonly #byName = new StringMap<Key, Variable>();
-  readonly #readings = new ByClient<UnclaimedRead>();
+  readonly #readings = new IndexByClient<UnclaimedRead>();
   readonly #arrivals = new Arrivals();
   readonly #cancelled = new CancelledRequests();
   #tokens = 0;

@@ -34,7 +34,7 @@ export function taskPage(m: SchedulerMachine, key: Key): TaskPage {
     text: keyText(key),
     explanation: { ...explanation, workers: byLabel(m, explanation.workers) },
     blockerTexts: explanation.blockers.map(({ key }) => keyText(key)),
-    facts: ts === undefined ? {} : factsOf(ts),
+    facts: ts === undefined ? {} : detailsOf(ts),
     clients: Array.from(ts?.whoWants.values().take(PEERS_MAX) ?? [], ({ id }) => id),
     holders: Array.from(ts?.whoHas.values().take(PEERS_MAX) ?? [], ({ label }) => label),
     dependencies: ts === undefined ? NO_TASKS : related(ts.dependencies),
@@ -53,7 +53,7 @@ function byLabel(m: SchedulerMachine, workers: TaskExplanation["workers"]): Reco
   );
 }
 
-function factsOf(ts: TaskState): TaskPage["facts"] {
+function detailsOf(ts: TaskState): TaskPage["facts"] {
   return {
     prefix: ts.group.name,
     nbytes: ts.nbytes < 0 ? null : ts.nbytes,

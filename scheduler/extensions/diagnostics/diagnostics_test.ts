@@ -190,14 +190,14 @@ Deno.test("Progress ends with the first task that fails, or is cancelled", () =>
   const [y, z] = [begin("y"), begin("z")];
   fail(fixture, "x");
   assertEquals([read(y).status, read(y).key, read(z).status], ["error", "x", null]);
-  fixture.say(ALICE, { op: "client-releases-keys", keys: ["z"], client: ALICE });
+  fixture.send(ALICE, { op: "client-releases-keys", keys: ["z"], client: ALICE });
   const { status, key, exception } = read(z);
   assertEquals([status, key, exception], ["error", "z", null]);
   assertEquals(read(begin("y")).status, "error", "it had failed before");
   assertEquals(fixture.machine.extensions.watched.size, 0);
 });
 
-Deno.test("SchedulerState.dump has the fields and descriptions of Dask's", () => {
+Deno.test("SchedulerView.dump has the fields and descriptions of Dask's", () => {
   const fixture = new ExtensionFixture();
   submit(fixture, ["x-1"], ["y", ["x-1"], "g"]);
   finish(fixture, "x-1");

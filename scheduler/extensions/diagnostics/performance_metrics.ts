@@ -29,7 +29,7 @@ interface Report {
 }
 
 /** Sums the metrics in workers' heartbeats. It does no work per task. */
-export class Performance implements Extension {
+export class PerformanceMetrics implements Extension {
   readonly #sums = new Map<string, [labels: readonly string[], sum: number]>();
   readonly #reports = new Map<WorkerState, Report>();
   /** Total thread-seconds that all workers had available, up to their latest heartbeats. */
@@ -94,10 +94,10 @@ function durationsOf(m: SchedulerMachine): PerformanceInfo["durations"] {
   }
   return Object.fromEntries(
     byName.entries().filter(([, { run }]) => run.counts.some((count) => count > 0))
-      .map(([name, { run, wait }]) => [name, { run: factsOf(run), wait: factsOf(wait) }]),
+      .map(([name, { run, wait }]) => [name, { run: durationCountsOf(run), wait: durationCountsOf(wait) }]),
   );
 }
 
-function factsOf({ counts, sum }: Histogram): DurationCounts {
+function durationCountsOf({ counts, sum }: Histogram): DurationCounts {
   return { counts: counts.slice(0, counts.findLastIndex((count) => count > 0) + 1), sum };
 }

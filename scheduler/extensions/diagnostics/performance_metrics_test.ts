@@ -14,7 +14,7 @@ function asked(fixture: ExtensionFixture): PerformanceInfo {
   return fixture.answer("performance") as PerformanceInfo;
 }
 
-Deno.test("Performance sums the workers' metrics, and the idle time of their threads", () => {
+Deno.test("PerformanceMetrics sums the workers' metrics, and the idle time of their threads", () => {
   const fixture = new ExtensionFixture();
   beat(fixture, []);
   fixture.pass(10);
@@ -35,7 +35,7 @@ Deno.test("Performance sums the workers' metrics, and the idle time of their thr
   assertEquals(fixture.machine.workers.has(B), true);
 });
 
-Deno.test("Performance reports task durations by prefix, including those of forgotten tasks", () => {
+Deno.test("PerformanceMetrics reports task durations by prefix, including those of forgotten tasks", () => {
   const fixture = new ExtensionFixture();
   assertEquals(asked(fixture).durations, {});
   fixture.compute("x-1", "x-2");

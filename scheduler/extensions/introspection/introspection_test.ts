@@ -91,15 +91,15 @@ Deno.test("adaptive_target counts later steps of chains as work, but wants no mo
 
 Deno.test("set_resources works on a worker that currently accepts no tasks", () => {
   const fixture = new ExtensionFixture();
-  const say = (status: "paused" | "running") =>
+  const report = (status: "paused" | "running") =>
     fixture.handle({
       op: "worker-messages",
       worker: B,
       messages: [{ op: "worker-status-change", status, stimulus_id: "s" }],
     });
-  say("paused");
+  report("paused");
   assertEquals(fixture.answer("set_resources", { worker: B, resources: { GPU: 2 } }), "OK");
-  say("running");
+  report("running");
   assertEquals(fixture.machine.workers.get(B)?.resources, { GPU: 2 });
 });
 

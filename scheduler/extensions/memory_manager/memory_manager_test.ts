@@ -9,7 +9,7 @@ function broadcast(fixture: ExtensionFixture, keys: readonly string[]): void {
   const workers = [...fixture.machine.workers.keys()];
   const who_has = Object.fromEntries(keys.map((key) => [key, workers]));
   const nbytes = Object.fromEntries(keys.map((key) => [key, 100]));
-  fixture.say(ALICE, { op: "update-data", who_has, nbytes, client: ALICE });
+  fixture.send(ALICE, { op: "update-data", who_has, nbytes, client: ALICE });
 }
 
 Deno.test("MemoryManager counts its planned drops, so that no worker is left with all results", () => {

@@ -17,7 +17,7 @@ import { poolOf } from "../../state/model/task_classification.ts";
 const CHECKS_PER_TIMEOUT = 10;
 
 /** Fails tasks that are ready to run, but have waited too long for a suitable worker. */
-export class NoWorkers implements Extension {
+export class NoWorkersTimeout implements Extension {
   readonly #timeout: number;
   /** When each task was first found to be unrunnable. */
   #since = new Map<TaskState, number>();

@@ -13,7 +13,7 @@ function outcomes(fixture: ExtensionFixture, ...names: readonly string[]): (stri
   return names.map((key) => fixture.machine.tasks.get(key as Key)?.stateName);
 }
 
-Deno.test("NoWorkers fails tasks that no worker may run, and what depends on them", () => {
+Deno.test("NoWorkersTimeout fails tasks that no worker may run, and what depends on them", () => {
   const fixture = new ExtensionFixture({ noWorkersTimeout: 10 });
   submit(fixture, "x", ["elsewhere"]);
   for (let i = 0; i < 9; i++) fixture.pass(1);
@@ -27,7 +27,7 @@ Deno.test("NoWorkers fails tasks that no worker may run, and what depends on the
   );
 });
 
-Deno.test("NoWorkers fails tasks without any worker, unless one comes in time", () => {
+Deno.test("NoWorkersTimeout fails tasks without any worker, unless one comes in time", () => {
   const fixture = new ExtensionFixture({ noWorkersTimeout: 10 });
   for (const worker of [A, B]) fixture.handle({ op: "remove-worker", worker, stimulusId: "gone" });
   submit(fixture, "x");
@@ -43,7 +43,7 @@ Deno.test("NoWorkers fails tasks without any worker, unless one comes in time", 
   assertEquals(outcomes(fixture, "x"), ["erred"]);
 });
 
-Deno.test("NoWorkers lets tasks wait for ever by default", () => {
+Deno.test("NoWorkersTimeout lets tasks wait for ever by default", () => {
   const fixture = new ExtensionFixture();
   submit(fixture, "x", ["elsewhere"]);
   fixture.pass(1e6);

@@ -10,7 +10,7 @@ import { AcquireReplicasBatch } from "../../state/replicas/acquire_replicas_batc
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { Receivers } from "../../state/replicas/receivers.ts";
-import { Renewal } from "../../state/replicas/replica_retry_schedule.ts";
+import { ReplicaRetrySchedule } from "../../state/replicas/replica_retry_schedule.ts";
 import { dropReplicas } from "../../state/dispatch/worker_accounting.ts";
 import { LATER, RequestError } from "../../state/model/extension_requests.ts";
 import { stays, type WorkerState } from "../../state/model/worker_state.ts";
@@ -51,7 +51,7 @@ interface CopyJob {
   /** Deadline for the next replica, in seconds since the epoch. */
   until: number;
   /** When to repeat the fetch commands for missing replicas. */
-  readonly renewal: Renewal;
+  readonly renewal: ReplicaRetrySchedule;
   /** The reply to send if all transfers succeed. */
   readonly success: CopyReply | null;
 }
@@ -212,7 +212,7 @@ export class Replication implements Extension {
       tried: new Set(),
       timeout,
       until: m.now + timeout,
-      renewal: Renewal.after(m.now),
+      renewal: ReplicaRetrySchedule.after(m.now),
       success,
     };
     this.#jobs.set(ask, job);

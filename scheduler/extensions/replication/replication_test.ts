@@ -51,8 +51,8 @@ Deno.test("A replica that was dropped while being scattered to that worker again
     memoryManager: { start: true, interval: 2, reducesReplicas: true, emptied: [] },
   });
   const give = (frees: number) => {
-    const told = { who_has: { x: [A, B] }, nbytes: { x: 100 }, frees: { [A]: frees, [B]: frees } };
-    fixture.say(ALICE, { op: "update-data", client: ALICE, ...told });
+    const sent = { who_has: { x: [A, B] }, nbytes: { x: 100 }, frees: { [A]: frees, [B]: frees } };
+    fixture.send(ALICE, { op: "update-data", client: ALICE, ...sent });
     return holders(fixture, "x").length;
   };
   assertEquals(give(0), 2);
@@ -84,7 +84,7 @@ Deno.test("replicate fails for a result that no worker fetches", () => {
 
 Deno.test("replicate fails if a result is lost before it is copied", () => {
   const fixture = new ExtensionFixture();
-  fixture.say(ALICE, { op: "update-data", who_has: { x: [A] }, nbytes: { x: 100 }, client: ALICE });
+  fixture.send(ALICE, { op: "update-data", who_has: { x: [A] }, nbytes: { x: 100 }, client: ALICE });
   const ask = fixture.ask("replicate", { keys: ["x"] });
   fixture.handle({ op: "remove-worker", worker: A, stimulusId: "gone" });
   fixture.pass(2);
@@ -95,7 +95,7 @@ Deno.test("rebalance succeeds if a result is released before it is moved", () =>
   const fixture = new ExtensionFixture(LIMITS);
   fixture.compute("a", "b");
   const ask = fixture.ask("rebalance");
-  fixture.say(ALICE, { op: "client-releases-keys", keys: ["a", "b"] });
+  fixture.send(ALICE, { op: "client-releases-keys", keys: ["a", "b"] });
   fixture.pass(2);
   assertEquals(fixture.answers.get(ask), { status: "OK" });
 });
@@ -148,14 +148,14 @@ Deno.test("rebalance leaves an unfetchable result in place, moves the others, an
 Deno.test("Copying a result is not abandoned because another result could not be fetched", () => {
   const fixture = new ExtensionFixture(LIMITS);
   fixture.compute("big", "small");
-  const says = (message: WorkerStreamMessage) =>
+  const report = (message: WorkerStreamMessage) =>
     fixture.handle({ op: "worker-messages", worker: B, messages: [message] });
   fixture.ask("replicate", { keys: ["big"] });
-  says({ op: "fetch-failed", worker: A, keys: ["big" as Key], reason: "too large", stimulus_id: "s" });
+  report({ op: "fetch-failed", worker: A, keys: ["big" as Key], reason: "too large", stimulus_id: "s" });
   const ask = fixture.ask("replicate", { keys: ["small"] });
-  says({ op: "request-refresh-who-has", keys: ["small" as Key], stimulus_id: "s" }); // its holder was busy
+  report({ op: "request-refresh-who-has", keys: ["small" as Key], stimulus_id: "s" }); // its holder was busy
   fixture.ask("replicate", { keys: ["big"] });
-  says({ op: "fetch-failed", worker: A, keys: ["big" as Key], reason: "too large", stimulus_id: "s" });
+  report({ op: "fetch-failed", worker: A, keys: ["big" as Key], reason: "too large", stimulus_id: "s" });
   assertEquals(fixture.answers.get(ask), undefined);
   fetched(fixture, "small");
   assertEquals(holders(fixture, "small"), [A, B]);
@@ -215,14 +215,14 @@ Deno.test("MemoryManager drops copies that no task needs", () => {
   assertEquals(holders(fixture, "x").length, 2);
   fixture.ask("amm_handler", { method: "run_once" });
   assertEquals(holders(fixture, "x").length, 1);
-  fixture.say(ALICE, { op: "client-releases-keys", keys: ["x"] });
+  fixture.send(ALICE, { op: "client-releases-keys", keys: ["x"] });
   assertEquals(fixture.machine.copied.size, 0);
 });
 
 Deno.test("MemoryManager drops copies of a value that was scattered to several workers, too", () => {
   const fixture = new ExtensionFixture();
   const given = { op: "update-data", who_has: { x: [A, B] }, nbytes: { x: 100 }, client: ALICE };
-  fixture.say(ALICE, given);
+  fixture.send(ALICE, given);
   assertEquals(holders(fixture, "x").length, 2);
   fixture.pass(2);
   assertEquals(holders(fixture, "x").length, 1);
@@ -356,7 +356,7 @@ Deno.test("A retirement does not count released results among the copies that it
   const [keys, ask] = replicateMany(fixture, COPIES_PER_RENEWAL + 1);
   fixture.handle({ op: "forget", ask });
   fixture.handle({ op: "retire", ask: 1000, options: { workers: [A] }, stimulusId: "s" });
-  fixture.say(ALICE, { op: "client-releases-keys", keys: keys.slice(1), client: ALICE });
+  fixture.send(ALICE, { op: "client-releases-keys", keys: keys.slice(1), client: ALICE });
   fixture.commands.length = 0;
   fixture.pass(2);
   assertEquals(fixture.commands, [`${B} acquire-replicas x0`]);
@@ -365,10 +365,10 @@ Deno.test("A retirement does not count released results among the copies that it
 Deno.test("MemoryManager keeps a replica on a worker that stays, whichever workers use the result", () => {
   for (const isUsed of [true, false]) {
     const fixture = new ExtensionFixture();
-    fixture.say(ALICE, { op: "update-data", who_has: { x: [A] }, nbytes: { x: 1 }, client: ALICE });
+    fixture.send(ALICE, { op: "update-data", who_has: { x: [A] }, nbytes: { x: 1 }, client: ALICE });
     if (isUsed) {
       fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph([["y", ["x"]]])] });
-    } else fixture.say(ALICE, { op: "update-data", who_has: { z: [B] }, nbytes: { z: 9 }, client: ALICE });
+    } else fixture.send(ALICE, { op: "update-data", who_has: { z: [B] }, nbytes: { z: 9 }, client: ALICE });
     fixture.handle({ op: "retire", ask: 1000, options: { workers: [A], remove: false }, stimulusId: "s" });
     fetched(fixture, "x");
     const paused = { op: "worker-status-change", status: "paused", stimulus_id: "s" } as const;
@@ -381,7 +381,7 @@ Deno.test("MemoryManager keeps a replica on a worker that stays, whichever worke
 /** A worker holds values of this size. */
 function hold(fixture: ExtensionFixture, worker: Address, keys: readonly string[], nbytes: number): void {
   const each = (value: unknown) => Object.fromEntries(keys.map((key) => [key, value]));
-  fixture.say(ALICE, { op: "update-data", who_has: each([worker]), nbytes: each(nbytes), client: ALICE });
+  fixture.send(ALICE, { op: "update-data", who_has: each([worker]), nbytes: each(nbytes), client: ALICE });
 }
 
 Deno.test("rebalance relieves all full workers equally if the recipients lack room for everything", () => {

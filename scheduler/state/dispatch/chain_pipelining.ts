@@ -31,7 +31,7 @@ const SHORT_FACTOR = 4;
 
 /** Records a newly placed task whose only dependent may be sent ahead. */
 export function notePlaced(m: SchedulerMachine, ts: TaskState): void { // hot: per task
-  if (m.followersMax > 0 && ts.dependents.size === 1 && ts.pool?.runtime !== "python") m.placed.push(ts);
+  if (m.pipelineDepth > 0 && ts.dependents.size === 1 && ts.pool?.runtime !== "python") m.placed.push(ts);
 }
 
 /**
@@ -50,9 +50,9 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   if (!m.features.reachability.isFullyConnected(m.now)) return;
   let last = ts;
   // No task follows one that is recomputed, because it would start before the result has been compared.
-  for (let i = 0; i < SHORT_FACTOR * m.followersMax && last.checksum === null; i++) {
+  for (let i = 0; i < SHORT_FACTOR * m.pipelineDepth && last.checksum === null; i++) {
     const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
-    if (next === undefined || (i >= m.followersMax && next.group.prefix.duration >= SHORT_SECONDS)) return;
+    if (next === undefined || (i >= m.pipelineDepth && next.group.prefix.duration >= SHORT_SECONDS)) return;
     if (next.sentAheadTo === null) {
       if ((busy > nthreads && next.urgency !== ts.urgency) || !mayFollow(m, next, ws)) return;
       validatePlacement(m, next, ws);

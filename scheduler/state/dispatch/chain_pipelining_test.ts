@@ -29,7 +29,7 @@ const HASH = "f" as FunctionHash;
 
 /** A chain a → b → c → d on worker A. */
 function chain(): SchedulerFixture {
-  const fixture = new SchedulerFixture({ followersMax: 2 });
+  const fixture = new SchedulerFixture({ pipelineDepth: 2 });
   fixture.addWorker(A);
   const sent = fixture.client(ALICE, GRAPH);
   assertEquals(sent.filter((line) => line.includes("compute")), [
@@ -84,11 +84,11 @@ Deno.test("A task sent ahead moves if its worker is lost, or stops taking tasks"
 });
 
 Deno.test("Nothing is sent ahead if several tasks need a result, or if pipelining is off", () => {
-  for (const followersMax of [0, 2]) {
-    const fixture = new SchedulerFixture({ followersMax });
+  for (const pipelineDepth of [0, 2]) {
+    const fixture = new SchedulerFixture({ pipelineDepth });
     fixture.addWorker(A);
     const graph = updateGraph(
-      followersMax === 0 ? [["a"], ["b", ["a"]]] : [["a"], ["b", ["a"]], ["c", ["a"]]],
+      pipelineDepth === 0 ? [["a"], ["b", ["a"]]] : [["a"], ["b", ["a"]], ["c", ["a"]]],
     );
     fixture.client(ALICE, graph);
     assertEquals(ahead(fixture), "");
@@ -131,7 +131,7 @@ Deno.test("A task that can't be sent ahead is refused when it is to run", () => 
 });
 
 Deno.test("Nothing is sent ahead with large arguments, or behind a task whose worker died", () => {
-  const fixture = new SchedulerFixture({ followersMax: 2 });
+  const fixture = new SchedulerFixture({ pipelineDepth: 2 });
   fixture.addWorker(A);
   const graph = updateGraph([["a"], ["b", ["a"]]]) as UpdateGraph;
   const [group] = graph.groups;
@@ -147,7 +147,7 @@ Deno.test("Nothing is sent ahead with large arguments, or behind a task whose wo
 });
 
 Deno.test("A chain is sent ahead only as far as it does not fork", () => {
-  const fixture = new SchedulerFixture({ followersMax: 2 });
+  const fixture = new SchedulerFixture({ pipelineDepth: 2 });
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["a"], ["b", ["a"]], ["c", ["b"]], ["d", ["b"]]]));
   assertEquals(ahead(fixture), "b");
@@ -155,7 +155,7 @@ Deno.test("A chain is sent ahead only as far as it does not fork", () => {
 
 Deno.test("A task that only some workers may run is not sent ahead", () => {
   for (const annotations of [{ workers: [B] }, { resources: { GPU: 1 } }]) {
-    const fixture = new SchedulerFixture({ followersMax: 2 });
+    const fixture = new SchedulerFixture({ pipelineDepth: 2 });
     fixture.client(ALICE, updateGraph([["a"]]));
     fixture.client(ALICE, updateGraph([["b", ["a"]]], annotations));
     fixture.addWorker(A);
@@ -165,7 +165,7 @@ Deno.test("A task that only some workers may run is not sent ahead", () => {
 
 /** a → b → c on worker A, where b also takes x, and c takes y. Worker B has made these two. */
 function fold(nbytes = 8): SchedulerFixture {
-  const fixture = new SchedulerFixture({ followersMax: 2 });
+  const fixture = new SchedulerFixture({ pipelineDepth: 2 });
   fixture.addWorker(B);
   fixture.client(ALICE, updateGraph([["x"], ["y"]]));
   fixture.finish("x");
@@ -196,7 +196,7 @@ Deno.test("A task with a large further input is sent ahead only to a worker that
 });
 
 Deno.test("A task that lacks two inputs is not sent ahead", () => {
-  const fixture = new SchedulerFixture({ followersMax: 2 });
+  const fixture = new SchedulerFixture({ pipelineDepth: 2 });
   fixture.addWorker(A);
   fixture.addWorker(B);
   fixture.client(ALICE, updateGraph([["a"], ["b"], ["c", ["a", "b"]]]));
@@ -219,7 +219,7 @@ Deno.test("A task sent ahead is taken back if its worker can't reach another of 
 
 Deno.test("Tasks that are known to be short are sent further ahead than long ones", () => {
   const sentAhead = (seconds: number) => {
-    const fixture = new SchedulerFixture({ followersMax: 2 });
+    const fixture = new SchedulerFixture({ pipelineDepth: 2 });
     fixture.addWorker(A);
     const step = (i: number) => `step-${i}`;
     const rest = Array.from({ length: 20 }, (_, i): [string, string[]] => [step(i + 1), [step(i)]]);

@@ -38,7 +38,7 @@ export interface FeatureOptions {
    */
   readonly restoredClientTtl?: number;
   /** Maximum number of disconnected clients per host that may wait to reconnect. Default: 4096. */
-  readonly awayPerHost?: number;
+  readonly disconnectedPerHost?: number;
   /** Bytes of the scheduler's memory that tasks may take (`task-memory`). Default: no limit. */
   readonly taskMemory?: number;
 }
@@ -65,8 +65,12 @@ export class Features implements FeatureHooks {
   readonly #timed: TimedFeature[] = [];
 
   constructor(m: SchedulerMachine<Features>, options: FeatureOptions) {
-    const { workerTtl = Infinity, idleTimeout = Infinity, taskMemory = Infinity, awayPerHost = 4096 } =
-      options;
+    const {
+      workerTtl = Infinity,
+      idleTimeout = Infinity,
+      taskMemory = Infinity,
+      disconnectedPerHost = 4096,
+    } = options;
     this.fairShare = new FairShare(m);
     this.changedResults = new ChangedResults(m);
     this.taskMemory = this.#add(new TaskMemory(m, taskMemory));
@@ -75,7 +79,9 @@ export class Features implements FeatureHooks {
     // Features tick in this order. First, those that remove workers and clients.
     this.#add(new WorkerTtl(m, workerTtl));
     this.retirements = this.#add(new Retirements(m));
-    this.disconnectedClients = this.#add(new DisconnectedClients(m, this.changedResults, awayPerHost));
+    this.disconnectedClients = this.#add(
+      new DisconnectedClients(m, this.changedResults, disconnectedPerHost),
+    );
     this.journal = this.#add(new JournalHandler(m, options.restoredClientTtl));
 
     // Then those that start tasks, or answer requests.

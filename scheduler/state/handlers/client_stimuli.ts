@@ -20,13 +20,13 @@ const RESTARTED = "the cluster was restarted";
 
 /** Registers a client, unless its name is taken. */
 export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
-  const { ask, client, session, task, mayOnlyLook = false } = stimulus;
+  const { ask, client, session, task, isReadOnly = false } = stimulus;
   if (m.clients.has(client)) {
     const refusal = `Cannot register client "${client}": a client with that name is already registered`;
     return m.answer(ask, { op: "add-client", refusal });
   }
   const cs = new ClientState(client, m.now, session);
-  cs.mayOnlyLook = mayOnlyLook;
+  cs.isReadOnly = isReadOnly;
   const parent = task === undefined ? undefined : m.tasks.get(task);
   if (parent !== undefined) m.features.fairShare.giveLead(cs, parent);
   m.clients.set(client, cs);
@@ -40,12 +40,12 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
  * Returns the topics for a client's events. A read-only client gets no topic of its own, because it chooses
  * its name and could pick that of any existing topic.
  */
-function topicsOf({ id, mayOnlyLook }: ClientState): readonly string[] {
-  return mayOnlyLook ? ["all"] : ["all", id];
+function topicsOf({ id, isReadOnly }: ClientState): readonly string[] {
+  return isReadOnly ? ["all"] : ["all", id];
 }
 
 /** Removes a client, and releases all keys that it wanted. Ignored if it is unknown. */
-export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = false): Afterwards {
+export function removeClient(m: SchedulerMachine, id: ClientId, closedGracefully = false): Afterwards {
   const cs = m.clients.get(id);
   if (cs === undefined) return;
   assert(!cs.hasLeft, "A removed client is still registered");
@@ -53,16 +53,16 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
   m.journal?.clientChanged(cs);
   m.features.disconnectedClients.forget(cs);
   m.promised.graphs.delete(cs);
-  if (!cs.isHolder) {
+  if (!cs.isInternal) {
     m.emit({ event: "client-removed", client: id });
     m.extensions.logEvent(m, topicsOf(cs), { action: "remove-client", client: id });
   }
   for (const ts of [...cs.wantsWhat]) releaseTask(m, cs, ts);
   assert(cs.wantsWhat.size === 0, "A removed client still wants tasks");
   cs.hasLeft = true;
-  if (!cs.isHolder) settlePromises(m, m.promised.withdraw(cs));
-  cs.saidGoodbye = saidGoodbye;
-  if (cs.isHolder) return;
+  if (!cs.isInternal) settlePromises(m, m.promised.withdraw(cs));
+  cs.closedGracefully = closedGracefully;
+  if (cs.isInternal) return;
   return () => {
     m.features.changedResults.clientLeft(cs);
     m.extensions.clientLeft(m, cs);
@@ -118,7 +118,7 @@ function releaseWithoutTask(m: SchedulerMachine, cs: ClientState, key: Key): voi
 
 /** Releases one task for a client (Dask's `_client_releases_keys`). */
 function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState, isUnread = false): void {
-  if (!isUnread && !cs.isHolder) noteSeen(m, ts);
+  if (!isUnread && !cs.isInternal) noteSeen(m, ts);
   assert(!cs.hasLeft, "A client releases a task after it has left");
   assert(cs.wantsWhat.delete(ts), "A client releases a task that it does not want");
   assert(ts.removeWanter(cs), "A released task does not list the client in `whoWants`");

@@ -46,10 +46,10 @@ Deno.test("SchedulerState refuses a Python graph with a direct or indirect cycle
     [[["a", ["b"]], ["b", ["c"]], ["c", ["d"]], ["d", ["c"]]], refused],
     [[["a", ["b", "c", "b"]], ["b", ["d"]], ["c", ["d", "b"]], ["d"], ["e", ["e"]]], undefined],
   ] as const;
-  for (const [rows, said] of graphs) {
+  for (const [rows, sent] of graphs) {
     const fixture = new Fixture();
-    assertEquals(fixture.submit(graph(rows, ["a"])), said === undefined ? [] : [said]);
-    assertEquals(fixture.state.tasks.size, said === undefined ? 4 : 0);
+    assertEquals(fixture.submit(graph(rows, ["a"])), sent === undefined ? [] : [sent]);
+    assertEquals(fixture.state.tasks.size, sent === undefined ? 4 : 0);
     fixture.submit(graph([["known"]], ["known"]));
     assertEquals(
       fixture.submit(graph([["x", ["known"]], ["known", ["x"]]], ["x"])),

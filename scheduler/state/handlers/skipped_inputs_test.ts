@@ -10,14 +10,14 @@ import { taskFinished, updateGraph } from "../../../tests/support/scheduler/sche
 /** Returns a scheduler on which "d" runs: it takes the end of the chain "a", "b", "c", and also "plain". */
 function running(annotations: GraphAnnotations = { pure: true }): JournalFixture {
   const f = new JournalFixture();
-  f.say(updateGraph([
+  f.send(updateGraph([
     ["a", [], CACHED_GRAPH],
     ["b", ["a"], CACHED_GRAPH],
     ["c", ["b"], CACHED_GRAPH],
     ["plain"],
     ["d", ["c", "plain"], CACHED_GRAPH],
   ], annotations));
-  f.say({ op: "client-releases-keys", keys: keys("a", "b", "c", "plain"), client: ALICE });
+  f.send({ op: "client-releases-keys", keys: keys("a", "b", "c", "plain"), client: ALICE });
   finish(f, 1, "a", "b", "c", "plain");
   sent(f);
   return f;

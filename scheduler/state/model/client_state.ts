@@ -45,7 +45,7 @@ export class ClientState {
   /** Credentials for reconnecting; null if the client can't reconnect. */
   session: ClientSession | null;
   /** Number of times that the client has reconnected. */
-  returns = 0;
+  reconnects = 0;
   /** End of the grace period for reconnecting, in seconds since the epoch; null while connected. */
   reconnectDeadline: number | null = null;
   /** Time at which the connection broke; valid only while disconnected. */
@@ -62,13 +62,13 @@ export class ClientState {
   /** Whether the client was warned that its `concurrency` is more than the cluster's slots. */
   isWarnedOfConcurrency = false;
   /** Whether the client has read-only access. */
-  mayOnlyLook = false;
+  isReadOnly = false;
   /** Whether this is an internal client that only keeps tasks alive, as for a dataset. It emits no events. */
-  isHolder = false;
+  isInternal = false;
   /** Whether the client was removed. */
   hasLeft = false;
   /** Whether the client closed gracefully. */
-  saidGoodbye = false;
+  closedGracefully = false;
   /** Messages to be sent. Owned by `Outbox`. */
   outbox: ClientReport[] = [];
 
@@ -84,6 +84,6 @@ export class ClientState {
    * number their messages. An internal client needs and reads nothing.
    */
   get reportsReads(): boolean { // hot: per batch
-    return this.lastHandled > 0 || this.isHolder;
+    return this.lastHandled > 0 || this.isInternal;
   }
 }

@@ -23,7 +23,7 @@ export interface ClientResumption {
   /** Operation of the stimulus that is answered. */
   readonly op: "resume-client";
   /** Sequence number of the client's last handled message. */
-  readonly heard: number;
+  readonly lastHandled: number;
   /** Why the client was refused; absent if the session was resumed. */
   readonly refusal?: string;
 }
@@ -128,11 +128,11 @@ export type SchedulerEvent =
   | { readonly event: "client-added"; readonly client: ClientId }
   | { readonly event: "client-removed"; readonly client: ClientId }
   /** The client's connection broke. The keys that it wants are kept for `seconds`. */
-  | { readonly event: "client-away"; readonly client: ClientId; readonly seconds: number }
+  | { readonly event: "client-disconnected"; readonly client: ClientId; readonly seconds: number }
   /** New tasks of the client do not fit in the scheduler's memory. Not emitted for every refusal. */
   | { readonly event: "tasks-refused"; readonly client: ClientId; readonly reason: string }
   /** The client resumed its session on a new connection. */
-  | { readonly event: "client-back"; readonly client: ClientId }
+  | { readonly event: "client-reconnected"; readonly client: ClientId }
   | { readonly event: "worker-added"; readonly worker: Address; readonly name: string }
   | {
     readonly event: "worker-removed";

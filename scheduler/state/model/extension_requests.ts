@@ -55,7 +55,7 @@ export interface RunsSince {
 /** Asks for the state of all semaphores, for monitoring. */
 export interface AskSemaphores {
   /** Operation name. */
-  readonly op: "semaphore_facts";
+  readonly op: "semaphore_stats";
 }
 
 /** Asks for the total run time of tasks, by name. Counting starts with the first such request. */

@@ -199,11 +199,16 @@ Deno.test("An extension is told of peers that join and leave, by topic, and of w
     `all: {"action":"add-worker","worker":"${A}"}`,
     "copies",
   ]);
-  const say = (topic: string[], msg: unknown) => ({ op: "log-event", topic, msg }) as const;
+  const logged = (topic: string[], msg: unknown) => ({ op: "log-event", topic, msg }) as const;
   state.handle([{
     op: "worker-messages",
     worker: A,
-    messages: [say(["t"], { a: 1 }), say([A], { a: 1 }), say([A, "t"], { a: 1 }), say(["t"], "text")],
+    messages: [
+      logged(["t"], { a: 1 }),
+      logged([A], { a: 1 }),
+      logged([A, "t"], { a: 1 }),
+      logged(["t"], "text"),
+    ],
   }], 2);
   assertEquals(watcher.taken(), [
     `t: {"a":1,"worker":"${A}"}`,
@@ -280,14 +285,14 @@ Deno.test("Each extension handles its own operations, and transitions recommende
 });
 
 Deno.test("Extensions get events for Python graphs and worker status under Dask's topics", () => {
-  const heard: unknown[] = [];
+  const received: unknown[] = [];
   const state = schedulerWith({
-    logEvent: (_m, topics, msg) => heard.push([(msg as { readonly action: string }).action, ...topics]),
+    logEvent: (_m, topics, msg) => received.push([(msg as { readonly action: string }).action, ...topics]),
   });
-  heard.length = 0; // the client and the worker came
+  received.length = 0; // the client and the worker came
   state.handle([
     { op: "worker-messages", worker: A, messages: [status("paused")] },
     { op: "client-messages", client: ALICE, messages: [pythonGraph([["x"]], ["x"])] },
   ], 2);
-  assertEquals(heard, [["worker-status-change", A], ["update-graph", "scheduler", ALICE]]);
+  assertEquals(received, [["worker-status-change", A], ["update-graph", "scheduler", ALICE]]);
 });

@@ -33,7 +33,7 @@ function added<Item>(list: Item[], item: Item): Item[] { // hot: per task
 type KeepsCommands = (ws: WorkerState, commands: readonly SchedulerCommand[]) => boolean;
 
 /** Collects outgoing messages until the scheduler's I/O layer takes them. */
-export class OutboxBuilder {
+export class Outbox {
   #workers: WorkerState[] = NOTHING;
   #clients: ClientState[] = NOTHING;
 

@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { ClientState } from "./client_state.ts";
-import { OutboxBuilder } from "./outbox.ts";
-import { Pool } from "./worker_pool.ts";
+import { Outbox } from "./outbox.ts";
+import { WorkerPool } from "./worker_pool.ts";
 import { WorkerState } from "./worker_state.ts";
 
-const pool = new Pool("deno");
+const pool = new WorkerPool("deno");
 const worker = (address: string): WorkerState =>
   new WorkerState(
     { address: address as Address, status: "running", nthreads: 1, name: address, memory_limit: null },
@@ -14,8 +14,8 @@ const worker = (address: string): WorkerState =>
   );
 const key = (name: string): Key => name as Key;
 
-Deno.test("OutboxBuilder keeps the order of messages per recipient, and is empty after take", () => {
-  const outbox = new OutboxBuilder();
+Deno.test("Outbox keeps the order of messages per recipient, and is empty after take", () => {
+  const outbox = new Outbox();
   const [a, b] = [worker("tcp://h:1"), worker("tcp://h:2")];
   const close = { op: "close", reason: "r" } as const;
   outbox.sendToWorker(a, close);
@@ -31,8 +31,8 @@ Deno.test("OutboxBuilder keeps the order of messages per recipient, and is empty
   assertEquals(outbox.take().toWorker, [[a.address, [close]]]);
 });
 
-Deno.test("OutboxBuilder merges consecutive frees of one stimulus, and cancellations with one reason", () => {
-  const outbox = new OutboxBuilder();
+Deno.test("Outbox merges consecutive frees of one stimulus, and cancellations with one reason", () => {
+  const outbox = new Outbox();
   const a = worker("tcp://h:1");
   const client = new ClientState("c" as ClientId, 0);
   for (const [name, stimulus] of [["x", "s"], ["y", "s"], ["z", "t"], ["w", "s"]] as const) {
@@ -54,8 +54,8 @@ Deno.test("OutboxBuilder merges consecutive frees of one stimulus, and cancellat
   assertEquals(toClient.map(texts), [[client.id, "x,y z w - v"]]);
 });
 
-Deno.test("OutboxBuilder puts messages to a removed peer before those to a new one with its address or name", () => {
-  const outbox = new OutboxBuilder();
+Deno.test("Outbox puts messages to a removed peer before those to a new one with its address or name", () => {
+  const outbox = new Outbox();
   const [old, young] = [worker("tcp://h:1"), worker("tcp://h:1")];
   const [left, joined] = [new ClientState("c" as ClientId, 0), new ClientState("c" as ClientId, 1)];
   outbox.sendToWorker(old, { op: "close", reason: "old" });

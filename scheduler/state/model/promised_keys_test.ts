@@ -21,7 +21,7 @@ function shared(): ExtensionFixture {
   const set = fixture.ask("variable_set", { name: "v", key: "x", timeout: 30 }); // overtakes the graph
   fixture.handle({ op: "graphs-wait", client: ALICE, count: 1, keys: keys("x") });
   assertEquals(fixture.answers.get(set), null);
-  fixture.say(BOB, { op: "client-desires-keys", keys: ["x"], client: BOB });
+  fixture.send(BOB, { op: "client-desires-keys", keys: ["x"], client: BOB });
   assertEquals(fixture.reports.get(BOB), undefined);
   assert(fixture.state.view.clients.hasSharedPromises(ALICE));
   return fixture;

@@ -11,7 +11,7 @@ import type { TaskState } from "./task_state.ts";
 const BYTES_MAX = 100_000;
 
 /** A bounded list of the most recent task failures. */
-export class LatestFailures {
+export class RecentFailures {
   readonly #most: number;
   readonly #all: TaskFailure[] = [];
 

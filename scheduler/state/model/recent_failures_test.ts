@@ -3,7 +3,7 @@ import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { A, ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { taskErred, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
-Deno.test("SchedulerState.latestFailures lists the tasks that raised errors, not their dependents", () => {
+Deno.test("TaskQueries.latestFailures lists the tasks that raised errors, not their dependents", () => {
   const fixture = new SchedulerFixture({ failuresKept: 2 });
   const culprits = () => fixture.state.machine.failures.list().map(({ culprit }) => culprit);
   fixture.addWorker(A);
@@ -16,7 +16,7 @@ Deno.test("SchedulerState.latestFailures lists the tasks that raised errors, not
   assertEquals(culprits(), ["d", "c"], "only two are kept");
 });
 
-Deno.test("SchedulerState.latestFailures keeps no large errors", () => {
+Deno.test("TaskQueries.latestFailures keeps no large errors", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["a"]]));

@@ -15,9 +15,9 @@ import type { Answer, SchedulerEvent } from "./effects.ts";
 import { type Extension, Extensions } from "./extension.ts";
 import { LostValues } from "./lost_values.ts";
 import { OpenRequests, type RequestError } from "./extension_requests.ts";
-import { OutboxBuilder } from "./outbox.ts";
-import { LatestFailures } from "./recent_failures.ts";
-import { Pool } from "./worker_pool.ts";
+import { Outbox } from "./outbox.ts";
+import { RecentFailures } from "./recent_failures.ts";
+import { WorkerPool } from "./worker_pool.ts";
 import { PromisedKeys } from "./promised_keys.ts";
 import type { ErrorPayload, TaskDetails } from "./task_details.ts";
 import { GROUP_RULES, type GroupRules, type TaskGroup } from "./task_group.ts";
@@ -86,7 +86,7 @@ export interface MachineOptions {
    * Maximum number of tasks of a chain that are sent to a worker before their input is ready; four times as
    * many if they are short (`chain_pipelining.ts`). Default: 0, as in Dask.
    */
-  readonly followersMax?: number;
+  readonly pipelineDepth?: number;
   /**
    * Minimum number of inputs at which a task's small inputs are inlined into its message (`many-inputs`).
    * Default: never, as in Dask.
@@ -122,7 +122,7 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
   readonly transitionCounterMax: number;
   readonly memoryMeasure: MemoryMeasure;
   readonly recentToOldTime: number;
-  readonly followersMax: number;
+  readonly pipelineDepth: number;
   readonly manyInputs: number;
   readonly encodeError: (error: Error) => ErrorPayload;
 
@@ -146,7 +146,7 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
   /** Workers by address, name and host, as used in restrictions. */
   readonly workersByName: WorkerNames = new WorkerNames();
   /** All pools that have had workers or tasks. */
-  readonly pools: Pool[] = [];
+  readonly pools: WorkerPool[] = [];
   readonly #types: Map<string, Uint8Array> = new StringMap();
 
   /** Estimated bandwidth between workers, in bytes per second. */
@@ -189,9 +189,9 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
   /** Recommended transitions. */
   readonly recommendations: Recommendations<State, TaskState> = new Recommendations();
   /** Messages to send. */
-  readonly outbox: OutboxBuilder = new OutboxBuilder();
+  readonly outbox: Outbox = new Outbox();
   /** The most recent task errors, including those of tasks that were since forgotten or retried. */
-  readonly failures: LatestFailures;
+  readonly failures: RecentFailures;
   /** The latest transitions. */
   readonly story: Story<StateName>;
   /** Tasks to validate at the end of the stimulus. */
@@ -224,10 +224,10 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
     this.memoryMeasure = options.memoryMeasure ?? "optimistic";
     this.recentToOldTime = options.recentToOldTime ?? 30;
     this.bandwidth = options.bandwidth ?? 100e6;
-    this.followersMax = options.followersMax ?? 0;
+    this.pipelineDepth = options.pipelineDepth ?? 0;
     this.manyInputs = options.manyInputs ?? Infinity;
     this.encodeError = options.encodeError ?? ((error) => error.message);
-    this.failures = new LatestFailures(options.failuresKept ?? 100);
+    this.failures = new RecentFailures(options.failuresKept ?? 100);
     this.story = new Story(STATE_NAMES, options.transitionLogLength ?? 16384);
     this.features = makeFeatures(this);
   }
@@ -237,8 +237,8 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
 
   /** The programs that are connected, or may still reconnect. */
   get programs(): ProgramId[] {
-    const first = this.clients.values().filter(({ id, isHolder }) =>
-      !isHolder && id === programOf(id) as string
+    const first = this.clients.values().filter(({ id, isInternal }) =>
+      !isInternal && id === programOf(id) as string
     );
     return Array.from(first, ({ id }) => programOf(id));
   }
@@ -348,9 +348,9 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
   }
 
   /** Returns the pool of workers that run tasks of a runtime. */
-  pool(runtime: Runtime): Pool { // hot: per task
+  pool(runtime: Runtime): WorkerPool { // hot: per task
     for (const pool of this.pools) if (pool.runtime === runtime) return pool;
-    const pool = new Pool(runtime);
+    const pool = new WorkerPool(runtime);
     this.pools.push(pool);
     return pool;
   }

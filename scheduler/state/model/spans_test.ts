@@ -38,14 +38,14 @@ Deno.test("Tasks of a span send its id to workers, and the span records their re
   fixture.addWorker(A, 2);
   const span = { name: ["flow", "load"], ids: ["1", "2"] };
   fixture.state.handleClientMessage(ALICE, updateGraph([["x"]], { own: { span } }), 2000);
-  const told = () =>
+  const sent = () =>
     (fixture.state.takeOutbox().toWorker.get(A) ?? []).flatMap((command) => {
       return command.op === "compute-task" ? [[command.key, command.span_id]] : [];
     });
-  assertEquals(told(), [["x", "2"]]);
+  assertEquals(sent(), [["x", "2"]]);
   fixture.finish("x", 8, 0.5);
   fixture.state.handleClientMessage(ALICE, updateGraph([["y", [], "g"]]), 2001);
-  assertEquals(told(), [["y", null]]);
+  assertEquals(sent(), [["y", null]]);
   assertEquals(fixture.state.view.snapshot().spans, [
     { ...span, enqueued: 2000, collections: [], results: 1, nbytes: 8, durations: { compute: 0.5 } },
   ]);

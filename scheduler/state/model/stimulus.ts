@@ -36,13 +36,13 @@ export interface AddClient {
   /** Key of the task that opened this client. Default: none, for a client outside the cluster. */
   readonly task?: Key;
   /** Whether the client has read-only access. Default: false. */
-  readonly mayOnlyLook?: boolean;
+  readonly isReadOnly?: boolean;
 }
 
 /** A client's connection broke without a graceful close. */
-export interface ClientAway {
+export interface ClientDisconnected {
   /** Operation name. */
-  readonly op: "client-away";
+  readonly op: "client-disconnected";
   /** Name of the client. */
   readonly client: ClientId;
 }
@@ -60,7 +60,7 @@ export interface ResumeClient {
   /** Identity in the peer's certificate; null without TLS. */
   readonly owner: string | null;
   /** Whether the client has read-only access on the new connection. Default: false. */
-  readonly mayOnlyLook?: boolean;
+  readonly isReadOnly?: boolean;
 }
 
 /** A client left: all keys that it wanted are released. */
@@ -70,7 +70,7 @@ export interface RemoveClient {
   /** Name of the client. */
   readonly client: ClientId;
   /** Whether the client closed gracefully. If not, it may still be running, unaware of its removal. */
-  readonly saidGoodbye?: boolean;
+  readonly closedGracefully?: boolean;
 }
 
 /** A client's message. A Python client's graph has already been turned into tasks (`scheduler/python/`). */
@@ -385,7 +385,7 @@ export interface Tick {
 /** A stimulus of the scheduler. */
 export type SchedulerStimulus =
   | AddClient
-  | ClientAway
+  | ClientDisconnected
   | ResumeClient
   | RemoveClient
   | ClientMessages

@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Pool } from "./worker_pool.ts";
+import type { WorkerPool } from "./worker_pool.ts";
 import { inputBytes, type TaskState } from "./task_state.ts";
 
 /**
@@ -16,7 +16,7 @@ const PRODUCER_INPUT_BYTES_MAX = 2 ** 16;
 const TASK_OVERHEAD_BYTES = 4096;
 
 /** Returns the pool of workers that can run a task. */
-export function poolOf(ts: TaskState): Pool {
+export function poolOf(ts: TaskState): WorkerPool {
   assert(ts.pool !== null, "Scattered data cannot be placed like a task");
   return ts.pool;
 }

@@ -17,7 +17,7 @@ import { hasSameBytes } from "../../../internal/bytes.ts";
 import { NO_STATE } from "../../../runtime/machine/recommendations.ts";
 import type { ClientState } from "./client_state.ts";
 import { Members, NONE, withMember, withoutMember } from "../../../internal/collections/compact_sets.ts";
-import type { Pool } from "./worker_pool.ts";
+import type { WorkerPool } from "./worker_pool.ts";
 import { DetailedTask, type TaskDetails } from "./task_details.ts";
 import type { TaskGroup } from "./task_group.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -132,7 +132,7 @@ export class TaskState extends DetailedTask {
   /** Where the results of other tasks go in the arguments. */
   readonly references: readonly Reference[];
   /** Pool of the workers that can run the task; `null` for a scattered value. */
-  readonly pool: Pool | null;
+  readonly pool: WorkerPool | null;
   /** Group of similar tasks. */
   readonly group: TaskGroup;
   /** First part of the {@linkcode Rank}: the negated user priority. Smaller runs first. */
@@ -207,7 +207,7 @@ export class TaskState extends DetailedTask {
   constructor(
     key: Key,
     runSpec: RunSpec | null,
-    pool: Pool | null,
+    pool: WorkerPool | null,
     group: TaskGroup,
     rank: Rank,
     sequence: number,

@@ -12,11 +12,11 @@ import { Workload } from "./load/workload.ts";
  * each set that it is in.
  */
 export class WorkerSet extends Set<WorkerState> {
-  readonly #pool: Pool;
+  readonly #pool: WorkerPool;
   readonly #mark: number;
 
   /** @param mark The bit for this set: a power of two that is unique within the pool. */
-  constructor(pool: Pool, mark: number) {
+  constructor(pool: WorkerPool, mark: number) {
     super();
     this.#pool = pool;
     this.#mark = mark;
@@ -83,7 +83,7 @@ export class Isolation {
 /**
  * The workers of one runtime. A task is placed within its pool, and workers are compared within their pool.
  */
-export class Pool {
+export class WorkerPool {
   /** Runtime of the workers. */
   readonly runtime: Runtime;
   /** Registered workers, sorted by address. */

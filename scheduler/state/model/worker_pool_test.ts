@@ -5,7 +5,7 @@ import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { wantTask } from "../handlers/graph.ts";
-import { Pool } from "./worker_pool.ts";
+import { WorkerPool } from "./worker_pool.ts";
 import { NO_DETAILS } from "./task_details.ts";
 import { State, type TaskState } from "./task_state.ts";
 import { fillSlots, runTransitions } from "../transitions/transitions.ts";
@@ -89,13 +89,13 @@ Deno.test("Pools count only their own workers, and keep no others", () => {
   ws.pool.running.add(ws);
   assertThrows(() => ws.pool.remove(ws), AssertionError, "in the running set");
   assertStrictEquals(machine.pool("deno"), machine.pool("deno"));
-  assertEquals(new Pool("deno").workers, []);
+  assertEquals(new WorkerPool("deno").workers, []);
 });
 
 function workerOf(runtime: Runtime): WorkerState {
   const address = `tls://${runtime}:1` as Address;
   const info = { address, status: "running", nthreads: 1, name: runtime, memory_limit: null } as const;
-  return new WorkerState(info, new Pool(runtime), 0);
+  return new WorkerState(info, new WorkerPool(runtime), 0);
 }
 
 Deno.test("WorkerSet knows the workers of its pool that are in it, and not those of others", () => {

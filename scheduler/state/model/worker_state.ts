@@ -9,12 +9,12 @@ import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_inf
 import type { RegisterWorker } from "../../../protocol/messages/requests/membership.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
-import type { Pool } from "./worker_pool.ts";
+import type { WorkerPool } from "./worker_pool.ts";
 import type { Claims } from "./load/resource_demand.ts";
 import { Members } from "../../../internal/collections/compact_sets.ts";
 import { HeldTasks, OrderedTaskSet } from "./task_collections.ts";
 import type { TaskState } from "./task_state.ts";
-import { UrgencyCounts } from "./load/priority_counts.ts";
+import { PriorityCounts } from "./load/priority_counts.ts";
 import { Workload } from "./load/workload.ts";
 
 /** The part of a worker's registration that the machine uses. */
@@ -139,7 +139,7 @@ export class WorkerState {
   /** The strings that can match this worker in a task's restrictions. Owned by `WorkerNames`. */
   aliases: readonly string[] = [];
   /** Pool of workers with the same runtime. */
-  readonly pool: Pool;
+  readonly pool: WorkerPool;
   /** Number of tasks that the worker can currently run at once; 0 while cancelled tasks hold all threads. */
   nthreads: number;
   /** Memory limit in bytes; 0 for no limit. */
@@ -201,7 +201,7 @@ export class WorkerState {
   /** Number of tasks in `processing` by prefix, without long-running tasks. */
   readonly prefixCounts: Workload = new Workload();
   /** Number of tasks in `processing` by `urgency`, without long-running tasks. */
-  readonly urgencyCounts: UrgencyCounts = new UrgencyCounts();
+  readonly urgencyCounts: PriorityCounts = new PriorityCounts();
   /** Bytes of results that this worker has fetched from other workers. */
   fetchedBytes = 0;
   /** Number of tasks that were stolen from this worker. */
@@ -239,7 +239,7 @@ export class WorkerState {
   /** Messages that wait until the worker has rejoined a restarted scheduler; null unless it is absent. */
   backlog: SchedulerCommand[] | null = null;
 
-  constructor(info: WorkerInfo, pool: Pool, now: number) {
+  constructor(info: WorkerInfo, pool: WorkerPool, now: number) {
     this.address = info.address;
     this.addresses = [info.address];
     this.name = info.name;
@@ -312,7 +312,7 @@ export function expiryText({ label, pool }: WorkerState): string {
 }
 
 /** Returns information about a worker as plain data. */
-export function factsOf(ws: WorkerState): WorkerDescription {
+export function describeWorker(ws: WorkerState): WorkerDescription {
   const { info } = ws;
   return {
     address: ws.address,

@@ -6,7 +6,7 @@
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { poolOf } from "../model/task_classification.ts";
 import type { TaskState } from "../model/task_state.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { mayRun } from "./constraints.ts";
 import { NO_MOVES, type Plan, startTime, transferCost } from "./start_time.ts";
@@ -26,7 +26,7 @@ const GAIN_PER_COST = 15;
 const TINY_SECONDS = 0.0002;
 
 /** Returns `workers`, or if there are many, a window of them that moves on with each call. */
-export function sample(pool: Pool, workers: readonly WorkerState[]): readonly WorkerState[] {
+export function sample(pool: WorkerPool, workers: readonly WorkerState[]): readonly WorkerState[] {
   if (workers.length <= MANY_WORKERS) return workers;
   const begin = (pool.samples++ * MANY_WORKERS) % workers.length;
   const window = workers.slice(begin, begin + MANY_WORKERS);
@@ -44,7 +44,10 @@ export function holdersOfInputs(ts: TaskState): readonly WorkerState[] { // hot:
 }
 
 /** Returns a sample of `among`. For null, it is of the idle workers, or of all if none is idle. */
-export function someWorkers(pool: Pool, among: ReadonlySet<WorkerState> | null): readonly WorkerState[] {
+export function someWorkers(
+  pool: WorkerPool,
+  among: ReadonlySet<WorkerState> | null,
+): readonly WorkerState[] {
   return sample(pool, among === null && pool.idle.size === 0 ? pool.workers : [...among ?? pool.idle]);
 }
 

@@ -13,7 +13,7 @@
 import { assertTask } from "../../../internal/assert.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import type { TaskState } from "../model/task_state.ts";
 import { isRootish, poolOf } from "../model/task_classification.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -141,7 +141,7 @@ export function validWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet<Wo
  * Returns the running workers that have these resources. The answer is cached, because consecutive tasks
  * usually need the same resources.
  */
-function workersWith(pool: Pool, needed: Readonly<Record<string, number>>): ReadonlySet<WorkerState> {
+function workersWith(pool: WorkerPool, needed: Readonly<Record<string, number>>): ReadonlySet<WorkerState> {
   if (pool.resourceWorkersCache === null || !isSameNeed(pool.resourceWorkersCache.needed, needed)) {
     const workers = new Set(pool.running.values().filter((ws) => hasResources(ws, needed)));
     pool.resourceWorkersCache = { needed, workers };

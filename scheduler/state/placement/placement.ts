@@ -11,7 +11,7 @@
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { poolOf } from "../model/task_classification.ts";
 import type { TaskState } from "../model/task_state.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import {
   clearlyEarlier,
@@ -103,7 +103,7 @@ function hasSmallInputs(m: SchedulerMachine, { dependencies, group, pool }: Task
  * none. Taking turns spreads the results of tasks that are submitted one after the other.
  */
 // hot: per task
-function nextInTurn(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
+function nextInTurn(m: SchedulerMachine, ts: TaskState, pool: WorkerPool): WorkerState | null {
   const { idle, workers, placements } = pool;
   const isFree = (ws: WorkerState) => ws.busy === 0 && ws.nthreads > 0 && mayRun(m, ts, ws);
   if (workers.length < MANY_WORKERS) { // Dask's order

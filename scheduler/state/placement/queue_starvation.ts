@@ -7,7 +7,7 @@
 
 import { mayRun } from "./constraints.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import { runsBefore, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
@@ -28,7 +28,11 @@ export function noteMissedTurn(ts: TaskState, ws: WorkerState): void { // hot: p
  * Removes and returns a worker from `owingTurns` (full workers that must take a queued task anyway) that may
  * get `ts`; null if there is none.
  */
-export function takeOwedTurn(m: SchedulerMachine, ts: TaskState, { owingTurns }: Pool): WorkerState | null {
+export function takeOwedTurn(
+  m: SchedulerMachine,
+  ts: TaskState,
+  { owingTurns }: WorkerPool,
+): WorkerState | null {
   for (let ws = owingTurns.pop(); ws !== undefined; ws = owingTurns.pop()) {
     if (mayRun(m, ts, ws) && hasRoomFor(ts, ws)) return ws;
   }

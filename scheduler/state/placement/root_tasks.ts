@@ -6,7 +6,7 @@
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { poolOf } from "../model/task_classification.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { earliest, MANY_WORKERS } from "./candidates.ts";
 import { mayRun } from "./constraints.ts";
@@ -18,7 +18,7 @@ import { isWorkerFull } from "./worker_load.ts";
  * Whether some worker may have tasks with a lower user priority than `ts`. Submission order does not count.
  */
 // hot: per stimulus
-export function mayOvertake({ priority }: TaskState, pool: Pool): boolean {
+export function mayOvertake({ priority }: TaskState, pool: WorkerPool): boolean {
   return (priority[0] ?? 0) < pool.leastUrgent;
 }
 

@@ -8,7 +8,7 @@
 
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { isRootish } from "../model/task_classification.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import { mustNotBeBatched, State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { mayRun } from "./constraints.ts";
@@ -58,7 +58,7 @@ export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState
  * a few follow it.
  */
 // hot: per task
-export function joinPartner(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
+export function joinPartner(m: SchedulerMachine, ts: TaskState, pool: WorkerPool): WorkerState | null {
   const { largestBytes, prefix } = ts.group;
   if (largestBytes < PARTNER_BYTES_MIN || ts.dependents.size !== 1 || mustNotBeBatched(ts)) return null;
   if (prefix.duration > COMPUTE_TO_TRANSFER_RATIO * largestBytes / m.bandwidth || !mayGoTogether(m, pool)) {
@@ -77,7 +77,7 @@ export function joinPartner(m: SchedulerMachine, ts: TaskState, pool: Pool): Wor
 }
 
 /** Whether related tasks may be batched onto one worker of this pool, although others have less work. */
-function mayGoTogether(m: SchedulerMachine, { runtime }: Pool): boolean { // hot: per task
+function mayGoTogether(m: SchedulerMachine, { runtime }: WorkerPool): boolean { // hot: per task
   // Batching needs work stealing. A batched task can take much longer than expected, and only stealing would
   // then move the rest of its batch to idle workers.
   if (m.stealingInterval === Infinity || m.workerSaturation === Infinity) return false;

@@ -14,7 +14,7 @@
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { poolOf } from "../model/task_classification.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { mayRun, mustRunAlone, possibleWorkers } from "./constraints.ts";
 
@@ -54,7 +54,7 @@ export function waitsForIsolation(m: SchedulerMachine, ts: TaskState): boolean {
  */
 export function placeSuspects(
   m: SchedulerMachine,
-  { isolation, running }: Pool,
+  { isolation, running }: WorkerPool,
   runTransitions: (m: SchedulerMachine) => void,
 ): void { // hot: per task
   const { suspects, displaced, workers } = isolation;

@@ -7,7 +7,7 @@ import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { delaysFold } from "./lagging_reductions.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
 /** Maximum number of short tasks per thread of a worker. */
@@ -47,7 +47,7 @@ export function occupancy(m: SchedulerMachine, ws: WorkerState): number {
 }
 
 /** Seconds of work that all workers of a pool have. */
-export function totalOccupancy(m: SchedulerMachine, pool: Pool): number {
+export function totalOccupancy(m: SchedulerMachine, pool: WorkerPool): number {
   const { seconds } = pool.prefixCounts;
   assert(seconds >= 0, "A pool's occupancy is negative");
   assert(pool.networkBytes >= 0, "A pool's bytes to fetch are negative");

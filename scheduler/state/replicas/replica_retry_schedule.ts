@@ -18,7 +18,7 @@ const RENEWALS_MAX = 10;
  * repeated. Otherwise the scheduler would spend all its time encoding long lists of keys, and the receivers
  * decoding them.
  */
-export class Renewal {
+export class ReplicaRetrySchedule {
   /**
    * Time of the next check whether to repeat the requests, in seconds since the epoch. Initially due at once.
    */
@@ -27,8 +27,8 @@ export class Renewal {
   #count = 0;
 
   /** Returns the schedule for replicas that were requested just now. */
-  static after(now: number): Renewal {
-    const renewal = new Renewal();
+  static after(now: number): ReplicaRetrySchedule {
+    const renewal = new ReplicaRetrySchedule();
     renewal.at = now + SECONDS;
     return renewal;
   }

@@ -52,7 +52,7 @@ Deno.test("Large tasks do not crowd onto a worker whose limit is only slightly h
 
 Deno.test("A large task is not sent ahead of its last input, because a refusal would be ignored", () => {
   const sentAhead = (nbytes: number) => {
-    const fixture = new SchedulerFixture({ followersMax: 2 });
+    const fixture = new SchedulerFixture({ pipelineDepth: 2 });
     addWorker(fixture, A, 1e6);
     fixture.client(ALICE, updateGraph([["large", [], "make"]]));
     fixture.finish("large", nbytes);

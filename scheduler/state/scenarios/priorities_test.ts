@@ -137,7 +137,7 @@ Deno.test("An urgent task gets a thread although all running tasks take ten time
 });
 
 Deno.test("A busy worker gets the steps of an urgent chain ahead, as long as their priority is the same", () => {
-  const batch = new Batch({ options: { followersMax: 8 } });
+  const batch = new Batch({ options: { pipelineDepth: 8 } });
   batch.client(ALICE, updateGraph([["a"], ["b", ["a"]], ["c", ["b"]]], { priority: 1 }));
   batch.client(ALICE, updateGraph([["d", ["c"]]]));
   batch.finish("a");

@@ -82,7 +82,7 @@ Deno.test("SchedulerState lists what a worker has once, however often a peer nam
   assertEquals(lists, 1);
 });
 
-Deno.test("SchedulerState.describeWorkers yields the registration data of as many workers as asked for", () => {
+Deno.test("WorkerQueries.describe yields the registration data of as many workers as asked for", () => {
   const { state } = busyCluster();
   const [a, b] = state.view.workers.describe();
   assertEquals(a, {
@@ -119,7 +119,7 @@ Deno.test("SchedulerState.describeWorkers yields the registration data of as man
   assertEquals(counts, [0, 1, 2, 2]);
 });
 
-Deno.test("SchedulerState.snapshot copies everything as plain data", () => {
+Deno.test("SchedulerView.snapshot copies everything as plain data", () => {
   const { state } = busyCluster();
   const { tasks, workers, clients, transitions } = state.view.snapshot();
   assertEquals(tasks[0], {
@@ -158,7 +158,7 @@ Deno.test("SchedulerState.snapshot copies everything as plain data", () => {
   assertEquals([transitions, state.view.tasks.transitionCount], [7, 7]);
 });
 
-Deno.test("SchedulerState.prefixStates counts tasks by the names of their functions", () => {
+Deno.test("TaskQueries.prefixStates counts tasks by the names of their functions", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["inc-1", [], "f"], ["inc-2", [], "g"], ["add-1", ["inc-1"], "h"]]));
@@ -170,7 +170,7 @@ Deno.test("SchedulerState.prefixStates counts tasks by the names of their functi
   });
 });
 
-Deno.test("SchedulerState.heartbeatInterval grows with the workers, so that they send 200 a second together", () => {
+Deno.test("WorkerQueries.heartbeatInterval grows with the workers, so that they send 200 a second together", () => {
   const fixture = new SchedulerFixture();
   const found: Record<number, number> = {};
   for (let count = 0; count <= 400; count++) {
@@ -206,7 +206,7 @@ function mixedCluster(): SchedulerFixture {
   return fixture;
 }
 
-Deno.test("SchedulerState.members names the workers of a runtime, with their nannies and versions", () => {
+Deno.test("WorkerQueries.members names the workers of a runtime, with their nannies and versions", () => {
   const { state } = mixedCluster();
   const [a, b, snake] = [
     { address: A, name: "ay", nanny: null },
@@ -226,7 +226,7 @@ Deno.test("SchedulerState.members names the workers of a runtime, with their nan
   assertEquals([known, state.view.workers.versionsOf("deno")], [[{ dask: "2026.8" }], []]);
 });
 
-Deno.test("SchedulerState.runningFor finds the running tasks of keys, and those that the keys wait for", () => {
+Deno.test("TaskQueries.runningFor finds the running tasks of keys, and those that the keys wait for", () => {
   const fixture = busyCluster();
   fixture.client(ALICE, updateGraph([["sum", ["y", "z"], "h"], ["last", ["sum"], "h"]]));
   const { state } = fixture;
@@ -238,7 +238,7 @@ Deno.test("SchedulerState.runningFor finds the running tasks of keys, and those 
   assertEquals(found("z2", "last"), { [A]: keys("z2", "z"), [B]: keys("y") });
 });
 
-Deno.test("SchedulerState.wantedBy gives the first keys of a client, as many as asked for", () => {
+Deno.test("ClientQueries.wantedBy gives the first keys of a client, as many as asked for", () => {
   const { state } = busyCluster();
   const some = [[ALICE, 2], [ALICE, 9], [ALICE, 0], [BOB, 9], ["eve", 9]] as const;
   assertEquals(some.map(([client, most]) => state.view.clients.wantedBy(client as ClientId, most)), [
@@ -250,7 +250,7 @@ Deno.test("SchedulerState.wantedBy gives the first keys of a client, as many as 
   ]);
 });
 
-Deno.test("SchedulerState.willFree detects a value that a worker received before an order to free it", () => {
+Deno.test("WorkerQueries.willFree detects a value that a worker received before an order to free it", () => {
   const fixture = busyCluster();
   const { state } = fixture;
   fixture.give(A, "v");

@@ -279,8 +279,8 @@ function onWire({ key, keys }: Json): Json {
   };
 }
 
-function clientOf(m: SchedulerMachine, said: Json | UpdateData): ClientState {
-  const cs = m.clients.get(said["client"] as ClientId);
+function clientOf(m: SchedulerMachine, sent: Json | UpdateData): ClientState {
+  const cs = m.clients.get(sent["client"] as ClientId);
   assert(cs !== undefined);
   return cs;
 }

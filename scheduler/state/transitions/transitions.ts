@@ -13,7 +13,7 @@ import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_
 import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { mayOvertake } from "../placement/root_tasks.ts";
 import { placeSuspects } from "../placement/suspects.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import { State, STATE_NAMES, stateName, type TaskState } from "../model/task_state.ts";
 import {
   erredReleased,
@@ -165,7 +165,7 @@ export function fillSlots(m: SchedulerMachine): void {
   }
 }
 
-function fillPool(m: SchedulerMachine, pool: Pool): void {
+function fillPool(m: SchedulerMachine, pool: WorkerPool): void {
   const { notFull, queued, owingTurns } = pool;
   for (;;) {
     const ts = queued.peek();

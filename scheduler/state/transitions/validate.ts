@@ -5,7 +5,7 @@ import { sum } from "../../../internal/sum.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { Check } from "../model/feature_hooks.ts";
 import { isWorkerFull } from "../placement/worker_load.ts";
-import type { Pool } from "../model/worker_pool.ts";
+import type { WorkerPool } from "../model/worker_pool.ts";
 import type { TaskGroup } from "../model/task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -272,7 +272,7 @@ function checkWorker(check: Check, ws: WorkerState): void {
   );
 }
 
-function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
+function checkPool(check: Check, m: SchedulerMachine, pool: WorkerPool): void {
   const { workers, running, idle, saturated, notFull, queued, unrunnable } = pool;
   for (const ws of workers) {
     check(m.workers.get(ws.address) === ws, `worker ${ws.address} is in a pool, but not registered`);

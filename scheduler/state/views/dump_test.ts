@@ -39,7 +39,7 @@ const MEMORY = {
   optimistic: 1000,
 };
 
-Deno.test("SchedulerState.dump describes tasks with Dask's names, and what they refer to", () => {
+Deno.test("SchedulerView.dump describes tasks with Dask's names, and what they refer to", () => {
   const { tasks } = cluster().state.view.dump() as { tasks: Fields };
   assertEquals(tasks["y-1"], {
     key: "y-1",
@@ -82,7 +82,7 @@ Deno.test("SchedulerState.dump describes tasks with Dask's names, and what they 
   assertEquals([x?.["type"], String(z?.["exception_text"]).slice(0, 7)], ["number", 'Error("']);
 });
 
-Deno.test("SchedulerState.dump describes groups, workers, clients and transitions", () => {
+Deno.test("SchedulerView.dump describes groups, workers, clients and transitions", () => {
   const fixture = cluster();
   const dump = fixture.state.view.dump() as Record<"task_groups" | "workers" | "clients", Fields>;
   const none = { released: 0, waiting: 0, "no-worker": 0, queued: 0, processing: 0, memory: 0, erred: 0 };
@@ -141,7 +141,7 @@ Deno.test("SchedulerState.dump describes groups, workers, clients and transition
   assertEquals(dump.clients["alice"], { client_key: ALICE, last_seen: 1008, wants_what: [X, Y, Z] });
 });
 
-Deno.test("SchedulerState.dump leaves fields out at any level", () => {
+Deno.test("SchedulerView.dump leaves fields out at any level", () => {
   const { state } = cluster();
   const rest = state.view.dump(["tasks", "task_groups", "clients", "metrics", "memory"]);
   assertEquals(Object.keys(rest), ["transition_log", "transition_counter", "workers"]);
@@ -157,7 +157,7 @@ Deno.test("SchedulerState.dump leaves fields out at any level", () => {
   });
 });
 
-Deno.test("SchedulerState.dump decodes a shared error once, and only a limited number of errors", () => {
+Deno.test("SchedulerView.dump decodes a shared error once, and only a limited number of errors", () => {
   const fixture = new SchedulerFixture({ validate: false, workerSaturation: Infinity });
   fixture.addWorker(A);
   const names = Array.from({ length: 1100 }, (_, i) => `x${i}`);

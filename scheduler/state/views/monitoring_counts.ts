@@ -58,7 +58,7 @@ export interface MonitoringCounts {
  * Sums the running counters of workers and groups. It does not scan the tasks, of which there can be
  * millions.
  */
-export function tallyOf(m: SchedulerMachine<Features>): MonitoringCounts {
+export function monitoringCounts(m: SchedulerMachine<Features>): MonitoringCounts {
   let [running, idle, saturated, paused] = [0, 0, 0, 0];
   for (const pool of m.pools) {
     running += pool.running.size;

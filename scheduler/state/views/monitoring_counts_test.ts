@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 
-Deno.test("tallyOf counts workers by load and status", () => {
+Deno.test("monitoringCounts counts workers by load and status", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.addWorker(B, 1, "paused");
@@ -10,7 +10,7 @@ Deno.test("tallyOf counts workers by load and status", () => {
   assertEquals(workers, { idle: 1, partially_saturated: 0, saturated: 0, paused: 1, retiring: 0 });
 });
 
-Deno.test("tallyOf counts tasks by their state", () => {
+Deno.test("monitoringCounts counts tasks by their state", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 4);
   fixture.client(ALICE, updateGraph([["bad"], ["x"], ["y"], ["sum", ["x", "y"]]]));
@@ -20,7 +20,7 @@ Deno.test("tallyOf counts tasks by their state", () => {
   assertEquals([all, erred, processing, unrunnable, waiting], [5, 1, 2, 1, 1]);
 });
 
-Deno.test("tallyOf counts results with their copies", () => {
+Deno.test("monitoringCounts counts results with their copies", () => {
   const fixture = new SchedulerFixture();
   for (const worker of [A, B]) fixture.addWorker(worker);
   fixture.give(A, "v", "w");
@@ -29,7 +29,7 @@ Deno.test("tallyOf counts results with their copies", () => {
   assertEquals([held, heldBytes], [3, 24]);
 });
 
-Deno.test("tallyOf counts the workers that died running a task, but not expected removals", () => {
+Deno.test("monitoringCounts counts the workers that died running a task, but not expected removals", () => {
   const fixture = new SchedulerFixture();
   fixture.client(ALICE, updateGraph([["load-1"]]));
   for (const expected of [false, true, false]) {

@@ -9,7 +9,7 @@ import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { TaskQueries } from "./task_queries.ts";
 import type { Features } from "../features/features.ts";
 import { type SchedulerSnapshot, snapshot } from "./snapshot.ts";
-import { type MonitoringCounts, tallyOf } from "./monitoring_counts.ts";
+import { type MonitoringCounts, monitoringCounts } from "./monitoring_counts.ts";
 import { WorkerQueries } from "./worker_queries.ts";
 
 /** Read-only access to a state machine. */
@@ -44,7 +44,7 @@ export class SchedulerView {
 
   /** Returns the counts of workers and tasks for monitoring. */
   monitoringCounts(): MonitoringCounts {
-    return tallyOf(this.#m);
+    return monitoringCounts(this.#m);
   }
 
   /** Returns a copy of the whole state as plain data. Its order depends only on the stimuli. */

@@ -7,7 +7,7 @@ import type { Address, ClientId, Key } from "../../../protocol/messages/types/fi
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { Span } from "../model/spans.ts";
 import type { StateName, TaskState } from "../model/task_state.ts";
-import { factsOf, type WorkerDescription, type WorkerState } from "../model/worker_state.ts";
+import { describeWorker, type WorkerDescription, type WorkerState } from "../model/worker_state.ts";
 
 /** A task. */
 export interface TaskSnapshot {
@@ -102,7 +102,7 @@ function taskSnapshot(ts: TaskState): TaskSnapshot {
 
 function workerSnapshot(ws: WorkerState): WorkerSnapshot {
   return {
-    ...factsOf(ws),
+    ...describeWorker(ws),
     processing: keysOf(ws.processing),
     hasWhat: keysOf(ws.hasWhat),
     nbytes: ws.nbytes,

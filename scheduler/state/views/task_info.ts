@@ -47,10 +47,10 @@ export interface TaskDescription {
 /** Describes a task; undefined if there is none with this key. */
 export function describeTask(m: SchedulerMachine, key: Key): TaskDescription | undefined {
   const ts = m.tasks.get(key);
-  return ts && factsOf(ts);
+  return ts && descriptionOf(ts);
 }
 
-function factsOf(ts: TaskState): TaskDescription {
+function descriptionOf(ts: TaskState): TaskDescription {
   return {
     key: ts.key,
     state: ts.stateName,

@@ -8,11 +8,11 @@ Deno.test("describeTask reports where a task is, and the size of its result once
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
   fixture.finish("x", 0);
-  const told = ["x", "y", "unknown"].map((key) => {
+  const sent = ["x", "y", "unknown"].map((key) => {
     const facts = fixture.state.view.tasks.describe(key as Key);
     return facts && [facts.nbytes, facts.whoHas, facts.processingOn, facts.dependencies, facts.dependents];
   });
-  assertEquals<unknown>(told, [
+  assertEquals<unknown>(sent, [
     [0, [A], null, [], [["y", "processing"]]],
     [null, [], A, [["x", "memory"]], []],
     undefined,

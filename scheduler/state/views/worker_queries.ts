@@ -6,7 +6,12 @@ import type { Address, Key } from "../../../protocol/messages/types/field_valida
 import type { Versions } from "../../../protocol/messages/types/cluster_info.ts";
 import { heartbeatInterval, isLate } from "../handlers/worker_membership.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { expiryText, factsOf, type WorkerDescription, type WorkerState } from "../model/worker_state.ts";
+import {
+  describeWorker,
+  expiryText,
+  type WorkerDescription,
+  type WorkerState,
+} from "../model/worker_state.ts";
 import { mayHaveFreed, willFree } from "../dispatch/worker_accounting.ts";
 import type { RetireOptions } from "../model/stimulus.ts";
 import { workersToRetire } from "../features/retirement/workers_to_close.ts";
@@ -136,7 +141,7 @@ export class WorkerQueries {
     let yielded = 0;
     for (const ws of this.#m.workers.values()) {
       if (yielded++ >= most) return;
-      yield factsOf(ws);
+      yield describeWorker(ws);
     }
   }
 

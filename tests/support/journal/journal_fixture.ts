@@ -117,7 +117,7 @@ export class JournalFixture {
     this.handle({ op: "resume-client", ask, client, proof: `proof of ${client}`, owner: null });
     const answer = this.answers.get(ask);
     assert(answer?.op === "resume-client" && answer.refusal === undefined, `${client} can't resume`);
-    return answer.heard;
+    return answer.lastHandled;
   }
 
   /** Registers a client, whose session survives a restart unless `isJournaled` is false. */
@@ -151,7 +151,7 @@ export class JournalFixture {
   }
 
   /** Sends a client's message with its next number. */
-  say(message: object, client: ClientId = ALICE): void {
+  send(message: object, client: ClientId = ALICE): void {
     const number = (this.#numbers.get(client) ?? 0) + 1;
     this.#numbers.set(client, number);
     // A graph comes from `updateGraph`, and is parsed already.

@@ -105,8 +105,8 @@ export class ExtensionFixture {
     return this.answers.get(this.ask(op, fields));
   }
 
-  /** A client says something on its stream. */
-  say(client: ClientId, ...messages: RawMessage[]): void {
+  /** Passes on messages from the stream of a client. */
+  send(client: ClientId, ...messages: RawMessage[]): void {
     const parsed = messages.map((message) => parseClientStreamMessage(message) as ClientMessage);
     this.handle({ op: "client-messages", client, messages: parsed });
   }

@@ -37,7 +37,7 @@ interface Outbox {
   readonly toClient: Map<ClientId, ClientReport[]>;
 }
 
-/** A machine, and what it wants done. */
+/** A state machine that buffers its effects. */
 export class SchedulerDriver extends SchedulerState {
   /** When it wants to be ticked. */
   nextDeadline: number | null = null;
@@ -59,7 +59,7 @@ export class SchedulerDriver extends SchedulerState {
     this.functions = functions;
   }
 
-  /** What nobody but tests may see. */
+  /** The internal state. */
   get machine(): SchedulerMachine<Features> {
     return machineOf(this);
   }
@@ -84,7 +84,7 @@ export class SchedulerDriver extends SchedulerState {
     return this.machine.groups;
   }
 
-  /** As the door, and keeps the effects. */
+  /** Handles stimuli, and keeps their effects. */
   override handle(stimuli: readonly SchedulerStimulus[], now: number): Effects {
     const effects = super.handle(stimuli, now);
     for (const [address, messages] of effects.toWorker) append(this.#outbox.toWorker, address, messages);
@@ -182,7 +182,7 @@ export class SchedulerDriver extends SchedulerState {
     return this.handle([{ op: "tick" }], now);
   }
 
-  /** As {@linkcode SchedulerState.workersToRetire}. */
+  /** As {@linkcode WorkerQueries.toRetire}. */
   workersToClose(options: RetireOptions): Address[] {
     return this.view.workers.toRetire(options);
   }

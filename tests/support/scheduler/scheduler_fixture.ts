@@ -62,13 +62,13 @@ export class SchedulerFixture {
     return this.state.addWorker({ address, status, nthreads, name, memory_limit: null }, this.now++);
   }
 
-  /** A client says something; returns what is sent then. */
+  /** A client sends a message. Returns the messages that result. */
   client(client: ClientId, message: ClientStreamMessage): string[] {
     this.state.handleClientMessage(client, message, this.now++);
     return this.flush();
   }
 
-  /** A worker says something; returns what is sent then. */
+  /** A worker sends a message. Returns the messages that result. */
   worker(worker: Address, message: WorkerStreamMessage): string[] {
     this.state.handleWorkerMessage(worker, message, this.now++);
     return this.flush();

@@ -31,7 +31,7 @@ import {
 } from "../../../scheduler/state/scheduler_state.ts";
 import type { Effects } from "../../../scheduler/state/model/effects.ts";
 import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
-import { Peers, type WorkerPeer } from "../../../scheduler/driver/peer_registry.ts";
+import { PeerRegistry, type WorkerPeer } from "../../../scheduler/driver/peer_registry.ts";
 import { ConnectionPool } from "../../../comm/rpc/pool.ts";
 import { Heartbeats } from "../../../worker/registration/heartbeats.ts";
 import { Transfers } from "../../../worker/driver/outgoing_transfers.ts";
@@ -391,9 +391,9 @@ function stopHeartbeats(): () => void {
 
 /** Who registers again is told at its old link. */
 function keepFirstStream(): () => void {
-  const { sendToWorker } = Peers.prototype;
+  const { sendToWorker } = PeerRegistry.prototype;
   const first = new Map<Address, WorkerPeer>();
-  Peers.prototype.sendToWorker = function (this: Peers, address, commands) {
+  PeerRegistry.prototype.sendToWorker = function (this: PeerRegistry, address, commands) {
     const now = this.workers.get(address);
     const peer = first.get(address) ?? now;
     if (peer === undefined) return;
@@ -402,7 +402,7 @@ function keepFirstStream(): () => void {
     sendToWorker.call(this, address, commands);
     if (now !== undefined) this.workers.set(address, now);
   };
-  return () => Peers.prototype.sendToWorker = sendToWorker;
+  return () => PeerRegistry.prototype.sendToWorker = sendToWorker;
 }
 
 /** Who died keeps what it has. */

@@ -7,7 +7,7 @@ import type { Role } from "../../../testing/world/simulated_process.ts";
 import { check } from "../../../testing/world/simulation_loop.ts";
 import { standardArguments } from "../../../scheduler/driver/create_state_machine.ts";
 import { FunctionBodies } from "../../../scheduler/extensions/functions/function_bodies.ts";
-import { SchedulerShell } from "../../../scheduler/scheduler_server.ts";
+import { SchedulerServer } from "../../../scheduler/scheduler_server.ts";
 import type { Effects } from "../../../scheduler/state/model/effects.ts";
 import type { SchedulerMachine } from "../../../scheduler/state/model/scheduler_machine.ts";
 import { machineOf, type SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
@@ -43,7 +43,7 @@ export class SchedulerMember {
   readonly #onBlamed: (address: Address) => void;
   readonly #sent: SentMessages;
   #state: SchedulerState | undefined;
-  #shell: SchedulerShell | undefined;
+  #shell: SchedulerServer | undefined;
 
   /** One that has not started yet. */
   constructor(setting: Setting, onBlamed: (address: Address) => void) {
@@ -74,7 +74,7 @@ export class SchedulerMember {
     const { parts, config, world, onRecord, journal } = this.#setting;
     const { role } = this;
     const options = { host: HOST, port: PORT, protocol: "tcp", config } as const;
-    this.#shell = await SchedulerShell.start({ ...options, ...journal && { journal: JOURNAL_NAME } }, {
+    this.#shell = await SchedulerServer.start({ ...options, ...journal && { journal: JOURNAL_NAME } }, {
       platform: role.platform,
       ...journal && { openJournal: () => Promise.resolve(journal.disk.open(role)) },
       ...onRecord !== undefined && { onRecord },

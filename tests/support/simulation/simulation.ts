@@ -374,7 +374,9 @@ export class Simulation {
       return this.#workers.size === 0;
     });
     const { clients, workers } = this.#scheduler.machine;
-    await this.#waits.until(() => clients.values().every(({ isHolder }) => isHolder) && workers.size === 0);
+    await this.#waits.until(() =>
+      clients.values().every(({ isInternal }) => isInternal) && workers.size === 0
+    );
     await this.#waits.during(this.#scheduler.close());
     this.#scheduler.role.checkEnded();
     journal.checkOnly(LASTING_FACTS);

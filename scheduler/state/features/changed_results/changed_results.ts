@@ -52,7 +52,7 @@ export class ChangedResults implements ChangedResultHooks {
     if (results === undefined) return fail(this.#m, run.ts);
     for (const { key, whoWants } of results) {
       for (const cs of whoWants) {
-        if (cs.isHolder) continue;
+        if (cs.isInternal) continue;
         run.unanswered.set(cs, (run.unanswered.get(cs) ?? new StringSet<Key>()).add(key));
       }
     }

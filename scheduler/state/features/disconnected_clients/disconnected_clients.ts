@@ -60,7 +60,7 @@ export class DisconnectedClients implements DisconnectedClientHooks, Feature, It
     cs.disconnectedAt = m.now;
     const seconds = grace ?? cs.session.seconds;
     cs.reconnectDeadline = m.now + seconds;
-    m.emit({ event: "client-away", client, seconds });
+    m.emit({ event: "client-disconnected", client, seconds });
     this.#byEnd.push(cs);
     const ofHost = (this.#byHost.get(cs.session.host) ?? new Set<ClientState>()).add(cs);
     this.#byHost.set(cs.session.host, ofHost);
@@ -74,26 +74,26 @@ export class DisconnectedClients implements DisconnectedClientHooks, Feature, It
    * Resumes the session of a client that reconnects, possibly before its old connection was seen to break.
    * The refusal is the same for every cause, so that an unauthenticated peer learns nothing from it.
    */
-  resume({ ask, client, proof, owner, mayOnlyLook = false }: ResumeClient): void {
+  resume({ ask, client, proof, owner, isReadOnly = false }: ResumeClient): void {
     const m = this.#m;
     const cs = m.clients.get(client);
     const session = cs?.session ?? null;
     // Refuse a client that was demoted to read-only meanwhile: it would still receive results and errors.
-    const isDemoted = mayOnlyLook && cs?.mayOnlyLook === false;
+    const isDemoted = isReadOnly && cs?.isReadOnly === false;
     if (cs === undefined || session?.proof !== proof || session.owner !== owner || isDemoted) {
       const refusal = `Cannot resume the session of client "${client}": it is unknown, or has expired`;
-      return m.answer(ask, { op: "resume-client", heard: 0, refusal });
+      return m.answer(ask, { op: "resume-client", lastHandled: 0, refusal });
     }
     this.forget(cs);
     cs.reconnectDeadline = null;
     for (const ts of cs.wantsWhat) this.suspended.touch(ts);
     cs.lastSeen = m.now;
-    cs.returns++;
-    cs.mayOnlyLook = mayOnlyLook;
+    cs.reconnects++;
+    cs.isReadOnly = isReadOnly;
     // Rewind to the last completely handled message. The client sends all later messages again.
     cs.lastHandled = cs.lastAcknowledged = cs.lastComplete;
-    m.answer(ask, { op: "resume-client", heard: cs.lastComplete });
-    m.emit({ event: "client-back", client });
+    m.answer(ask, { op: "resume-client", lastHandled: cs.lastComplete });
+    m.emit({ event: "client-reconnected", client });
     if (session.isJournaled === true) m.outbox.sendToClient(cs, { op: "durable", number: cs.lastDurable });
     sendWantedKeys(m, cs);
     this.#changedResults.askAgain(cs);

@@ -21,7 +21,7 @@ class Carol extends SchedulerFixture {
   }
 
   leave(client = CAROL): void {
-    this.state.handle([{ op: "client-away", client }], this.now++);
+    this.state.handle([{ op: "client-disconnected", client }], this.now++);
     this.flush();
   }
 
@@ -30,11 +30,11 @@ class Carol extends SchedulerFixture {
     const ask = this.state.nextAsk();
     this.state.handle([{ op: "resume-client", ask, client: CAROL, proof, owner }], this.now++);
     const answer = this.state.answers.get(ask);
-    return answer?.op === "resume-client" ? answer.refusal ?? answer.heard : "no answer";
+    return answer?.op === "resume-client" ? answer.refusal ?? answer.lastHandled : "no answer";
   }
 
   /** What Carol is told now. */
-  told(): readonly ClientReport[] {
+  sent(): readonly ClientReport[] {
     this.state.validateState();
     return this.state.takeOutbox().toClient.get(CAROL) ?? [];
   }
@@ -57,9 +57,9 @@ Deno.test("A reconnected client gets the status of exactly the keys that it want
     reason: "by Alice",
     msg: null,
   });
-  assertEquals(carol.told(), []);
+  assertEquals(carol.sent(), []);
   assertEquals(carol.back(), 1);
-  assertEquals(carol.told(), [
+  assertEquals(carol.sent(), [
     { op: "still-wanted", status: "finished", keys: ["done"] as Key[] },
     { op: "still-wanted", status: "error", keys: ["failed"] as Key[] },
     { op: "still-wanted", status: "pending", keys: ["slow"] as Key[] },
@@ -78,7 +78,7 @@ Deno.test("A reconnected client keeps the keys of a Python graph that still wait
   carol.finish("submitted");
   carol.leave();
   assertEquals(carol.back(), 2);
-  assertEquals(carol.told(), [
+  assertEquals(carol.sent(), [
     { op: "still-wanted", status: "finished", keys: ["submitted"] as Key[] },
     { op: "still-wanted", status: "pending", keys: ["shared"] as Key[] },
     { op: "resumed" },
@@ -95,7 +95,7 @@ Deno.test("Resuming a session needs its secret and certificate, and the refusal 
   }];
   for (const connected of [true, false]) {
     for (const stranger of wrong) assertEquals(carol.back(stranger), refusal);
-    assertEquals(carol.told(), []);
+    assertEquals(carol.sent(), []);
     if (connected) carol.leave();
   }
   carol.state.removeClient(CAROL, carol.now++);
@@ -138,7 +138,7 @@ Deno.test("A client can't reconnect once some of its keys were released", () => 
 });
 
 Deno.test("A host can have no more disconnected clients than its connection limit", () => {
-  const carol = new Carol({ awayPerHost: 2 });
+  const carol = new Carol({ disconnectedPerHost: 2 });
   const [dan, eve, far] = ["dan", "eve", "far"] as ClientId[] as [ClientId, ClientId, ClientId];
   for (const client of [dan, eve]) carol.join(client);
   carol.join(far, { ...SESSION, host: "10.0.0.10" });
@@ -157,7 +157,7 @@ Deno.test("A client's message counts as handled only when all its parts were", (
   carol.submit(1, "x");
   carol.client(CAROL, { ...updateGraph([["y"]]), number: 2, more: true });
   assertEquals(carol.back(), 1, "the rest of message 2 was lost");
-  carol.told();
+  carol.sent();
   carol.submit(2, "y", "z");
   assertEquals(carol.finish("z").slice(-2), ["carol heard", "carol key-in-memory z"]);
   assertEquals(carol.back(), 2);
@@ -201,10 +201,10 @@ Deno.test("A client disconnects, reconnects or expires without a scan of all dis
       set: (time) => reconnectDeadline = time,
     });
   }
-  for (const client of others) carol.state.handle([{ op: "client-away", client }], carol.now);
+  for (const client of others) carol.state.handle([{ op: "client-disconnected", client }], carol.now);
   const start = carol.now;
   for (const [i, client] of others.toReversed().entries()) {
-    carol.state.handle([{ op: "client-away", client: CAROL }], carol.now);
+    carol.state.handle([{ op: "client-disconnected", client: CAROL }], carol.now);
     carol.back();
     assertEquals(carol.state.view.clients.has(client), true);
     carol.state.tick(carol.now = start + 2 * (i + 1));
@@ -214,7 +214,7 @@ Deno.test("A client disconnects, reconnects or expires without a scan of all dis
 });
 
 Deno.test("Reconnected and expired clients don't count towards their host's limit", () => {
-  const carol = new Carol({ awayPerHost: 2 });
+  const carol = new Carol({ disconnectedPerHost: 2 });
   const [dan, eve, fay] = ["dan", "eve", "fay"] as ClientId[] as [ClientId, ClientId, ClientId];
   for (const client of [dan, fay]) carol.join(client);
   carol.join(eve, { ...SESSION, seconds: 1 });
@@ -228,10 +228,10 @@ Deno.test("Reconnected and expired clients don't count towards their host's limi
 
 Deno.test("A client's reconnects are counted, so that extensions know it may have missed messages", () => {
   const carol = new Carol();
-  const returns = [1, 2].map(() => {
+  const reconnects = [1, 2].map(() => {
     carol.leave();
     carol.back();
-    return carol.state.clients.get(CAROL)?.returns;
+    return carol.state.clients.get(CAROL)?.reconnects;
   });
-  assertEquals(returns, [1, 2]);
+  assertEquals(reconnects, [1, 2]);
 });

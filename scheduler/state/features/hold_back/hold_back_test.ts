@@ -32,7 +32,7 @@ class Fixture extends SchedulerFixture {
   }
 
   disconnect(): string[] {
-    this.state.handle([{ op: "client-away", client: CAROL }], this.now++);
+    this.state.handle([{ op: "client-disconnected", client: CAROL }], this.now++);
     return this.flush();
   }
 

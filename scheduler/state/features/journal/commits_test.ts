@@ -8,7 +8,7 @@ const FULL = "The disk is full";
 /** Returns a scheduler whose journal lists the result `x`. */
 function withResult(): JournalFixture {
   const f = new JournalFixture();
-  f.say(updateGraph([["x"]]));
+  f.send(updateGraph([["x"]]));
   f.finish("x");
   f.commit();
   f.orders();
@@ -17,12 +17,12 @@ function withResult(): JournalFixture {
 }
 
 function release(f: JournalFixture, ...keys: string[]): void {
-  f.say({ op: "client-releases-keys", keys });
+  f.send({ op: "client-releases-keys", keys });
 }
 
 Deno.test("Commits lets a task run and be reported without a commit", () => {
   const f = new JournalFixture();
-  f.say(updateGraph([["x"]]));
+  f.send(updateGraph([["x"]]));
   assertEquals(f.orders(), ["compute-task x"]);
   f.finish("x");
   assertEquals([f.take(ALICE, "key-in-memory").length, f.isCommitting], [1, false]);
@@ -32,9 +32,9 @@ Deno.test("Commits lets a task run and be reported without a commit", () => {
 
 Deno.test("Commits calls a message durable only after a commit that began after it", () => {
   const f = new JournalFixture();
-  f.say(updateGraph([["x"]]));
+  f.send(updateGraph([["x"]]));
   f.pass(1);
-  f.say(updateGraph([["y"]]));
+  f.send(updateGraph([["y"]]));
   assertEquals(f.take(ALICE, "durable"), []);
   f.endCommit();
   assertEquals(f.take(ALICE, "durable"), [{ op: "durable", number: 1 }]);
@@ -59,7 +59,7 @@ Deno.test("Commits tells no worker of a reused key until the old task's deletion
     const f = withResult();
     release(f, "x");
     if (isDeletionInProgress) f.pass(1);
-    f.say(updateGraph([["x", [], "g"]]));
+    f.send(updateGraph([["x", [], "g"]]));
     assertEquals([f.orders(), f.isCommitting], [[], true]);
     f.endCommit();
     assertEquals(f.orders(), ["free-keys x", "compute-task x"]);
@@ -69,7 +69,7 @@ Deno.test("Commits tells no worker of a reused key until the old task's deletion
 Deno.test("Commits holds back a reused key for as long as commits fail", () => {
   const f = withResult();
   release(f, "x");
-  f.say(updateGraph([["x", [], "g"]]));
+  f.send(updateGraph([["x", [], "g"]]));
   f.endCommit(FULL);
   assertEquals(f.orders(), []);
   f.commit();
@@ -81,7 +81,7 @@ Deno.test("Commits lets running jobs go on if the commit that a retirement waits
   f.addWorker(B);
   f.commit();
   f.handle({ op: "retire", ask: -1, options: { workers: [B] }, stimulusId: "retire" });
-  f.say(updateGraph([["z"]]));
+  f.send(updateGraph([["z"]]));
   assertEquals(f.orders(), []);
   f.endCommit(FULL);
   assertEquals(f.orders(), ["compute-task z"]);
@@ -113,7 +113,7 @@ Deno.test("Commits answers a wait after the right commit, or at once if nothing 
 
 Deno.test("Commits reports a scattered value only after its commit", () => {
   const f = new JournalFixture();
-  f.say({ op: "update-data", who_has: { x: [A] }, nbytes: { x: 8 }, client: ALICE });
+  f.send({ op: "update-data", who_has: { x: [A] }, nbytes: { x: 8 }, client: ALICE });
   assertEquals(f.take(ALICE, "key-in-memory"), []);
   f.endCommit();
   assertEquals(f.take(ALICE, "key-in-memory").map(({ key }) => key), ["x"]);
@@ -121,14 +121,14 @@ Deno.test("Commits reports a scattered value only after its commit", () => {
 
 Deno.test("Commits refuses new work while commits fail, finishes running work, and recovers", () => {
   const f = new JournalFixture();
-  f.say(updateGraph([["x"], ["y", ["x"]]]));
+  f.send(updateGraph([["x"], ["y", ["x"]]]));
   f.ask("variable_set", { name: "v", data: 1 });
   const waiting = f.waitForCommit();
   f.endCommit(FULL);
   assertMatch(JSON.stringify(waiting()), /"refusal":"the scheduler accepts no new work.*The disk is full/);
   assertEquals(f.take(ALICE, "durable"), [{ op: "durable", number: 1, failure: FULL }]);
 
-  f.say(updateGraph([["z"]]));
+  f.send(updateGraph([["z"]]));
   assertMatch(JSON.stringify(f.take(ALICE, "cancelled-keys")), /"keys":\["z"\].*The disk is full/);
   assertMatch(String(f.answer("variable_set", { name: "v", data: 2 })), /^OSError: .*The disk is full/);
   assertEquals(f.answer("variable_get", { name: "v", client: ALICE }), { type: "msgpack", value: 1 });
@@ -157,14 +157,14 @@ Deno.test("Commits tries a failed commit again without a further change", () => 
 
 Deno.test("A client is warned once that its fire-and-forget tasks were refused while commits fail", () => {
   const f = new JournalFixture();
-  f.say(updateGraph([["accepted"]]));
+  f.send(updateGraph([["accepted"]]));
   f.waitForCommit();
   f.endCommit(FULL);
-  f.say({ op: "client-desires-keys", client: "fire-and-forget", keys: ["accepted"] });
+  f.send({ op: "client-desires-keys", client: "fire-and-forget", keys: ["accepted"] });
   assertEquals(f.take(ALICE, "event"), []);
   for (const key of ["x", "y"]) {
-    f.say(updateGraph([[key]]));
-    f.say({ op: "client-desires-keys", client: "fire-and-forget", keys: [key] });
+    f.send(updateGraph([[key]]));
+    f.send({ op: "client-desires-keys", client: "fire-and-forget", keys: [key] });
   }
   const warnings = f.take(ALICE, "event");
   assertEquals(warnings.map(({ topic }) => topic), ["warn"]);

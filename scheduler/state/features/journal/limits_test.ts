@@ -13,7 +13,7 @@ const KEYS = ["a", "b", "c", "d"];
 
 function limited(limit: TaskLimit): JournalFixture {
   const f = new JournalFixture();
-  f.say(updateGraph(KEYS.map((key) => [key]), { limit }));
+  f.send(updateGraph(KEYS.map((key) => [key]), { limit }));
   return f;
 }
 

@@ -63,7 +63,7 @@ export function openJournal(
 /** Starts the tasks that are wanted, and forgets those that only lost clients wanted. */
 function startNeededTasks(m: JournaledMachine): void {
   const keeper = new ClientState(RESTORING, m.now);
-  keeper.isHolder = true;
+  keeper.isInternal = true;
   m.clients.set(RESTORING, keeper);
   const [wanted, unwanted]: [TaskState[], TaskState[]] = [[], []];
   for (const ts of m.tasks.values()) {

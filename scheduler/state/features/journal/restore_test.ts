@@ -15,7 +15,7 @@ function commitAndRestart(f: JournalFixture): void {
 /** Returns a restarted scheduler whose worker A had finished `x`, and was running `y`. */
 function interrupted(): JournalFixture {
   const f = new JournalFixture();
-  f.say(updateGraph([["x"], ["y"]]));
+  f.send(updateGraph([["x"], ["y"]]));
   f.finish("x");
   commitAndRestart(f);
   f.resume();
@@ -35,12 +35,12 @@ Deno.test("openJournal sends a rejoining worker its lists, and accepts the resul
 
 Deno.test("openJournal believes no result of a run that began after the last commit", () => {
   const f = new JournalFixture();
-  f.say(updateGraph([["x"]]));
+  f.send(updateGraph([["x"]]));
   const lostRun = f.task("x")?.runId as number;
   f.restart();
   f.resume();
   f.addWorker(A, { isRejoining: true });
-  f.say(updateGraph([["x", [], "g"]]));
+  f.send(updateGraph([["x", [], "g"]]));
   f.worker(A, taskFinished("x", lostRun));
   assertEquals(f.task("x")?.stateName, "processing");
 });
@@ -70,9 +70,9 @@ Deno.test("openJournal restores the options, retries and errors of tasks", () =>
   const retry_policy = { delay: 100, factor: 2, max_delay: 500, jitter: 0, errors: ["Error"] };
   const limit = { rate: [5, 1], concurrency: 2 } as const;
   const placement = { workers: [B], allow_other_workers: true, resources: { GPU: 1 } };
-  f.say(updateGraph([["options"]], { retry_policy, limit, priority: 3, ...placement }));
-  f.say(updateGraph([["named"]], { limit: { name: "api", concurrency: 1 } }));
-  f.say(updateGraph([["bad"], ["after", ["bad"]]], { retries: 1 }));
+  f.send(updateGraph([["options"]], { retry_policy, limit, priority: 3, ...placement }));
+  f.send(updateGraph([["named"]], { limit: { name: "api", concurrency: 1 } }));
+  f.send(updateGraph([["bad"], ["after", ["bad"]]], { retries: 1 }));
   f.finish("bad", true);
   f.finish("bad", true);
   const describe = () =>
@@ -100,8 +100,8 @@ Deno.test("openJournal restores the options, retries and errors of tasks", () =>
 Deno.test("openJournal keeps the error of a task whose other input, a scattered value, is lost", () => {
   const f = new JournalFixture();
   f.addWorker(B);
-  f.say({ op: "update-data", who_has: { data: [B] }, nbytes: { data: 8 }, client: ALICE });
-  f.say(updateGraph([["bad"], ["after", ["bad", "data"]]]));
+  f.send({ op: "update-data", who_has: { data: [B] }, nbytes: { data: 8 }, client: ALICE });
+  f.send(updateGraph([["bad"], ["after", ["bad", "data"]]]));
   f.finish("bad", true);
   f.handle({ op: "remove-worker", worker: B, stimulusId: "lost" });
   commitAndRestart(f);
@@ -111,8 +111,8 @@ Deno.test("openJournal keeps the error of a task whose other input, a scattered 
 Deno.test("openJournal keeps only the fire-and-forget work of a client that can't return", () => {
   const f = new JournalFixture();
   f.addClient(BOB, false);
-  f.say(updateGraph([["input"], ["kept", ["input"]], ["dropped", [], "g"]]), BOB);
-  f.say({ op: "client-desires-keys", client: "fire-and-forget", keys: ["kept"] }, BOB);
+  f.send(updateGraph([["input"], ["kept", ["input"]], ["dropped", [], "g"]]), BOB);
+  f.send({ op: "client-desires-keys", client: "fire-and-forget", keys: ["kept"] }, BOB);
   commitAndRestart(f);
   assertEquals(f.state.view.snapshot().tasks.map(({ key }) => key).sort(), ["input", "kept"]);
   assertEquals(f.facts.filter(({ kind }) => kind === "function").map(({ id }) => id), [["f"]]);
@@ -121,10 +121,10 @@ Deno.test("openJournal keeps only the fire-and-forget work of a client that can'
 Deno.test("openJournal forgets a task of a lost client whose input has failed", () => {
   const f = new JournalFixture();
   f.addClient(BOB, false);
-  f.say(updateGraph([["bad"]]));
+  f.send(updateGraph([["bad"]]));
   f.finish("bad", true);
-  f.say(updateGraph([["shared", ["bad"]]]));
-  f.say(updateGraph([["dropped", ["shared"]]]), BOB);
+  f.send(updateGraph([["shared", ["bad"]]]));
+  f.send(updateGraph([["dropped", ["shared"]]]), BOB);
   commitAndRestart(f);
   assertEquals([f.task("shared")?.stateName, f.task("dropped")], ["erred", undefined]);
 });
@@ -217,7 +217,7 @@ Deno.test("openJournal restores a queue that has items and no handle", () => {
   const f = new JournalFixture();
   f.ask("queue_create", { name: "q" });
   f.ask("queue_put", { name: "q", data: 1 });
-  f.say({ op: "queue_release", name: "q" });
+  f.send({ op: "queue_release", name: "q" });
   commitAndRestart(f);
   assertEquals(f.answer("queue_get", { name: "q" }), { type: "msgpack", value: 1 });
   commitAndRestart(f);
@@ -248,32 +248,32 @@ function act(f: JournalFixture, shared: Set<string>, [action, n, choice]: Step):
   if (known && (action === "set" || action === "put")) shared.add(key);
   switch (action) {
     case "submit":
-      return f.say(updateGraph([[key, inputs, `f${choice % 2}`]], choice % 3 === 0 ? { retries: 1 } : {}));
+      return f.send(updateGraph([[key, inputs, `f${choice % 2}`]], choice % 3 === 0 ? { retries: 1 } : {}));
     case "finish":
     case "fail":
       return running.length > 0
         ? f.finish(running[n % running.length] as string, action === "fail")
         : undefined;
     case "release":
-      return f.say({ op: "client-releases-keys", keys: [key] });
+      return f.send({ op: "client-releases-keys", keys: [key] });
     case "cancel":
-      return f.say({ op: "cancel-keys", keys: [key], force: choice % 2 === 0, reason: "r" });
+      return f.send({ op: "cancel-keys", keys: [key], force: choice % 2 === 0, reason: "r" });
     case "scatter":
-      return f.say({ op: "update-data", who_has: { [key]: [B] }, nbytes: { [key]: 8 }, client: ALICE });
+      return f.send({ op: "update-data", who_has: { [key]: [B] }, nbytes: { [key]: 8 }, client: ALICE });
     case "forget":
-      return f.say({ op: "client-desires-keys", client: "fire-and-forget", keys: [key] });
+      return f.send({ op: "client-desires-keys", client: "fire-and-forget", keys: [key] });
     case "retry":
       return f.handle({ op: "retry", ask: -1, keys: [key as never] });
     case "set":
       return void f.ask("variable_set", known ? { name: "v", key } : { name: "v", data: choice });
     case "unset":
-      return f.say({ op: "variable_delete", name: "v" });
+      return f.send({ op: "variable_delete", name: "v" });
     case "put":
       return void f.ask("queue_put", known ? { name: "q", key } : { name: "q", data: choice });
     case "take": {
       const items = f.answer("queue_get", { name: "q", batch: true });
       for (const { type, value } of Array.isArray(items) ? items : []) {
-        if (type === "Future") f.say({ op: "queue-future-release", name: "q", key: value });
+        if (type === "Future") f.send({ op: "queue-future-release", name: "q", key: value });
       }
       return;
     }
@@ -349,9 +349,9 @@ testProperty(
       for (const step of steps) act(f, shared, step);
       compareAcrossRestart(f);
 
-      f.say({ op: "cancel-keys", keys: KEYS, force: true, reason: "r" });
-      f.say({ op: "variable_delete", name: "v" });
-      f.say({ op: "queue_release", name: "q" });
+      f.send({ op: "cancel-keys", keys: KEYS, force: true, reason: "r" });
+      f.send({ op: "variable_delete", name: "v" });
+      f.send({ op: "queue_release", name: "q" });
       act(f, shared, ["take", 0, 0]);
       f.ask("publish_delete", { name: "d" });
       f.handle({ op: "remove-client", client: ALICE });

@@ -14,7 +14,7 @@ export function flagsOf(ts: TaskState): number { // hot: per task
   if (exposure === Exposure.NONE) return flags;
   // A client whose session ends with the scheduler can't be asked afterwards what it has read.
   const isSeen = exposure === Exposure.SEEN ||
-    whoWants.list.some((cs) => !cs.isHolder && cs.session?.isJournaled !== true);
+    whoWants.list.some((cs) => !cs.isInternal && cs.session?.isJournaled !== true);
   return flags | computed | (isSeen ? seen : 0);
 }
 

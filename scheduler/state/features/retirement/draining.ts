@@ -6,8 +6,8 @@
 
 import type { WorkerStatus } from "../../../../protocol/messages/types/field_validators.ts";
 import { assert } from "../../../../internal/assert.ts";
-import type { Pool } from "../../model/worker_pool.ts";
-import type { Renewal } from "../../replicas/replica_retry_schedule.ts";
+import type { WorkerPool } from "../../model/worker_pool.ts";
+import type { ReplicaRetrySchedule } from "../../replicas/replica_retry_schedule.ts";
 import { Receivers } from "../../replicas/receivers.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { ReplicaRequests } from "./replica_requests.ts";
@@ -54,7 +54,7 @@ export interface Retirement {
   /** Earliest time of the next check after replicas have changed, in seconds since the epoch. */
   checkAt: number;
   /** Schedule for repeating the requests for missing replicas. */
-  readonly renewal: Renewal;
+  readonly renewal: ReplicaRetrySchedule;
 }
 
 /** What the checks of all draining workers in one batch share. */
@@ -62,7 +62,7 @@ export interface Round {
   /** The workers that are being drained. */
   readonly retirements: ReadonlyMap<WorkerState, Retirement>;
   /** Filled lazily, as most checks need no new receiver. */
-  readonly receivers: Map<Pool, Receivers>;
+  readonly receivers: Map<WorkerPool, Receivers>;
 }
 
 /**

@@ -9,12 +9,12 @@ import { CLOSES_ANYWAY } from "../../../../protocol/messages/requests/membership
 import { ReplicaRequests } from "./replica_requests.ts";
 import type { Afterwards, SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { removeWorker } from "../../handlers/worker_membership.ts";
-import { Renewal } from "../../replicas/replica_retry_schedule.ts";
+import { ReplicaRetrySchedule } from "../../replicas/replica_retry_schedule.ts";
 import { checkDraining, hostsActors, type Retirement, type Round } from "./draining.ts";
 import type { Retire, RetireOptions } from "../../model/stimulus.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import { changeStatus } from "../../handlers/worker_stimuli.ts";
-import { factsOf, type WorkerDescription, type WorkerState } from "../../model/worker_state.ts";
+import { describeWorker, type WorkerDescription, type WorkerState } from "../../model/worker_state.ts";
 import { wouldBeLost } from "./drained_workers.ts";
 import type { Check, Feature, RetirementHooks } from "../../model/feature_hooks.ts";
 import { settle } from "../../transitions/transitions.ts";
@@ -72,7 +72,7 @@ export class Retirements implements RetirementHooks, Feature, Iterable<Retiremen
       pausedChecks: 0,
       isLogged: false,
       checkAt: 0,
-      renewal: new Renewal(),
+      renewal: new ReplicaRetrySchedule(),
     });
     changeStatus(m, ws, "closing_gracefully");
     assert(!ws.pool.running.has(ws), "A draining worker is still in the running set");
@@ -238,7 +238,7 @@ function sendStatus(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus, 
 function release(m: SchedulerMachine, ws: WorkerState, request: RetireRequest): Afterwards {
   const { options: { closeWorkers = false, remove = true }, stimulusId } = request;
   assert(!(ws.address in request.retired), () => `Worker ${ws.address} is retired twice by one request`);
-  request.retired[ws.address] = factsOf(ws);
+  request.retired[ws.address] = describeWorker(ws);
   let afterwards: Afterwards = undefined;
   const isMember = !ws.hasLeft;
   if (isMember && remove) {

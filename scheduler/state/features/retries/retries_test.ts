@@ -90,9 +90,9 @@ Deno.test("A task runs again in time although the clock was set back", () => {
 
 Deno.test("retryDelayOf spreads retry delays over the jitter range", () => {
   const policy = { ...POLICY, jitter: 0.5 };
-  const pauses = Array.from({ length: 1000 }, (_, i) => retryDelayOf(policy, `task-${i}` as Key, 1));
-  assert(pauses.every((pause) => pause > 5 && pause <= 10));
-  const tenths = new Set(pauses.map((pause) => Math.floor(pause * 2)));
+  const delays = Array.from({ length: 1000 }, (_, i) => retryDelayOf(policy, `task-${i}` as Key, 1));
+  assert(delays.every((delay) => delay > 5 && delay <= 10));
+  const tenths = new Set(delays.map((delay) => Math.floor(delay * 2)));
   assertEquals(tenths.size, 10);
   assertEquals(retryDelayOf(policy, "x" as Key, 2) === 2 * retryDelayOf(policy, "x" as Key, 1), false);
   assertEquals(retryDelayOf({ ...POLICY, delay: 0 }, "x" as Key, 5), 0);

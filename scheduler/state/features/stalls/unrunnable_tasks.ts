@@ -9,7 +9,7 @@ import type { WaitingFacts } from "../../../../protocol/messages/types/cluster_i
 import { type Runtime, WORKER_FOR } from "../../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { Pool } from "../../model/worker_pool.ts";
+import type { WorkerPool } from "../../model/worker_pool.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 
 /** Maximum number of waiting tasks that one check examines. */
@@ -69,7 +69,7 @@ export function reasonOf(m: SchedulerMachine, ts: TaskState): string {
 }
 
 /** Whether all workers with these names are in other pools. A host name can match many workers. */
-function areElsewhere(m: SchedulerMachine, pool: Pool, names: readonly string[]): boolean {
+function areElsewhere(m: SchedulerMachine, pool: WorkerPool, names: readonly string[]): boolean {
   let isKnown = false;
   for (const name of names) {
     for (const ws of m.workersByName.get(name) ?? []) {

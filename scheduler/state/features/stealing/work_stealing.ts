@@ -14,7 +14,7 @@ import { COST_MULTIPLIERS, levelOf, MoveTotals } from "./stealing_costs.ts";
 import { poolOf } from "../../model/task_classification.ts";
 import type { TaskGroup } from "../../model/task_group.ts";
 import { secondsBetween, type TaskState, tickOf } from "../../model/task_state.ts";
-import type { Pool } from "../../model/worker_pool.ts";
+import type { WorkerPool } from "../../model/worker_pool.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
 import {
   clearlyEarlier,
@@ -80,7 +80,7 @@ export class WorkStealing implements Feature {
 }
 
 /** Whether some tasks wait on a worker of this pool, and another worker might start them earlier. */
-function isUneven({ crowded, idle, overclaimed, overtaken, running }: Pool): boolean { // hot: per batch
+function isUneven({ crowded, idle, overclaimed, overtaken, running }: WorkerPool): boolean { // hot: per batch
   return (crowded.size > 0 && idle.size > 0) || overtaken.size > 0 ||
     (overclaimed.size > 0 && running.values().some((ws) => !overclaimed.has(ws)));
 }
@@ -116,7 +116,7 @@ class Scan {
   }
 
   /** Recalls tasks within one pool, first from the workers with the most work. */
-  run({ crowded, idle, overclaimed, overtaken, runtime }: Pool): void {
+  run({ crowded, idle, overclaimed, overtaken, runtime }: WorkerPool): void {
     if (!this.#isPeriodic && runtime !== "deno") return;
     const victims = Array.from(overclaimed.union(idle.size > 0 ? crowded : overtaken), (ws) => ({
       ws,

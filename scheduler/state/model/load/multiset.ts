@@ -13,7 +13,7 @@ const FEW_KINDS = 32;
  * Counts items by kind. Usually there is only one kind, which is stored inline. The scheduler updates these
  * counts whenever a task starts or ends, and the maps of a thousand workers would not fit into the CPU cache.
  */
-export class Counts<Kind> implements Iterable<readonly [kind: Kind, count: number]> {
+export class Multiset<Kind> implements Iterable<readonly [kind: Kind, count: number]> {
   /** The oldest kind; undefined if there are no items, or if it was removed while very many others remain. */
   first: Kind | undefined = undefined;
   /** Number of items of the kind `first`. */

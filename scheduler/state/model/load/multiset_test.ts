@@ -1,9 +1,9 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../../../internal/assert.ts";
-import { Counts } from "./multiset.ts";
+import { Multiset } from "./multiset.ts";
 
-Deno.test("Counts lists the kinds with a positive count, in insertion order", () => {
-  const counts = new Counts<string>();
+Deno.test("Multiset lists the kinds with a positive count, in insertion order", () => {
+  const counts = new Multiset<string>();
   for (const kind of ["a", "b", "a", "c"]) counts.add(kind);
   assertEquals([...counts], [["a", 2], ["b", 1], ["c", 1]]);
   counts.remove("a");
@@ -18,8 +18,8 @@ Deno.test("Counts lists the kinds with a positive count, in insertion order", ()
   assertThrows(() => counts.remove("d"), AssertionError, "negative");
 });
 
-Deno.test("Counts keeps the order of very many kinds, and the oldest comes first again when they are few", () => {
-  const counts = new Counts<number>();
+Deno.test("Multiset keeps the order of very many kinds, and the oldest comes first again when they are few", () => {
+  const counts = new Multiset<number>();
   for (let kind = 0; kind < 100; kind++) counts.add(kind);
   counts.remove(0);
   counts.add(50);

@@ -11,7 +11,7 @@ interface Level {
  * Task counts by urgency. Usually there is only one urgency, which is stored inline, as in `Counts`. The
  * others are kept sorted, because user code can give each task its own priority.
  */
-export class UrgencyCounts {
+export class PriorityCounts {
   #first = 0;
   #ofFirst = 0;
   /** Least urgent first. One entry may have the same urgency as `#first`. */

@@ -1,14 +1,14 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { AssertionError } from "../../../../internal/assert.ts";
-import { UrgencyCounts } from "./priority_counts.ts";
+import { PriorityCounts } from "./priority_counts.ts";
 
-Deno.test("UrgencyCounts counts as a list of the tasks would", () => {
+Deno.test("PriorityCounts counts as a list of the tasks would", () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.integer({ min: -3, max: 3 }), fc.boolean()), { size: "medium" }),
       (steps) => {
-        const urgencies = new UrgencyCounts();
+        const urgencies = new PriorityCounts();
         const tasks: number[] = [];
         for (const [urgency, leaves] of steps) {
           if (leaves && tasks.includes(urgency)) {
@@ -27,11 +27,11 @@ Deno.test("UrgencyCounts counts as a list of the tasks would", () => {
       },
     ),
   );
-  assertThrows(() => new UrgencyCounts().remove(0), AssertionError, "negative");
+  assertThrows(() => new PriorityCounts().remove(0), AssertionError, "negative");
 });
 
-Deno.test("UrgencyCounts skips less urgent tasks, and stops counting at the limit", () => {
-  const urgencies = new UrgencyCounts();
+Deno.test("PriorityCounts skips less urgent tasks, and stops counting at the limit", () => {
+  const urgencies = new PriorityCounts();
   for (let urgency = 1000; urgency > 0; urgency--) urgencies.add(urgency);
   const count = (urgency: number, enough: number): [count: number, comparisons: number] => {
     let comparisons = 0;

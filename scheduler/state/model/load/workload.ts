@@ -3,7 +3,7 @@
  * (`distributed/scheduler.py`, `_calc_occupancy`).
  */
 
-import { Counts } from "./multiset.ts";
+import { Multiset } from "./multiset.ts";
 import type { DurationSum, TaskPrefix } from "./task_prefix.ts";
 
 /**
@@ -17,7 +17,7 @@ const FEW_PREFIXES = 32;
  * needed, which is for every task. That is slow in graphs where each task has its own prefix. So with many
  * prefixes a running sum is kept instead, and each prefix corrects it when its expected duration changes.
  */
-export class Workload extends Counts<TaskPrefix> implements DurationSum {
+export class Workload extends Multiset<TaskPrefix> implements DurationSum {
   #isSummed = false;
   #sum = 0;
 
