@@ -36,10 +36,11 @@ import type { SchedulerPlugin } from "../../runtime/plugins/plugins.ts";
 import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
 import { asksForTls, type Security } from "../../security/security.ts";
 import { VERIFY_CONTACT_ADDRESS } from "./reachability_check.ts";
-import { memoryPolicies } from "./memory_policies.ts";
 import { defaultTaskMemory, valuesThatFit } from "./memory_limits.ts";
 import type { StandardOptions } from "./create_state_machine.ts";
 import { JOURNAL_WAIT_MS } from "../../protocol/messages/types/journal.ts";
+import { isRecord } from "../../protocol/messages/types/field_validators.ts";
+import type { MemoryPolicies } from "../extensions/memory_manager/memory_manager.ts";
 
 /** Validators for {@linkcode SchedulerOptions}. */
 export const SCHEDULER_OPTIONS: Validators<SchedulerOptions> = {
@@ -279,4 +280,43 @@ function durations(config: Config): Record<string, number> {
     }
   }
   return seconds;
+}
+
+const POLICIES = "distributed.scheduler.active-memory-manager.policies";
+const POLICY_MODULE = "distributed.active_memory_manager.";
+
+/**
+ * Reads the active memory manager's policies, which name Python classes. This scheduler implements the two
+ * that ship with Dask: `ReduceReplicas` and `RetireWorker`.
+ *
+ * @throws {ConfigError} If a policy is unknown, or has wrong arguments.
+ */
+export function memoryPolicies(config: Config): MemoryPolicies {
+  const given: unknown = config.get(POLICIES) ?? [];
+  const refuse = (what: string) => new ConfigError(`"${POLICIES}" ${what} (${config.origin(POLICIES)})`);
+  if (!Array.isArray(given)) throw refuse("must be a list of policies");
+  let reducesReplicas = false;
+  const emptied: string[] = [];
+  for (const policy of given) {
+    const { class: name, ...options } = isRecord(policy) ? policy : {};
+    if (typeof name !== "string") {
+      throw refuse(`must be a list of records such as { class: ${POLICY_MODULE}ReduceReplicas }`);
+    }
+    const { address, ...others } = options;
+    const known = name.startsWith(POLICY_MODULE) ? name.slice(POLICY_MODULE.length) : undefined;
+    if (known === "ReduceReplicas" && Object.keys(options).length === 0) reducesReplicas = true;
+    else if (known === "RetireWorker" && typeof address === "string" && Object.keys(others).length === 0) {
+      emptied.push(address);
+    } else if (known === "ReduceReplicas") {
+      throw refuse("must not give ReduceReplicas any arguments");
+    } else if (known === "RetireWorker") {
+      throw refuse("must give RetireWorker the address of a worker, and nothing else");
+    } else {
+      throw refuse(
+        `has "${name}", but this scheduler cannot run custom Python policies; it supports ${POLICY_MODULE}ReduceReplicas and ` +
+          `${POLICY_MODULE}RetireWorker`,
+      );
+    }
+  }
+  return { reducesReplicas, emptied };
 }

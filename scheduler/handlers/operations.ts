@@ -3,7 +3,13 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
-import { type Address, type Key, MessageError } from "../../protocol/messages/types/field_validators.ts";
+import {
+  type Address,
+  type ClientId,
+  type Key,
+  MessageError,
+  type RawMessage,
+} from "../../protocol/messages/types/field_validators.ts";
 import {
   COORDINATION,
   type CoordinationRequest,
@@ -30,7 +36,6 @@ import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { checkMayList, checkMayLog, checkSpeaksFor } from "../streams/authorization.ts";
 import { relayCalls } from "./actor_relay.ts";
-import { serveConnectionStream } from "./connection_stream.ts";
 import type { FanOutRequests } from "./fan_out_requests.ts";
 import { barrierOf } from "../extensions/shuffles/shuffles.ts";
 import type { DashboardOperation } from "../http/dashboard_operation.ts";
@@ -59,6 +64,13 @@ import type { RetireOptions } from "../state/model/stimulus.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import type { WorkerDescription } from "../state/model/worker_state.ts";
 import { SHARED_REQUESTS } from "../../protocol/messages/types/journal.ts";
+import { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { parseClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
+import { handleStream } from "../../comm/rpc/handle_stream.ts";
+import { checkFunctions } from "../driver/function_hashes.ts";
+import { unsupportedOpLogger } from "../streams/unknown_message_log.ts";
 
 /** What the handlers need from their scheduler. */
 export interface OperationHost {
@@ -397,4 +409,36 @@ function retireOptions(request: RetireWorkers): RetireOptions {
     remove,
     stimulusId: request.stimulus_id,
   };
+}
+
+const streamLog = RateLimitedLog.warnings(getLogger("distributed.scheduler"));
+
+type StreamReceiver = Pick<OperationHost, "graphs" | "driver">;
+
+/**
+ * Forwards stream messages from a connection without a registration, until it closes (`distributed/core.py`,
+ * `connection_stream`). Each message names the client or worker on whose behalf it is sent, so only
+ * administrators may use this.
+ */
+async function serveConnectionStream(comm: Comm, receiver: StreamReceiver): Promise<void> {
+  const onSkipped = unsupportedOpLogger(streamLog, comm, comm.peerAddress);
+  await handleStream(comm, (batch) => {
+    for (const message of batch) if (!passOn(message, receiver)) onSkipped(String(message["op"]));
+  });
+}
+
+/** Forwards one message. Returns false if it names no client or worker, or its operation is unknown. */
+function passOn(message: RawMessage, receiver: StreamReceiver): boolean {
+  const { client, worker } = message as Readonly<Record<"client" | "worker", unknown>>;
+  if (typeof client === "string") {
+    const parsed = parseClientStreamMessage(message);
+    if (parsed === undefined) return false;
+    checkFunctions([parsed]);
+    receiver.graphs.receive(client as ClientId, [parsed]);
+    return true;
+  }
+  if (typeof worker !== "string") return false;
+  const parsed = parseWorkerStreamMessage(message);
+  if (parsed !== undefined) receiver.driver.onWorkerMessages(worker as Address, [parsed]);
+  return parsed !== undefined;
 }

@@ -189,7 +189,7 @@ async function taskPage(
   return htmlPage(
     `Task ${keyText(key)}`,
     ROOT,
-    markup`${task === undefined ? markup`<p>This task has been forgotten.</p>` : factsTable(task, why)}
+    markup`${task === undefined ? markup`<p>This task has been forgotten.</p>` : taskTable(task, why)}
 ${task?.failure && includes(access, "submit") ? failureText(task.failure) : ""}
 ${
       task === undefined ? "" : [
@@ -202,7 +202,7 @@ ${table(["Time", "From", "To", "Stimulus"], times)}`,
   );
 }
 
-function factsTable(task: TaskDescription, why: TaskExplanation | undefined): Content {
+function taskTable(task: TaskDescription, why: TaskExplanation | undefined): Content {
   const rows: (readonly [string, Content])[] = [
     ["State", task.state],
     ["Reason", why?.reason],

@@ -9,14 +9,15 @@ import {
   awaitedKeys,
   CLIENT_STREAM,
   type ClientStreamMessage,
+  type GraphAnnotations,
   keysOfInvalid,
   parseClientStreamMessage,
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type {
-  Address,
-  ClientId,
+import {
+  type Address,
+  type ClientId,
   MessageError,
-  RawMessage,
+  type RawMessage,
 } from "../../protocol/messages/types/field_validators.ts";
 import { mayUse, whyDenied } from "../../protocol/messages/types/operation_table.ts";
 import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
@@ -27,8 +28,10 @@ import type { ClientPeer, PeerRegistry, WorkerPeer } from "../driver/peer_regist
 import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import { extraFieldsFor, isAutomaticSubscription } from "../python/peer_adapter.ts";
-import { confined } from "./subtask_sandbox.ts";
 import { unsupportedOpLogger } from "./unknown_message_log.ts";
+import type { Permissions } from "../../protocol/messages/types/permissions.ts";
+import { inheritedFrom, NO_PYTHON_IN_SANDBOX, wideningOf } from "../../protocol/messages/types/sandbox.ts";
+import { Pickled } from "../../protocol/msgpack/serialized.ts";
 
 /** Before handling a worker's batch with more messages than this, the scheduler yields to the event loop. */
 const QUICK_MESSAGES = 32;
@@ -169,4 +172,30 @@ function ruleFor(message: ClientStreamMessage): keyof typeof CLIENT_STREAM {
 function confirm(message: object, stream: ClientPeer["stream"], op: "heard" | "durable" = "heard"): void {
   const { number } = message as { readonly number?: unknown };
   if (typeof number === "number" && Number.isSafeInteger(number)) stream.send({ op, number });
+}
+
+/**
+ * Returns the message of a sandboxed task's client, with the `parent`'s permissions on tasks that name none.
+ * The task's client keeps its subtasks in the sandbox too, but the task can change its client.
+ *
+ * @throws {MessageError} If it submits a task that would have more permissions.
+ */
+function confined(message: ClientStreamMessage, parent: Permissions): ClientStreamMessage {
+  if (message.op === "pickled-graph") throw new MessageError(NO_PYTHON_IN_SANDBOX);
+  if (message.op !== "update-graph") return message;
+  const { groups, annotations, variants } = message;
+  if (groups.some(({ tasks }) => tasks.some(([, args]) => args instanceof Pickled))) {
+    throw new MessageError(NO_PYTHON_IN_SANDBOX);
+  }
+  const confine = (options: GraphAnnotations): GraphAnnotations => {
+    const { permissions = inheritedFrom(parent) } = options;
+    const widening = wideningOf(permissions, parent);
+    if (widening !== undefined) throw new MessageError(`Cannot submit tasks: ${widening}`);
+    return { ...options, permissions };
+  };
+  return {
+    ...message,
+    annotations: confine(annotations),
+    ...variants && { variants: variants.map(confine) },
+  };
 }

@@ -3,7 +3,7 @@
  * without a dashboard never takes one, and pays one comparison per task.
  */
 
-import type { Moment } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { Moment, TaskFilter, TaskList } from "../../../protocol/messages/types/dashboard_data.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
@@ -16,8 +16,9 @@ import { clusterSummary, totalsOf } from "./cluster_summary.ts";
 import { RunStatistics } from "./run_statistics.ts";
 import { isPlausible, TaskStreamBlocks } from "./task_stream_blocks.ts";
 import { taskGraph } from "./task_graph.ts";
-import { taskList } from "./task_search.ts";
 import { resolveKey, taskPage } from "./task_page.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 
 /** Answers the dashboard's requests. */
 export class Dashboard implements Extension {
@@ -107,4 +108,46 @@ export class Dashboard implements Extension {
 
 function isComputation(step: StartStop): boolean { // hot: per task
   return step.action === "compute" && isPlausible(step);
+}
+
+/** Maximum number of search results. */
+const FOUND_MAX = 100;
+/** Maximum number of keys that a search scans, so that it does not block the scheduler. */
+const SCANNED_MAX = 100_000;
+
+/** Returns the first tasks that match a filter. */
+function taskList(m: SchedulerMachine, { text, state, worker }: TaskFilter): TaskList {
+  const matches = (ts: TaskState) => state === "" || ts.stateName === state;
+  const named = worker === "" ? m.tasks.get(resolveKey(m, text as Key)) : undefined;
+  const found = new Set(named !== undefined && matches(named) ? [named] : []);
+  let scanned = 0;
+  for (const tasks of candidates(m, worker)) {
+    for (const ts of tasks) {
+      // Tasks in other states don't count towards `SCANNED_MAX`, so that a search for a rare state, such as
+      // `erred`, reaches the end of the list.
+      if (!matches(ts)) continue;
+      if (found.size === FOUND_MAX || scanned++ === SCANNED_MAX) {
+        return { tasks: Array.from(found, row), isPart: true };
+      }
+      if (keyText(ts.key).includes(text)) found.add(ts);
+    }
+  }
+  return { tasks: Array.from(found, row), isPart: false };
+}
+
+function candidates(m: SchedulerMachine, worker: string): Iterable<TaskState>[] {
+  if (worker === "") return [m.tasks.values()];
+  const ws = m.workers.get(worker as Address);
+  return ws === undefined ? [] : [ws.processing, ws.hasWhat];
+}
+
+function row(ts: TaskState): TaskList["tasks"][number] {
+  const [holder] = ts.whoHas;
+  return {
+    key: ts.key,
+    text: keyText(ts.key),
+    state: ts.stateName,
+    worker: (ts.processingOn ?? holder)?.name ?? "",
+    nbytes: ts.nbytes,
+  };
 }

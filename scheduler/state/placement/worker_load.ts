@@ -6,7 +6,6 @@
 import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { State, type TaskState } from "../model/task_state.ts";
-import { delaysFold } from "./lagging_reductions.ts";
 import type { WorkerPool } from "../model/worker_pool.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
@@ -132,6 +131,50 @@ function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskSt
 function isNextInChain({ dependencies }: TaskState, input: TaskState): boolean { // hot: per task
   return dependencies.size <= 1 + SHARED_INPUTS_MAX &&
     dependencies.list.every((other) => other === input || other.dependents.size > FEW_DEPENDENTS);
+}
+
+/**
+ * A fold (a chain such as `sum = add(sum, load(i))`) counts as lagging if the inputs for this number of its
+ * next steps are already computed.
+ */
+const LATE_STEPS = 2;
+/**
+ * Minimum duration, in seconds, of a queued task that is held back for the sake of a fold. For shorter tasks,
+ * the extra round trip would cost too much.
+ */
+const LONG_SECONDS = 0.01;
+/**
+ * Minimum size, in bytes, of a fold's inputs for queued tasks to be held back. Smaller inputs are allowed to
+ * pile up, because holding tasks back leaves the thread idle while a step of the fold fetches its input.
+ */
+const FOLD_INPUT_BYTES_MIN = 64 * 1024;
+/** Maximum number of a worker's most recent tasks that are examined. */
+const EXAMINED_MAX = 32;
+
+/**
+ * Whether sending a queued task to this worker would delay a fold (a chain of accumulating tasks) that
+ * already lags behind its inputs.
+ *
+ * A queued `load` task that waits on the worker takes the thread as soon as one step of the fold ends, before
+ * the next step arrives. So the fold advances by only one step for each `load` on that thread, while all
+ * threads keep producing inputs, which pile up.
+ */
+export function delaysFold(queued: TaskState, ws: WorkerState): boolean { // hot: per task
+  const { largestBytes, prefix } = queued.group;
+  return largestBytes >= FOLD_INPUT_BYTES_MIN && queued.dependents.size > 0 &&
+    prefix.durationAverage >= LONG_SECONDS &&
+    ws.processing.latest(EXAMINED_MAX).some(isLateStep);
+}
+
+/** Whether `ts` is a step of a fold, and each of the next steps lacks only the result of the one before. */
+function isLateStep(ts: TaskState): boolean {
+  let step = ts;
+  for (let i = 0; i < LATE_STEPS; i++) {
+    const next = step.dependents.size === 1 ? step.dependents.list[0] : undefined;
+    if (next?.group !== ts.group || next.dependencies.size < 2 || next.waitingOn.size !== 1) return false;
+    step = next;
+  }
+  return ts.dependencies.size > 0;
 }
 
 /** Updates whether a worker is idle, saturated, full, crowded or overtaken. Called after its load changed. */

@@ -309,7 +309,7 @@ function checkPool(check: Check, m: SchedulerMachine, pool: WorkerPool): void {
     for (const ws of running) {
       if (ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads) || !mayRun(m, next, ws)) continue;
       // The worker may have been left without a queued task so that a chain of accumulating tasks can catch
-      // up with its inputs (`lagging_reductions.ts`). The worker is checked again when one of its tasks ends.
+      // up with its inputs (`delaysFold`). The worker is checked again when one of its tasks ends.
       const mayFold = ws.busy >= ws.nthreads && [...ws.processing].some((ts) => ts.dependencies.size > 0);
       check(mayFold || isWorkerFull(m, ws), `tasks are queued, although worker ${ws.address} has room`);
     }
