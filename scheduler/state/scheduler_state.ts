@@ -5,15 +5,15 @@
 
 import { assert } from "../../internal/assert.ts";
 import type { StoryEntry } from "../../runtime/machine/story.ts";
+import { type FeatureOptions, Features } from "./features/features.ts";
 import type { Effects } from "./model/effects.ts";
 import type { Extension } from "./model/extension.ts";
 import { type MachineOptions, SchedulerMachine } from "./model/scheduler_machine.ts";
 import type { SchedulerStimulus } from "./model/stimulus.ts";
 import type { StateName } from "./model/task_state.ts";
+import { applyStimulus } from "./stimuli.ts";
 import { validateMachine } from "./transitions/validate.ts";
 import { SchedulerView } from "./views/scheduler_view.ts";
-import { applyStimulus } from "./stimuli.ts";
-import { type FeatureOptions, Features } from "./features/features.ts";
 
 /** Options of a {@linkcode SchedulerState}. */
 export interface SchedulerStateOptions extends MachineOptions, FeatureOptions {}

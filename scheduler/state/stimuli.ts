@@ -5,14 +5,15 @@
 
 import { assert, unreachable } from "../../internal/assert.ts";
 import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { ClientState } from "./model/client_state.ts";
-import { needKeys } from "./transitions/lost_results.ts";
-import { checkData, dropData, updateData } from "./handlers/scattered_data.ts";
-import { updateGraph } from "./handlers/graph.ts";
+import type { Features } from "./features/features.ts";
 import { fetchFailed, handleUnreachable, refreshWhoHas } from "./features/reachability/fetch_failures.ts";
-import type { Afterwards, SchedulerMachine } from "./model/scheduler_machine.ts";
-import { addWorker, heartbeatInterval, heartbeatWorker, removeWorker } from "./handlers/worker_membership.ts";
+import { mustPause, noteCertificate } from "./handlers/expired_workers.ts";
+import { updateGraph } from "./handlers/graph.ts";
 import { failGraph, noteGraphs, updatePythonGraph } from "./handlers/python_graph.ts";
+import { checkData, dropData, updateData } from "./handlers/scattered_data.ts";
+import { addWorker, heartbeatInterval, heartbeatWorker, removeWorker } from "./handlers/worker_membership.ts";
+import type { ClientState } from "./model/client_state.ts";
+import type { Afterwards, SchedulerMachine } from "./model/scheduler_machine.ts";
 import type {
   ClientMessage,
   ClientMessages,
@@ -20,10 +21,9 @@ import type {
   Tick,
   WorkerMessages,
 } from "./model/stimulus.ts";
-import { mustPause, noteCertificate } from "./handlers/expired_workers.ts";
-import { runTransitions, settle } from "./transitions/transitions.ts";
-import type { Features } from "./features/features.ts";
 import type { WorkerState } from "./model/worker_state.ts";
+import { needKeys } from "./transitions/lost_results.ts";
+import { runTransitions, settle } from "./transitions/transitions.ts";
 import * as clients from "./handlers/client_stimuli.ts";
 import * as workers from "./handlers/worker_stimuli.ts";
 

@@ -4,25 +4,25 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { ChangedResults } from "./changed_results/changed_results.ts";
-import { Retries } from "./retries/retries.ts";
-import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { IdleTimeout } from "./timeouts/idle_timeout.ts";
-import type { Check, Feature, FeatureHooks } from "../model/feature_hooks.ts";
-import { Reachability } from "./reachability/reachability.ts";
-import { FairShare } from "./fair_share/fair_share.ts";
-import { WorkerTtl } from "./timeouts/worker_ttl.ts";
-import { Retirements } from "./retirement/retirements.ts";
 import { RequestError } from "../model/extension_requests.ts";
-import { HoldBack } from "./hold_back/hold_back.ts";
-import { WorkerWaits } from "./timeouts/worker_waits.ts";
-import { StallWarnings } from "./stalls/stall_warnings.ts";
-import { WorkStealing } from "./stealing/work_stealing.ts";
+import type { Check, Feature, FeatureHooks } from "../model/feature_hooks.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { settle } from "../transitions/transitions.ts";
+import { ChangedResults } from "./changed_results/changed_results.ts";
+import { DisconnectedClients } from "./disconnected_clients/disconnected_clients.ts";
+import { FairShare } from "./fair_share/fair_share.ts";
+import { HoldBack } from "./hold_back/hold_back.ts";
 import { JournalHandler } from "./journal/journal_handler.ts";
 import { Limiters } from "./limits/limiters.ts";
+import { Reachability } from "./reachability/reachability.ts";
+import { Retirements } from "./retirement/retirements.ts";
+import { Retries } from "./retries/retries.ts";
+import { StallWarnings } from "./stalls/stall_warnings.ts";
+import { WorkStealing } from "./stealing/work_stealing.ts";
 import { TaskMemory } from "./task_memory/task_memory.ts";
-import { DisconnectedClients } from "./disconnected_clients/disconnected_clients.ts";
+import { IdleTimeout } from "./timeouts/idle_timeout.ts";
+import { WorkerTtl } from "./timeouts/worker_ttl.ts";
+import { WorkerWaits } from "./timeouts/worker_waits.ts";
 
 /** Options of the features; the names follow Dask's configuration. */
 export interface FeatureOptions {

@@ -2,23 +2,25 @@
 
 import { assert, assertTask } from "../../../internal/assert.ts";
 import { hasSameBytes } from "../../../internal/bytes.ts";
-import { Recommendations } from "../../../runtime/machine/recommendations.ts";
-import { Story } from "../../../runtime/machine/story.ts";
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
+import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { type ProgramId, programOf } from "../../../protocol/messages/types/programs.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../../protocol/messages/types/run_spec.ts";
-import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
+import { Recommendations } from "../../../runtime/machine/recommendations.ts";
+import { Story } from "../../../runtime/machine/story.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Answer, SchedulerEvent } from "./effects.ts";
 import { type Extension, Extensions } from "./extension.ts";
-import { LostValues } from "./lost_values.ts";
 import { OpenRequests, type RequestError } from "./extension_requests.ts";
+import type { FeatureHooks } from "./feature_hooks.ts";
+import type { Journal } from "./journal.ts";
+import { LostValues } from "./lost_values.ts";
 import { Outbox } from "./outbox.ts";
-import { RecentFailures } from "./recent_failures.ts";
-import { WorkerPool } from "./worker_pool.ts";
 import { PromisedKeys } from "./promised_keys.ts";
+import { RecentFailures } from "./recent_failures.ts";
+import { Spans } from "./spans.ts";
 import type { ErrorPayload, TaskDetails } from "./task_details.ts";
 import { GROUP_RULES, type GroupRules, type TaskGroup } from "./task_group.ts";
 import { TaskGroups } from "./task_groups.ts";
@@ -31,10 +33,8 @@ import {
   TaskState,
 } from "./task_state.ts";
 import { WorkerNames } from "./worker_names.ts";
+import { WorkerPool } from "./worker_pool.ts";
 import type { WorkerState } from "./worker_state.ts";
-import type { Journal } from "./journal.ts";
-import { Spans } from "./spans.ts";
-import type { FeatureHooks } from "./feature_hooks.ts";
 
 /** Options of the core; the names follow Dask's configuration. */
 export interface MachineOptions {

@@ -1,9 +1,9 @@
 /** Sets and queues of tasks that stay fast with millions of members. Each task stores its own index. */
 
-import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
-import { runsBefore, type TaskState } from "./task_state.ts";
 import { assert } from "../../../internal/assert.ts";
 import { Heap } from "../../../internal/collections/heap.ts";
+import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
+import { runsBefore, type TaskState } from "./task_state.ts";
 
 /** Shared empty value of `#others`, which most sets never need. */
 const NOTHING: Set<TaskState> = new Set();

@@ -4,8 +4,8 @@
  */
 
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
-import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { holders } from "../dispatch/task_messages.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 

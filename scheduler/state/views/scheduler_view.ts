@@ -4,12 +4,12 @@
  */
 
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { dump } from "./dump.ts";
-import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { TaskQueries } from "./task_queries.ts";
 import type { Features } from "../features/features.ts";
-import { type SchedulerSnapshot, snapshot } from "./snapshot.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
+import { dump } from "./dump.ts";
 import { type MonitoringCounts, monitoringCounts } from "./monitoring_counts.ts";
+import { type SchedulerSnapshot, snapshot } from "./snapshot.ts";
+import { TaskQueries } from "./task_queries.ts";
 import { WorkerQueries } from "./worker_queries.ts";
 
 /** Read-only access to a state machine. */

@@ -1,15 +1,15 @@
 /** Answers questions about tasks and their results. */
 
-import type { StoryEntry } from "../../../runtime/machine/story.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { WaitingFacts } from "../../../protocol/messages/types/cluster_info.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { StringMap } from "../../../internal/collections/string_map.ts";
-import { describeTask, type TaskDescription } from "./task_info.ts";
-import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { unrunnableByReason } from "../features/stalls/unrunnable_tasks.ts";
-import { State, type StateName } from "../model/task_state.ts";
-import type { TaskFailure } from "../model/task_details.ts";
+import type { StoryEntry } from "../../../runtime/machine/story.ts";
 import { holders } from "../dispatch/task_messages.ts";
+import { unrunnableByReason } from "../features/stalls/unrunnable_tasks.ts";
+import type { SchedulerMachine } from "../model/scheduler_machine.ts";
+import type { TaskFailure } from "../model/task_details.ts";
+import { State, type StateName } from "../model/task_state.ts";
+import { describeTask, type TaskDescription } from "./task_info.ts";
 
 /** Read-only access to the tasks of a state machine. */
 export class TaskQueries {

@@ -1,20 +1,20 @@
 /** Answers questions about workers. */
 
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
-import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
-import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Versions } from "../../../protocol/messages/types/cluster_info.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
+import { mayHaveFreed, willFree } from "../dispatch/worker_accounting.ts";
+import { workersToRetire } from "../features/retirement/workers_to_close.ts";
 import { heartbeatInterval, isLate } from "../handlers/worker_membership.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
+import type { RetireOptions } from "../model/stimulus.ts";
 import {
   describeWorker,
   expiryText,
   type WorkerDescription,
   type WorkerState,
 } from "../model/worker_state.ts";
-import { mayHaveFreed, willFree } from "../dispatch/worker_accounting.ts";
-import type { RetireOptions } from "../model/stimulus.ts";
-import { workersToRetire } from "../features/retirement/workers_to_close.ts";
 import { totalOccupancy } from "../placement/worker_load.ts";
 
 /** Read-only access to the workers of a state machine. */

@@ -12,14 +12,14 @@ import type { ReadsChecked } from "../../../../protocol/messages/streams/client_
 import type { TaskFinished } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { functionName } from "../../../../protocol/messages/types/function_name.ts";
+import { finishRun } from "../../handlers/worker_stimuli.ts";
 import type { ClientState } from "../../model/client_state.ts";
 import { ResultChanged } from "../../model/errors.ts";
-import { discardResult, noteSeen } from "../../transitions/lost_results.ts";
+import type { ChangedResultHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { Exposure, State, type TaskState } from "../../model/task_state.ts";
+import { discardResult, noteSeen } from "../../transitions/lost_results.ts";
 import { runTransitions, transition } from "../../transitions/transitions.ts";
-import { finishRun } from "../../handlers/worker_stimuli.ts";
-import type { ChangedResultHooks } from "../../model/feature_hooks.ts";
 
 /** A run whose result differs from the lost one. */
 interface ChangedRun {

@@ -5,18 +5,18 @@
  */
 
 import { assert } from "../../../../internal/assert.ts";
-import type { ClientId, Key } from "../../../../protocol/messages/types/field_validators.ts";
-import type { StillWanted } from "../../../../protocol/messages/streams/scheduler_to_client.ts";
 import { Heap } from "../../../../internal/collections/heap.ts";
 import { StringMap } from "../../../../internal/collections/string_map.ts";
-import type { ClientState } from "../../model/client_state.ts";
+import type { StillWanted } from "../../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { ClientId, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { releaseKeys, removeClient } from "../../handlers/client_stimuli.ts";
+import type { ClientState } from "../../model/client_state.ts";
+import type { Check, DisconnectedClientHooks, Feature } from "../../model/feature_hooks.ts";
 import type { Afterwards, SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { ResumeClient } from "../../model/stimulus.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
-import type { ChangedResults } from "../changed_results/changed_results.ts";
-import type { Check, DisconnectedClientHooks, Feature } from "../../model/feature_hooks.ts";
 import { settle } from "../../transitions/transitions.ts";
+import type { ChangedResults } from "../changed_results/changed_results.ts";
 import { SuspendedTasks } from "./suspended_tasks.ts";
 
 /** Maximum number of keys that are released in one step, or listed in one message. */

@@ -14,9 +14,9 @@ import type { Check, Feature, HoldBackHooks } from "../../model/feature_hooks.ts
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
-import type { Retries } from "../retries/retries.ts";
-import type { Limiters } from "../limits/limiters.ts";
 import type { SuspendedTasks } from "../disconnected_clients/suspended_tasks.ts";
+import type { Limiters } from "../limits/limiters.ts";
+import type { Retries } from "../retries/retries.ts";
 
 /** Combines the three reasons, so that the transitions ask one question. */
 export class HoldBack implements HoldBackHooks, Feature {

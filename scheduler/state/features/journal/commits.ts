@@ -24,10 +24,10 @@ import type { TaskDetails } from "../../model/task_details.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
 import { CommandGate } from "./command_gate.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
 import { clientFact, schedulerFact, workerFact } from "./peer_facts.ts";
 import { RepeatedRequests } from "./repeated_requests.ts";
 import { TaskPages } from "./task_pages.ts";
-import type { JournaledMachine } from "./journaled_machine.ts";
 
 /** Seconds from a change to the start of its commit, if nobody waits for it. */
 const COMMIT_DELAY = 0.25;

@@ -5,9 +5,11 @@
 
 import { assert } from "../../../../internal/assert.ts";
 import type { Effects } from "../../model/effects.ts";
+import type { Feature } from "../../model/feature_hooks.ts";
 import type { FactChange } from "../../model/journal_facts.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { AddWorker, OpenJournal, Request } from "../../model/stimulus.ts";
+import { settle } from "../../transitions/transitions.ts";
 import {
   absentWorkers,
   REJOIN_SECONDS,
@@ -16,10 +18,8 @@ import {
   replacedWorkers,
 } from "./absent_workers.ts";
 import type { Commits } from "./commits.ts";
-import { openJournal } from "./restore.ts";
 import type { JournaledMachine } from "./journaled_machine.ts";
-import { settle } from "../../transitions/transitions.ts";
-import type { Feature } from "../../model/feature_hooks.ts";
+import { openJournal } from "./restore.ts";
 
 /** Connects a state machine to its journal, if it has one. */
 export class JournalHandler implements Feature {

@@ -1,7 +1,7 @@
 /** Converts the scheduler's counters, clients and workers to facts, and back. */
 
-import { ClientState } from "../../model/client_state.ts";
 import { enlistWorker } from "../../handlers/worker_membership.ts";
+import { ClientState } from "../../model/client_state.ts";
 import type { ClientFact, SchedulerFact, StoredFacts, WorkerFact } from "../../model/journal_facts.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { WorkerState } from "../../model/worker_state.ts";

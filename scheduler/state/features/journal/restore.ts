@@ -11,9 +11,9 @@ import { State, type TaskState } from "../../model/task_state.ts";
 import { runTransitions } from "../../transitions/transitions.ts";
 import { listExpectations } from "./absent_workers.ts";
 import { Commits } from "./commits.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
 import { restoreClients, restoreCounters, restoreWorkers } from "./peer_facts.ts";
 import { restoreTasks } from "./restore_tasks.ts";
-import type { JournaledMachine } from "./journaled_machine.ts";
 
 /** Name of the pseudo-client that keeps all tasks while it is not yet known which are needed. */
 const RESTORING = "restoring-journal" as ClientId;

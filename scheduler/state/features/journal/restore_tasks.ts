@@ -13,9 +13,9 @@ import type { ProgressFact, StoredFacts, TaskHistoryFact, TasksFact } from "../.
 import type { TaskFailure } from "../../model/task_details.ts";
 import { State, type TaskState, tickOf } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
 import { restoredFailure, restoredOptions } from "./option_facts.ts";
 import { restoreFlags } from "./result_facts.ts";
-import type { JournaledMachine } from "./journaled_machine.ts";
 
 /** The tasks of a page, in the order of its facts. */
 interface RestoredPage {

@@ -1,9 +1,9 @@
 /** Converts what the scheduler knows about a task's result to the flags of a `ProgressFact`, and back. */
 
-import { noteSeen } from "../../transitions/lost_results.ts";
 import { type ProgressFact, RESULT_FLAGS } from "../../model/journal_facts.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { Exposure, State, type TaskState } from "../../model/task_state.ts";
+import { noteSeen } from "../../transitions/lost_results.ts";
 
 const { computed, seen, deferred, changed, scattered } = RESULT_FLAGS;
 

@@ -16,9 +16,9 @@ import type {
 } from "../../model/journal_facts.ts";
 import type { TaskDetails } from "../../model/task_details.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
+import type { JournaledMachine } from "./journaled_machine.ts";
 import { failureFact, optionsFact } from "./option_facts.ts";
 import { flagsOf } from "./result_facts.ts";
-import type { JournaledMachine } from "./journaled_machine.ts";
 
 /** Number of task numbers per page. It is part of the file format. */
 export const PAGE_TASKS = 64;

@@ -11,8 +11,8 @@
 
 import { assert } from "../../../../internal/assert.ts";
 import type { Rate } from "../../../../protocol/messages/types/task_limit.ts";
-import type { LimitSpec } from "../../model/task_details.ts";
 import { TaskQueue } from "../../model/task_collections.ts";
+import type { LimitSpec } from "../../model/task_details.ts";
 import type { TaskState } from "../../model/task_state.ts";
 
 /** Seconds by which the even spacing of permits catches up, because timers are coarse and fire late. */

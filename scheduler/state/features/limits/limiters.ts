@@ -4,12 +4,12 @@
 
 import { Heap } from "../../../../internal/collections/heap.ts";
 import { StringMap } from "../../../../internal/collections/string_map.ts";
-import { Limiter } from "./limiter.ts";
-import type { LimitSpec } from "../../model/task_details.ts";
-import type { TaskState } from "../../model/task_state.ts";
 import type { Feature } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { LimitSpec } from "../../model/task_details.ts";
+import type { TaskState } from "../../model/task_state.ts";
 import { settle } from "../../transitions/transitions.ts";
+import { Limiter } from "./limiter.ts";
 
 /** The limiters that have tasks, or whose past starts still count. */
 export class Limiters implements Feature, Iterable<Limiter> {

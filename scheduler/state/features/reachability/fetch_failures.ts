@@ -1,19 +1,19 @@
 /** Handles the reports of workers, and of the scheduler itself, that they can't fetch results. */
 
-import type { FetchFailed } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { assert } from "../../../../internal/assert.ts";
+import type { FetchFailed } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Address, Key } from "../../../../protocol/messages/types/field_validators.ts";
-import { freeValue, isToFetch } from "../../dispatch/worker_accounting.ts";
 import { takeBack } from "../../dispatch/chain_pipelining.ts";
-import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
-import type { FeatureHooks } from "../../model/feature_hooks.ts";
-import { canComputeAgain, computeAgain } from "./unreachable_inputs.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
-import type { Unreachable } from "../../model/stimulus.ts";
 import { holders } from "../../dispatch/task_messages.ts";
-import type { Reachability } from "./reachability.ts";
+import { freeValue, isToFetch } from "../../dispatch/worker_accounting.ts";
 import { isLate } from "../../handlers/worker_membership.ts";
+import type { FeatureHooks } from "../../model/feature_hooks.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { Unreachable } from "../../model/stimulus.ts";
+import { State, type TaskState } from "../../model/task_state.ts";
+import type { WorkerState } from "../../model/worker_state.ts";
+import type { Reachability } from "./reachability.ts";
+import { canComputeAgain, computeAgain } from "./unreachable_inputs.ts";
 
 type Machine = SchedulerMachine<FeatureHooks & { readonly reachability: Reachability }>;
 

@@ -6,10 +6,10 @@
 
 import { assert } from "../../../../internal/assert.ts";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
-import type { TaskState } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
 import type { Feature, ReachabilityHooks, Reader } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { TaskState } from "../../model/task_state.ts";
+import type { WorkerState } from "../../model/worker_state.ts";
 import { takeDetour } from "./unreachable_inputs.ts";
 
 /**

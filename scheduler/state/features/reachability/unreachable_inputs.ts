@@ -6,15 +6,15 @@
 
 import { assert } from "../../../../internal/assert.ts";
 import { InputUnreachable } from "../../model/errors.ts";
+import type { Reader } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import { poolOf } from "../../model/task_classification.ts";
+import { State, type TaskState } from "../../model/task_state.ts";
+import { expiryText, type WorkerState } from "../../model/worker_state.ts";
+import { possibleWorkers } from "../../placement/constraints.ts";
 import { decideOtherWorker, decideWorker } from "../../placement/placement.ts";
 import { hasFreeThread } from "../../placement/start_time.ts";
 import { threadsInUse } from "../../placement/worker_load.ts";
-import type { Reader } from "../../model/feature_hooks.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
-import { expiryText, type WorkerState } from "../../model/worker_state.ts";
-import { poolOf } from "../../model/task_classification.ts";
-import { possibleWorkers } from "../../placement/constraints.ts";
 import { place, refuse, stopWaitingForWorker } from "../../transitions/assign_and_finish.ts";
 
 /** How a task with unreachable inputs can run. */

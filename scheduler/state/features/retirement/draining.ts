@@ -4,18 +4,18 @@
  * receiver may have dropped a replica together with a task that needed it.
  */
 
-import type { WorkerStatus } from "../../../../protocol/messages/types/field_validators.ts";
 import { assert } from "../../../../internal/assert.ts";
-import type { WorkerPool } from "../../model/worker_pool.ts";
-import type { ReplicaRetrySchedule } from "../../replicas/replica_retry_schedule.ts";
-import { Receivers } from "../../replicas/receivers.ts";
-import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { ReplicaRequests } from "./replica_requests.ts";
-import type { TaskState } from "../../model/task_state.ts";
+import type { WorkerStatus } from "../../../../protocol/messages/types/field_validators.ts";
 import { isActorOf } from "../../handlers/worker_membership.ts";
-import { stays, type WorkerState } from "../../model/worker_state.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { TaskState } from "../../model/task_state.ts";
 import { memoryUsed } from "../../model/worker_memory.ts";
+import type { WorkerPool } from "../../model/worker_pool.ts";
+import { stays, type WorkerState } from "../../model/worker_state.ts";
 import { AcquireReplicasBatch } from "../../replicas/acquire_replicas_batch.ts";
+import { Receivers } from "../../replicas/receivers.ts";
+import type { ReplicaRetrySchedule } from "../../replicas/replica_retry_schedule.ts";
+import type { ReplicaRequests } from "./replica_requests.ts";
 
 /**
  * Seconds between two checks of a draining worker: `perResult` for each result that still has to be copied,

@@ -4,22 +4,22 @@
  */
 
 import { assert } from "../../../../internal/assert.ts";
-import type { Address, WorkerStatus } from "../../../../protocol/messages/types/field_validators.ts";
 import { CLOSES_ANYWAY } from "../../../../protocol/messages/requests/membership.ts";
-import { ReplicaRequests } from "./replica_requests.ts";
-import type { Afterwards, SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { Address, WorkerStatus } from "../../../../protocol/messages/types/field_validators.ts";
 import { removeWorker } from "../../handlers/worker_membership.ts";
-import { ReplicaRetrySchedule } from "../../replicas/replica_retry_schedule.ts";
-import { checkDraining, hostsActors, type Retirement, type Round } from "./draining.ts";
-import type { Retire, RetireOptions } from "../../model/stimulus.ts";
-import type { TaskState } from "../../model/task_state.ts";
 import { changeStatus } from "../../handlers/worker_stimuli.ts";
-import { describeWorker, type WorkerDescription, type WorkerState } from "../../model/worker_state.ts";
 import type { Check, Feature, RetirementHooks } from "../../model/feature_hooks.ts";
-import { settle } from "../../transitions/transitions.ts";
-import { workersToRetire } from "./workers_to_close.ts";
+import type { Afterwards, SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { Retire, RetireOptions } from "../../model/stimulus.ts";
 import { poolOf } from "../../model/task_classification.ts";
+import type { TaskState } from "../../model/task_state.ts";
+import { describeWorker, type WorkerDescription, type WorkerState } from "../../model/worker_state.ts";
 import { isPossibleWorker, possibleWorkers } from "../../placement/constraints.ts";
+import { ReplicaRetrySchedule } from "../../replicas/replica_retry_schedule.ts";
+import { settle } from "../../transitions/transitions.ts";
+import { checkDraining, hostsActors, type Retirement, type Round } from "./draining.ts";
+import { ReplicaRequests } from "./replica_requests.ts";
+import { workersToRetire } from "./workers_to_close.ts";
 
 /** A request that waits for workers to be retired. */
 interface RetireRequest {

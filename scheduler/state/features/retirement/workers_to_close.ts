@@ -4,9 +4,9 @@ import { StringSet } from "../../../../internal/collections/string_map.ts";
 import { sum } from "../../../../internal/sum.ts";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { hostsActors } from "./draining.ts";
 import type { DownscaleOptions, RetireOptions } from "../../model/stimulus.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
+import { hostsActors } from "./draining.ts";
 
 /**
  * Returns the workers that the options name, or those that are cheapest to close.

@@ -1,15 +1,15 @@
 /** Retries failed tasks, immediately or after a backoff delay. Dask always retries immediately. */
 
-import { fnv1a } from "../../../../internal/hash.ts";
 import { assert } from "../../../../internal/assert.ts";
 import { Heap } from "../../../../internal/collections/heap.ts";
-import type { RetryPolicy } from "../../../../protocol/messages/types/retry_policy.ts";
-import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
+import { fnv1a } from "../../../../internal/hash.ts";
 import type { TaskErred } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
+import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
+import type { RetryPolicy } from "../../../../protocol/messages/types/retry_policy.ts";
 import { decodeError } from "../../../../protocol/values/errors/remote_error.ts";
+import type { Feature, RetryHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
-import type { Feature, RetryHooks } from "../../model/feature_hooks.ts";
 import { settle } from "../../transitions/transitions.ts";
 
 /** A task that is waiting out its retry delay. */

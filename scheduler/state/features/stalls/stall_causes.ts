@@ -4,15 +4,15 @@
  */
 
 import { bytesText } from "../../../../internal/units.ts";
+import { onlyExpired } from "../../handlers/expired_workers.ts";
 import { MEMORY_CURE } from "../../model/errors.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { poolOf } from "../../model/task_classification.ts";
 import type { TaskState } from "../../model/task_state.ts";
-import { reasonOf } from "./unrunnable_tasks.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
 import { haveSameConstraints, isPossibleWorker } from "../../placement/constraints.ts";
 import { waitsForIsolation } from "../../placement/suspects.ts";
-import { onlyExpired } from "../../handlers/expired_workers.ts";
+import { reasonOf } from "./unrunnable_tasks.ts";
 
 /** Why a task makes no progress, in words for its client. Tasks with the same `reason` share one warning. */
 export interface Cause {

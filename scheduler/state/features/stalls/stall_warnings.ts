@@ -6,15 +6,15 @@
 
 import { assert } from "../../../../internal/assert.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
+import { endExpiredStalls } from "../../handlers/expired_workers.ts";
 import type { ClientState } from "../../model/client_state.ts";
+import type { Feature, StallWarningHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
-import { EXAMINED_MAX, missingWorker } from "./unrunnable_tasks.ts";
-import { blockOf, type Cause, EXPIRED, interruptedAt, stalledTasks, waiting } from "./stall_causes.ts";
-import { endExpiredStalls } from "../../handlers/expired_workers.ts";
-import type { Feature, StallWarningHooks } from "../../model/feature_hooks.ts";
-import { settle } from "../../transitions/transitions.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
+import { settle } from "../../transitions/transitions.ts";
+import { blockOf, type Cause, EXPIRED, interruptedAt, stalledTasks, waiting } from "./stall_causes.ts";
+import { EXAMINED_MAX, missingWorker } from "./unrunnable_tasks.ts";
 
 /** Seconds between two checks. */
 const CHECK_SECONDS = 3;

@@ -9,8 +9,8 @@
  */
 
 import { assert } from "../../../../internal/assert.ts";
+import type { Feature } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { COST_MULTIPLIERS, levelOf, MoveTotals } from "./stealing_costs.ts";
 import { poolOf } from "../../model/task_classification.ts";
 import type { TaskGroup } from "../../model/task_group.ts";
 import { secondsBetween, type TaskState, tickOf } from "../../model/task_state.ts";
@@ -27,10 +27,10 @@ import {
 } from "../../placement/candidates.ts";
 import { obstacleOf, possibleWorkers } from "../../placement/constraints.ts";
 import { overtakes, Plan, startTime } from "../../placement/start_time.ts";
-import { canRunElsewhere } from "../reachability/unreachable_inputs.ts";
 import { occupancy, threadsInUse } from "../../placement/worker_load.ts";
+import { canRunElsewhere } from "../reachability/unreachable_inputs.ts";
+import { COST_MULTIPLIERS, levelOf, MoveTotals } from "./stealing_costs.ts";
 import { StealingSchedule } from "./stealing_schedule.ts";
-import type { Feature } from "../../model/feature_hooks.ts";
 
 /** A task is recalled only if it would wait this number of seconds, because a recall takes three messages. */
 const WAIT_SECONDS_MIN = 0.005;

@@ -2,8 +2,8 @@
  * Detects that the scheduler has had no work for the idle timeout (`distributed/scheduler.py`, `check_idle`).
  */
 
-import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { Feature, IdleTimeoutHooks } from "../../model/feature_hooks.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 
 /** Emits one `idle` event when no task has been waiting or running for the timeout. */
 export class IdleTimeout implements IdleTimeoutHooks, Feature {

@@ -7,10 +7,10 @@ import { assert } from "../../../../internal/assert.ts";
 import { StringSet } from "../../../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../../protocol/messages/types/run_spec.ts";
-import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { FREED_SECONDS, isFreeing } from "../../dispatch/worker_accounting.ts";
-import type { WaitForWorkers, WaitUntilFreed } from "../../model/stimulus.ts";
 import type { Feature, WorkerWaitHooks } from "../../model/feature_hooks.ts";
+import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
+import type { WaitForWorkers, WaitUntilFreed } from "../../model/stimulus.ts";
 
 /** A request that waits for workers. */
 interface Wait {
