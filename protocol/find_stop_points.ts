@@ -8,25 +8,28 @@
  * full.
  */
 
+import type { AnyNode, Program } from "acorn";
 import { StopPoint, type StopPoints } from "./messages/types/cancellation_points.ts";
-import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../analysis/functions/ast_helpers.ts";
 import { resolveModuleVariables } from "../analysis/functions/free_variables.ts";
+import {
+  childrenOf,
+  type FunctionNode,
+  identifierOf,
+  idOf,
+  isCall,
+  isFunctionNode,
+  type MaybeNode,
+  nodesIn,
+} from "../analysis/functions/ast_helpers.ts";
 
-const LOOPS: ReadonlySet<string> = new Set([
+const LOOPS = [
   "DoWhileStatement",
   "ForInStatement",
   "ForOfStatement",
   "ForStatement",
   "WhileStatement",
-]);
-
-const FUNCTIONS: ReadonlySet<string> = new Set([
-  "ArrowFunctionExpression",
-  "FunctionDeclaration",
-  "FunctionExpression",
-]);
-
-const CALLS: ReadonlySet<string> = new Set(["CallExpression", "NewExpression", "TaggedTemplateExpression"]);
+] as const;
+const LOOP_TYPES: ReadonlySet<string> = new Set(LOOPS);
 
 /** Types of nodes that may end without a semicolon. */
 const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$|^ExportDefault/;
@@ -36,7 +39,7 @@ const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$|^Export
  *
  * @param shift Offset in the parsed string at which the sent source starts.
  */
-export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
+export function findStopPoints(fn: FunctionNode, shift: number): StopPoints {
   const found = new Found();
   // The task function itself needs a stop point only if it is recursive. Otherwise it is entered just once
   // per task.
@@ -51,28 +54,28 @@ export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
  * the work. So a function that visibly can't recurse has none at its start: it calls only `Math`, and other
  * such functions.
  */
-export function findModuleStopPoints(program: SyntaxNode): StopPoints {
+export function findModuleStopPoints(program: Program): StopPoints {
   const { locals } = resolveModuleVariables(program);
-  const idOf = (name: SyntaxNode | undefined) => name && (locals.get(name) ?? name["name"]);
+  const variableOf = (name: MaybeNode) => name ? locals.get(name) ?? identifierOf(name) : undefined;
   const declared = new Map(
     nodesIn(program).flatMap((node) => {
-      const fn = node.type === "VariableDeclarator" ? asNode(node["init"]) : node;
-      const id = idOf(asNode(node["id"]));
-      return id !== undefined && fn !== undefined && FUNCTIONS.has(fn.type) ? [[id, fn] as const] : [];
+      const fn = node.type === "VariableDeclarator" ? node.init : node;
+      const variable = variableOf(idOf(node));
+      return variable !== undefined && isFunctionNode(fn) ? [[variable, fn] as const] : [];
     }),
   );
-  const known = new Map<SyntaxNode, boolean>();
-  const mayRecurse = (fn: SyntaxNode | undefined): boolean => {
+  const mayCallBack = (node: AnyNode): boolean => {
+    if (!isCall(node)) return node.type === "TaggedTemplateExpression";
+    const { callee } = node;
+    if (callee.type === "MemberExpression") return variableOf(callee.object) !== "Math";
+    return mayRecurse(declared.get(variableOf(callee) ?? ""));
+  };
+  const known = new Map<AnyNode, boolean>();
+  const mayRecurse = (fn: AnyNode | undefined): boolean => {
     if (fn === undefined) return true;
     if (!known.has(fn)) {
       known.set(fn, true); // if it is reached again
-      known.set(
-        fn,
-        nodesIn(fn).some(({ type, callee }) =>
-          CALLS.has(type) && idOf(asNode(asNode(callee)?.["object"])) !== "Math" &&
-          mayRecurse(declared.get(idOf(asNode(callee)) ?? ""))
-        ),
-      );
+      known.set(fn, nodesIn(fn).some(mayCallBack));
     }
     return known.get(fn) === true;
   };
@@ -81,13 +84,17 @@ export function findModuleStopPoints(program: SyntaxNode): StopPoints {
   return found.flattened(0);
 }
 
+function isLoopNode(node: AnyNode): node is Extract<AnyNode, { type: typeof LOOPS[number] }> {
+  return LOOP_TYPES.has(node.type);
+}
+
 /** The stop points that were found so far. */
 class Found {
   readonly #points: (readonly [offset: number, kind: StopPoint])[] = [];
   /** Whether a function gets a stop point at its start. */
-  readonly isChecked: (fn: SyntaxNode) => boolean;
+  readonly isChecked: (fn: AnyNode) => boolean;
 
-  constructor(isChecked: (fn: SyntaxNode) => boolean = () => true) {
+  constructor(isChecked: (fn: AnyNode) => boolean = () => true) {
     this.isChecked = isChecked;
   }
 
@@ -104,8 +111,8 @@ class Found {
  * Whether a node needs a cancellation check of its own: a loop, an inner function, or `new Array(n)`. The
  * node at index 0 is the task function itself, which does not count.
  */
-function hasStopPoint(node: SyntaxNode, index: number): boolean {
-  return LOOPS.has(node.type) || (index > 0 && FUNCTIONS.has(node.type)) ||
+function hasStopPoint(node: AnyNode, index: number): boolean {
+  return isLoopNode(node) || (index > 0 && isFunctionNode(node)) ||
     lengthOfNewArray(node) !== undefined;
 }
 
@@ -115,12 +122,12 @@ function hasStopPoint(node: SyntaxNode, index: number): boolean {
  *
  * @param around End offset of the statement that contains the node.
  */
-function visit(node: SyntaxNode, found: Found, around = -1): void {
+function visit(node: AnyNode, found: Found, around = -1): void {
   const end = STATEMENT.test(node.type) ? node.end : around;
   const length = lengthOfNewArray(node);
   if (length !== undefined) found.push([length.start, StopPoint.beforeExpression]);
-  const isLoop = LOOPS.has(node.type);
-  const body = isLoop || FUNCTIONS.has(node.type) && found.isChecked(node) ? asNode(node["body"]) : undefined;
+  const isLoop = isLoopNode(node);
+  const body = isLoop || isFunctionNode(node) && found.isChecked(node) ? node.body : undefined;
   for (const child of childrenOf(node)) if (child !== body) visit(child, found, end);
   if (length !== undefined) found.push([length.end, StopPoint.afterExpression]);
   if (body === undefined) return;
@@ -137,14 +144,14 @@ function visit(node: SyntaxNode, found: Found, around = -1): void {
  * `endsStatement`). The cancellation check wraps only the body's first operand.
  */
 function visitOperands(
-  body: SyntaxNode,
+  body: AnyNode,
   found: Found,
   around: number,
 ): void {
   let value = body;
-  while (value.type === "AssignmentExpression") value = asNode(value["right"]) as SyntaxNode;
-  const first = asNode(value["test"] ?? value["left"]);
-  if (first === undefined || first.type === "PrivateIdentifier") return visit(body, found, around);
+  while (value.type === "AssignmentExpression") value = value.right;
+  const first = "test" in value ? value.test : "left" in value ? value.left : undefined;
+  if (!first || first.type === "PrivateIdentifier") return visit(body, found, around);
   found.push([first.start, StopPoint.beforeExpression]);
   visit(body, found, around);
   found.push([first.end, StopPoint.afterExpression]);
@@ -155,26 +162,25 @@ function visitOperands(
  * with a bracket is a new statement, even without a semicolon. Wrapping the body in a cancellation check
  * would add a `)`, and that line would then continue the expression.
  */
-function endsStatement(body: SyntaxNode): boolean {
+function endsStatement(body: AnyNode): boolean {
   if (body.type === "BlockStatement") return false;
   return nodesIn(body).some((node) =>
     node.end === body.end &&
-    (node.type === "UpdateExpression" && node["prefix"] === false ||
-      node.type === "ArrowFunctionExpression" && asNode(node["body"])?.type === "BlockStatement")
+    (node.type === "UpdateExpression" && !node.prefix ||
+      node.type === "ArrowFunctionExpression" && node.body.type === "BlockStatement")
   );
 }
 
 /** Returns the argument of `Array(n)` or `new Array(n)`. */
-function lengthOfNewArray(node: SyntaxNode): SyntaxNode | undefined {
-  if (node.type !== "NewExpression" && node.type !== "CallExpression") return undefined;
-  if (asNode(node["callee"])?.["name"] !== "Array") return undefined;
-  const [, first, ...others] = childrenOf(node);
+function lengthOfNewArray(node: AnyNode): AnyNode | undefined {
+  if (!isCall(node) || identifierOf(node.callee) !== "Array") return undefined;
+  const [first, ...others] = node.arguments;
   return others.length > 0 || first?.type === "SpreadElement" ? undefined : first;
 }
 
 /** Whether a function expression mentions its own name. Arrow functions have none. */
-function callsItself(fn: SyntaxNode): boolean {
-  const id = asNode(fn["id"]);
+function callsItself(fn: FunctionNode): boolean {
+  const id = fn.id ?? undefined;
   return id !== undefined &&
-    nodesIn(fn).some((node) => node !== id && node.type === "Identifier" && node["name"] === id["name"]);
+    nodesIn(fn).some((node) => node !== id && node.type === "Identifier" && node.name === id.name);
 }

@@ -3,8 +3,23 @@
  * source. A copy rebuilt from the source on a worker would lack them.
  */
 
+import type { AnyNode } from "acorn";
 import { findDependencies } from "./free_variables.ts";
-import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.ts";
+import {
+  childrenOf,
+  type ClassNode,
+  type FunctionNode,
+  hasInterpolatedKey,
+  identifierOf,
+  idOf,
+  isCall,
+  isStatic,
+  keyNodeOf,
+  keyOf,
+  membersOf,
+  nameOf,
+  nodesIn,
+} from "./ast_helpers.ts";
 
 /** Whether the code reads a property that a copy rebuilt from its source would lack. */
 export type PropertyTest = (key: string | symbol) => boolean;
@@ -21,12 +36,14 @@ const LISTING = /^(assign|create|entries|keys|values|hasOwn|getOwnProperty.*)$/;
 const RETURNING = /^(assign|definePropert.*|freeze|seal|preventExtensions|setPrototypeOf)$/;
 
 /** Returns the {@linkcode PropertyTest} for a function; undefined if it reads none of its own properties. */
-export function findOwnProperties(fn: SyntaxNode): PropertyTest | undefined {
-  const name = asNode(fn["id"])?.["name"];
+export function findOwnProperties(fn: FunctionNode): PropertyTest | undefined {
+  const name = fn.id?.name;
   if (name === undefined) return undefined;
-  const test = testOf(fn, (node) => node["name"] === name, []);
+  const test = testOf(fn, (node) => identifierOf(node) === name, []);
   if (test === undefined) return undefined;
-  const isShadowed = !findDependencies({ ...fn, id: null }).free.some((use) => use.name === name);
+  const isShadowed = !findDependencies({ ...fn, id: null } as FunctionNode).free.some((use) =>
+    use.name === name
+  );
   return isShadowed ? undefined : test;
 }
 
@@ -34,13 +51,13 @@ export function findOwnProperties(fn: SyntaxNode): PropertyTest | undefined {
  * Returns the {@linkcode PropertyTest} for a class; undefined if it reads no static property, or has a static
  * block, which could define any.
  */
-export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined {
+export function findStaticProperties(type: ClassNode | FunctionNode): PropertyTest | undefined {
   const declared = declaredStatics(type);
   if (declared === undefined) return undefined;
-  const statics = nodesOf(asNode(type["body"])?.["body"]).filter((member) => member["static"] === true);
-  const name = asNode(type["id"])?.["name"];
-  const isClass = (node: SyntaxNode): boolean => {
-    if (node.type === "Identifier") return node["name"] === name;
+  const statics = membersOf(type).filter(isStatic);
+  const name = type.id?.name;
+  const isClass = (node: AnyNode): boolean => {
+    if (node.type === "Identifier") return node.name === name;
     if (node.type !== "ThisExpression") return nameOf(node) === "constructor";
     return statics.some(({ start, end }) => start <= node.start && node.end <= end);
   };
@@ -48,21 +65,21 @@ export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined
 }
 
 /** Returns the names of a class's static members; undefined if a static block could define any. */
-export function declaredStatics(type: SyntaxNode): readonly string[] | undefined {
-  const members = nodesOf(asNode(type["body"])?.["body"]);
+export function declaredStatics(type: AnyNode): readonly string[] | undefined {
+  const members = membersOf(type);
   if (members.some((member) => member.type === "StaticBlock")) return undefined;
-  return members.filter((member) => member["static"] === true).map(knownKeyOf);
+  return members.filter(isStatic).map(knownKeyOf);
 }
 
 /** Builds the test from the properties read on nodes that match `namesOwner`; undefined if none is read. */
 function testOf(
-  root: SyntaxNode,
-  namesOwner: (node: SyntaxNode) => boolean,
+  root: AnyNode,
+  namesOwner: (node: AnyNode) => boolean,
   declared: readonly string[],
 ): PropertyTest | undefined {
-  const isOwner = (node: SyntaxNode): boolean =>
+  const isOwner = (node: AnyNode): boolean =>
     namesOwner(node) ||
-    (RETURNING.test(objectFunctionOf(node)) && nodesOf(node["arguments"]).slice(0, 1).some(isOwner));
+    (RETURNING.test(objectFunctionOf(node)) && argumentsOf(node).slice(0, 1).some(isOwner));
   const used = new Set<string | symbol>();
   const defined = new Set<string | symbol>([...BUILT_IN, ...declared]);
   for (const parent of nodesIn(root)) {
@@ -72,10 +89,11 @@ function testOf(
         for (const name of given ?? []) defined.add(name);
         if (given === undefined) { for (const name of namesRead(parent, node)) used.add(name); }
       }
-      const object = asNode(node["object"]);
-      if (object === undefined || !isOwner(object)) continue;
-      if (node === parent["left"] && DEFINING.has(parent["operator"])) defined.add(knownKeyOf(node));
-      if (nameOf(node) === "hasOwnProperty") used.add(literalOf(nodesOf(parent["arguments"])[0]));
+      if (node.type !== "MemberExpression" || !isOwner(node.object)) continue;
+      if (parent.type === "AssignmentExpression" && node === parent.left && DEFINING.has(parent.operator)) {
+        defined.add(knownKeyOf(node));
+      }
+      if (nameOf(node) === "hasOwnProperty") used.add(constantKeyOf(argumentsOf(parent)[0]));
     }
   }
   if (used.size === 0) return undefined;
@@ -86,13 +104,17 @@ function testOf(
 /**
  * Returns the property names that `parent` reads on `owner`. Passing `owner` to a function counts as no read.
  */
-function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
-  if (owner === parent["object"]) return [knownKeyOf(parent)];
-  const [target, key] = nodesOf(parent["arguments"]);
-  if (owner === target && /^(get|has)$/.test(objectFunctionOf(parent, "Reflect"))) return [literalOf(key)];
-  if (owner === parent["right"] && parent["operator"] === "in") return [literalOf(asNode(parent["left"]))];
-  const pattern = asNode(parent["id"] ?? parent["left"]);
-  if (pattern?.type === "ObjectPattern") return nodesOf(pattern["properties"]).map(knownKeyOf);
+function namesRead(parent: AnyNode, owner: AnyNode): readonly string[] {
+  if (parent.type === "MemberExpression" && owner === parent.object) return [knownKeyOf(parent)];
+  const [target, key] = argumentsOf(parent);
+  if (owner === target && /^(get|has)$/.test(objectFunctionOf(parent, "Reflect"))) {
+    return [constantKeyOf(key)];
+  }
+  if (parent.type === "BinaryExpression" && parent.operator === "in" && owner === parent.right) {
+    return [constantKeyOf(parent.left)];
+  }
+  const pattern = "left" in parent ? parent.left : idOf(parent);
+  if (pattern?.type === "ObjectPattern") return pattern.properties.map(knownKeyOf);
   const isListed = LISTING.test(objectFunctionOf(parent)) || parent.type === "ForInStatement";
   return isListed || parent.type === "SpreadElement" ? [ANY] : [];
 }
@@ -101,30 +123,35 @@ function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
  * Returns the property names that a call such as `Object.assign` defines on `owner`; undefined for other
  * nodes.
  */
-function namesGiven(parent: SyntaxNode, owner: SyntaxNode): readonly string[] | undefined {
-  const [target, ...rest] = nodesOf(parent["arguments"]);
+function namesGiven(parent: AnyNode, owner: AnyNode): readonly string[] | undefined {
+  const [target, ...rest] = argumentsOf(parent);
   if (target !== owner) return undefined;
   const name = objectFunctionOf(parent);
-  if (name === "defineProperty") return [literalOf(rest[0])];
+  if (name === "defineProperty") return [constantKeyOf(rest[0])];
   if (name !== "assign" && name !== "defineProperties") return undefined;
-  return rest.flatMap((source) => nodesOf(source["properties"]).map(knownKeyOf));
+  return rest.flatMap((source) =>
+    source.type === "ObjectExpression" ? source.properties.map(knownKeyOf) : []
+  );
 }
 
 /** For a call such as `Object.keys(…)`, returns `"keys"`. Empty if the node calls no method of `object`. */
-function objectFunctionOf(call: SyntaxNode, object = "Object"): string {
-  const callee = asNode(call["callee"]);
-  return callee !== undefined && asNode(callee["object"])?.["name"] === object ? keyOf(callee) : "";
+function objectFunctionOf(call: AnyNode, object = "Object"): string {
+  const callee = isCall(call) ? call.callee : undefined;
+  return callee?.type === "MemberExpression" && identifierOf(callee.object) === object ? keyOf(callee) : "";
+}
+
+function argumentsOf(node: AnyNode): readonly AnyNode[] {
+  return isCall(node) ? node.arguments : [];
 }
 
 /** Like `keyOf`, but a private name keeps its `#`, and a template with substitutions can be any name. */
-function knownKeyOf(property: SyntaxNode): string {
-  const key = asNode(property["key"] ?? property["property"]);
-  if (key?.type === "PrivateIdentifier") return `#${keyOf(property)}`;
-  return nodesOf(key?.["expressions"]).length > 0 ? ANY : keyOf(property);
+function knownKeyOf(property: AnyNode): string {
+  if (keyNodeOf(property)?.type === "PrivateIdentifier") return `#${keyOf(property)}`;
+  return hasInterpolatedKey(property) ? ANY : keyOf(property);
 }
 
 /** Returns the property name given by a literal or a private name; `ANY` for other expressions. */
-function literalOf(node: SyntaxNode | undefined): string {
-  if (node?.type === "PrivateIdentifier") return `#${node["name"]}`;
-  return node?.type === "Literal" ? String(node["value"]) : ANY;
+function constantKeyOf(node: AnyNode | undefined): string {
+  if (node?.type === "PrivateIdentifier") return `#${node.name}`;
+  return node?.type === "Literal" ? String(node.value) : ANY;
 }

@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { findOwnProperties, findStaticProperties } from "./function_properties.ts";
 import { parseFunction } from "./parse_function.ts";
+import type { FunctionNode } from "./ast_helpers.ts";
 
 /**
  * Whether a copy of a class, or of a function `f` with this body, would lack a property `by` that it reads.
@@ -9,7 +10,7 @@ function misses(text: string): boolean {
   const isClass = text.startsWith("class");
   const parsed = parseFunction(isClass ? text : `function f(x) { ${text} }`);
   assert(parsed !== undefined);
-  return (isClass ? findStaticProperties : findOwnProperties)(parsed.node)?.("by") ?? false;
+  return (isClass ? findStaticProperties : findOwnProperties)(parsed.node as FunctionNode)?.("by") ?? false;
 }
 
 Deno.test("An own property is not reported if the function or class defines it, or never reads it", () => {

@@ -3,14 +3,15 @@
  * members it reads.
  */
 
+import type { AnyNode, Identifier } from "acorn";
 import { writesOf } from "./assignment_targets.ts";
-import { asNode, keyOf, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.ts";
 import { resolveVariables } from "./free_variables.ts";
+import { type FunctionNode, isCall, keyNodeOf, keyOf, nodesIn } from "./ast_helpers.ts";
 
 /** A chain of property accesses on a variable, such as `config.rows[i]`. */
 interface Chain {
   /** The identifier at its start. */
-  readonly root: SyntaxNode;
+  readonly root: Identifier;
   /** The names of the properties; empty for one that is computed. */
   readonly path: readonly string[];
 }
@@ -40,53 +41,55 @@ const OF_COLLECTIONS = /^(?:add|clear|delete|getOrInsert(?:Computed)?|set)$/;
 const CHANGING = /^(?:Object|Reflect)\.(?:assign|definePropert|deleteProperty|set)/;
 
 /** Returns the chain that an expression is; undefined if it does not start at a variable. */
-function chainOf(node: SyntaxNode | undefined): Chain | undefined {
+function chainOf(node: AnyNode | undefined): Chain | undefined {
   const path: string[] = [];
   while (node?.type === "MemberExpression" || node?.type === "ChainExpression") {
-    const isNamed = node["computed"] !== true || asNode(node["property"])?.type === "Literal";
-    if (node.type === "MemberExpression") path.unshift(isNamed ? keyOf(node) : "");
-    node = asNode(node["object"] ?? node["expression"]);
+    if (node.type === "MemberExpression") {
+      path.unshift(!node.computed || node.property.type === "Literal" ? keyOf(node) : "");
+      node = node.object;
+    } else node = node.expression;
   }
   return node?.type === "Identifier" ? { root: node, path } : undefined;
 }
 
 /** Returns the chains to the properties that `node` itself assigns or deletes. */
-function propertiesChangedBy(node: SyntaxNode): Chain[] {
-  const callee = chainOf(asNode(node["callee"]));
-  if (callee !== undefined && CHANGING.test([callee.root["name"], ...callee.path].join("."))) {
-    const target = chainOf(nodesOf(node["arguments"])[0]);
+function propertiesChangedBy(node: AnyNode): Chain[] {
+  const callee = isCall(node) ? chainOf(node.callee) : undefined;
+  if (isCall(node) && callee !== undefined && CHANGING.test([callee.root.name, ...callee.path].join("."))) {
+    const target = chainOf(node.arguments[0]);
     return target === undefined ? [] : [{ root: target.root, path: [...target.path, ""] }];
   }
-  const targets = node["operator"] === "delete"
-    ? [asNode(node["argument"])]
+  const targets = node.type === "UnaryExpression" && node.operator === "delete"
+    ? [node.argument]
     : writesOf(node).map(({ target }) => target);
   return targets.flatMap((target) => chainOf(target) ?? []).filter(({ path }) => path.length > 0);
 }
 
 /** Analyses the uses of the outer variables `names` in a function. */
-export function findOuterUses(fn: SyntaxNode, names: readonly string[]): OuterUses {
+export function findOuterUses(fn: FunctionNode, names: readonly string[]): OuterUses {
   const own = resolveVariables(fn);
-  const isOuter = (node: SyntaxNode) => names.includes(node["name"] as string) && !own.has(node);
+  const isOuter = (node: Identifier) => names.includes(node.name) && !own.has(node);
   const changes: Change[] = [];
   const members = new Map(names.map((name) => [name, [] as string[]]));
   const explained = new Set<unknown>();
   for (const node of nodesIn(fn)) { // a member expression comes before its parts
     const note = ({ root, path }: Chain, method?: string) => {
       if (!isOuter(root)) return;
-      changes.push({ variable: String(root["name"]), path: path.slice(0, -1), method, start: root.start });
+      changes.push({ variable: root.name, path: path.slice(0, -1), method, start: root.start });
     };
     for (const chain of propertiesChangedBy(node)) if (chain.path.at(-1) !== "lastIndex") note(chain);
-    const callee = node.type === "CallExpression" ? chainOf(asNode(node["callee"])) : undefined;
+    const callee = node.type === "CallExpression" ? chainOf(node.callee) : undefined;
     if (callee?.path.at(-1)) note(callee, callee.path.at(-1));
 
     const access = node.type === "MemberExpression" ? chainOf(node) : undefined;
     if (access?.path.length === 1 && access.path[0] !== "" && isOuter(access.root)) {
-      members.get(String(access.root["name"]))?.push(String(access.path[0]));
+      members.get(access.root.name)?.push(String(access.path[0]));
       explained.add(access.root);
     }
-    if (node["computed"] === false) explained.add(node["shorthand"] ? null : node["property"] ?? node["key"]);
+    const isShorthand = node.type === "Property" && node.shorthand;
+    if ("computed" in node && !node.computed && !isShorthand) explained.add(keyNodeOf(node));
     if (node.type === "Identifier" && isOuter(node) && !explained.has(node)) {
-      members.delete(String(node["name"]));
+      members.delete(node.name);
     }
   }
   return { names, changes, members };

@@ -1,12 +1,24 @@
-/** Parses the source of a function, as returned by `Function.prototype.toString`. */
+/** Parses modules, and the source of functions as `Function.prototype.toString` returns it. */
 
-import { parse, parseExpressionAt } from "acorn";
-import { asNode, type SyntaxNode } from "./ast_helpers.ts";
+import {
+  type ArrowFunctionExpression,
+  type ClassExpression,
+  type Expression,
+  type FunctionExpression,
+  type Options,
+  parse,
+  parseExpressionAt,
+  type Program,
+  type Property,
+} from "acorn";
+import { isFunctionNode } from "./ast_helpers.ts";
+
+const OPTIONS: Options = { ecmaVersion: "latest", sourceType: "module" };
 
 /** A parsed function or class. */
 export interface ParsedFunction {
   /** Its syntax tree. */
-  readonly node: SyntaxNode;
+  readonly node: ArrowFunctionExpression | FunctionExpression | ClassExpression;
   /** Number of wrapper characters that preceded the source during parsing. Node offsets include them. */
   readonly offset: number;
   /** The syntactic form of the definition. */
@@ -22,15 +34,16 @@ export function parseFunction(text: string): ParsedFunction | undefined {
   let failure: SyntaxError | undefined;
   try {
     const node = expressionOf(`(${text}\n)`);
-    if (node !== undefined && EXPRESSIONS.has(node.type)) return { node, offset: 1, kind: "expression" };
+    if (node.type === "ClassExpression" || isFunctionNode(node)) {
+      return { node, offset: 1, kind: "expression" };
+    }
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     failure = error;
   }
   const method = methodOf(text.replace(PRIVATE_NAME, "$1 "));
-  const node = asNode(method?.["value"]);
-  if (node !== undefined) {
-    return { node, offset: 2, kind: method?.["kind"] === "init" ? "method" : "accessor" };
+  if (method?.value.type === "FunctionExpression") {
+    return { node: method.value, offset: 2, kind: method.kind === "init" ? "method" : "accessor" };
   }
   if (failure !== undefined) throw failure;
   return undefined;
@@ -39,18 +52,12 @@ export function parseFunction(text: string): ParsedFunction | undefined {
 /** Matches the start of a private method. The `#` must be removed to parse it inside an object literal. */
 const PRIVATE_NAME = /^((?:async|get|set)?[\s*]*)#/;
 
-const EXPRESSIONS: ReadonlySet<string> = new Set([
-  "ArrowFunctionExpression",
-  "ClassExpression",
-  "FunctionExpression",
-]);
-
 /** Parses source as the only member of an object literal, and returns that property node. */
-function methodOf(text: string): SyntaxNode | undefined {
+function methodOf(text: string): Property | undefined {
   try {
     const object = expressionOf(`({${text}\n})`);
-    const properties = object?.["properties"];
-    return Array.isArray(properties) && properties.length === 1 ? asNode(properties[0]) : undefined;
+    const [property, second] = object.type === "ObjectExpression" ? object.properties : [];
+    return property?.type === "Property" && second === undefined ? property : undefined;
   } catch (error) {
     if (error instanceof SyntaxError && !error.message.startsWith("Private field")) return undefined;
     throw error;
@@ -58,14 +65,14 @@ function methodOf(text: string): SyntaxNode | undefined {
 }
 
 /** Parses the expression after the opening parenthesis of `text`. Trailing source is ignored. */
-function expressionOf(text: string): SyntaxNode | undefined {
-  return asNode(parseExpressionAt(text, 1, { ecmaVersion: "latest", sourceType: "module" }));
+function expressionOf(text: string): Expression {
+  return parseExpressionAt(text, 1, OPTIONS);
 }
 
 /** Parses the JavaScript of an ES module; undefined if it is not valid. */
-export function parseModule(code: string): SyntaxNode | undefined {
+export function parseModule(code: string): Program | undefined {
   try {
-    return asNode(parse(code, { ecmaVersion: "latest", sourceType: "module" }));
+    return parse(code, OPTIONS);
   } catch {
     return undefined;
   }

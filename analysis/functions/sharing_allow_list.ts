@@ -21,9 +21,10 @@
  * only if it can't read that property: it does not name it, and all its computed keys are numeric.
  */
 
+import type { AnyNode, AssignmentProperty, MemberExpression, Property } from "acorn";
 import { findDependencies, type NameUse, resolveVariables } from "./free_variables.ts";
-import { asNode, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./ast_helpers.ts";
 import { type Write, writesOf } from "./assignment_targets.ts";
+import { type FunctionNode, isFunctionNode, keyNodeOf, keyOf, nameOf, nodesIn } from "./ast_helpers.ts";
 
 const words = (list: string): ReadonlySet<string> => new Set(list.trim().split(/\s+/));
 
@@ -85,7 +86,7 @@ const GLOBALS = words("Infinity Math NaN Object undefined")
  *
  * @param outer The outer variables that are sent with the function.
  */
-export function findSharing(fn: SyntaxNode, outer: readonly string[] = []): "none" | "values" | "memory" {
+export function findSharing(fn: FunctionNode, outer: readonly string[] = []): "none" | "values" | "memory" {
   const nodes = nodesIn(fn);
   const isListed = ({ name }: NameUse) => GLOBALS.has(name) || outer.includes(name);
   if (!nodes.every(isListedSyntax) || !findDependencies(fn).free.every(isListed)) return "none";
@@ -97,13 +98,16 @@ export function findSharing(fn: SyntaxNode, outer: readonly string[] = []): "non
   return nodes.some((node) => rules.mayReadBuffer(node)) ? "values" : "memory";
 }
 
-function isListedSyntax(node: SyntaxNode): boolean {
-  return SYNTAX.has(node.type) && node["async"] !== true && node["generator"] !== true &&
-    node["operator"] !== "delete";
+function isListedSyntax(node: AnyNode): boolean {
+  if (isFunctionNode(node)) return !node.async && !node.generator;
+  return SYNTAX.has(node.type) && !(node.type === "UnaryExpression" && node.operator === "delete");
 }
 
+/** A node that names a property. */
+type Keyed = MemberExpression | Property | AssignmentProperty;
+
 /** A predicate on an expression. It must return false for `undefined`, which stands for an unknown value. */
-type Test = (node: SyntaxNode | undefined) => boolean;
+type Test = (node: AnyNode | undefined) => boolean;
 
 /**
  * Checks one function against rules 2 to 4 of this module's description: which calls, writes and property
@@ -111,14 +115,14 @@ type Test = (node: SyntaxNode | undefined) => boolean;
  */
 class Rules {
   /** The variable that each identifier refers to. Globals are absent. */
-  readonly #variables: ReadonlyMap<SyntaxNode | undefined, string>;
+  readonly #variables: ReadonlyMap<AnyNode | undefined, string>;
   /** All assignments to each variable. */
   readonly #writes: ReadonlyMap<string | undefined, readonly Write[]>;
   /** Variables that only ever hold numeric values. */
   readonly #numeric = new Set<string | undefined>();
-  readonly #outer: readonly unknown[];
+  readonly #outer: readonly string[];
 
-  constructor(fn: SyntaxNode, writes: readonly Write[], outer: readonly string[]) {
+  constructor(fn: FunctionNode, writes: readonly Write[], outer: readonly string[]) {
     this.#outer = outer;
     this.#variables = resolveVariables(fn);
     const ofVariables = writes.filter(({ target }) => this.#variables.has(target));
@@ -135,17 +139,17 @@ class Rules {
   }
 
   /** Whether a node keeps to the rules. Only calls, `new` and the names in object literals are restricted. */
-  allows(node: SyntaxNode): boolean {
+  allows(node: AnyNode): boolean {
     switch (node.type) {
       case "CallExpression":
-        return this.#allowsCall(asNode(node["callee"]), nodesOf(node["arguments"]));
+        return this.#allowsCall(node.callee, node.arguments);
       case "NewExpression": {
-        const name = this.#globalName(asNode(node["callee"]));
+        const name = this.#globalName(node.callee);
         return CONSTRUCTORS.has(name) || TYPED_ARRAYS.has(name);
       }
       case "ObjectExpression":
-        return nodesOf(node["properties"]).every((property) =>
-          property.type === "SpreadElement" || this.#allowsName(property, asNode(property["value"]))
+        return node.properties.every((property) =>
+          property.type === "SpreadElement" || this.#allowsName(property, property.value)
         );
       default:
         return true;
@@ -158,26 +162,26 @@ class Rules {
    */
   allowsWrite({ target, value }: Write): boolean {
     if (target.type !== "MemberExpression") return this.#variables.has(target);
-    return this.#isOwnContainer(asNode(target["object"])) && this.#allowsName(target, value);
+    return this.#isOwnContainer(target.object) && this.#allowsName(target, value);
   }
 
   /** Whether a node may read a property called `buffer`. */
-  mayReadBuffer(node: SyntaxNode): boolean {
+  mayReadBuffer(node: AnyNode): boolean {
     if (node.type !== "MemberExpression" && node.type !== "Property") return false;
-    return node["computed"] === true ? !this.#hasNumericKey(node) : keyOf(node) === "buffer";
+    return node.computed ? !this.#hasNumericKey(node) : keyOf(node) === "buffer";
   }
 
-  #allowsCall(callee: SyntaxNode | undefined, args: readonly SyntaxNode[]): boolean {
+  #allowsCall(callee: AnyNode | undefined, args: readonly AnyNode[]): boolean {
     if (this.#isListedFunction(callee)) return this.#allowsCallback(this.#globalName(callee), args);
     if (callee?.type !== "MemberExpression") return this.#isOwnFunction(callee);
     if (this.#globalName(callee) !== "") return false;
     const method = nameOf(callee);
     const isListed = READING_METHODS.has(method) ||
-      (WRITING_METHODS.has(method) && this.#isOwnContainer(asNode(callee["object"])));
+      (WRITING_METHODS.has(method) && this.#isOwnContainer(callee.object));
     return isListed && this.#allowsCallback(method, args);
   }
 
-  #allowsCallback(callee: string, args: readonly SyntaxNode[]): boolean {
+  #allowsCallback(callee: string, args: readonly AnyNode[]): boolean {
     const index = CALLBACKS.get(callee);
     if (index === undefined) return true;
     if (args.some(({ type }) => type === "SpreadElement")) return false;
@@ -189,51 +193,51 @@ class Rules {
   }
 
   /** Whether the function may define this property. `#isSize` relies on `length` being a size. */
-  #allowsName(property: SyntaxNode, value: SyntaxNode | undefined): boolean {
-    if (property["computed"] === true) return this.#hasNumericKey(property);
+  #allowsName(property: Keyed, value: AnyNode | undefined): boolean {
+    if (property.computed) return this.#hasNumericKey(property);
     const name = keyOf(property);
     if (name === "length") return this.#isSize(value);
     return name !== "__proto__" && !READING_METHODS.has(name) && !WRITING_METHODS.has(name);
   }
 
-  #isListedFunction(node: SyntaxNode | undefined): boolean {
+  #isListedFunction(node: AnyNode | undefined): boolean {
     return READING_FUNCTIONS.has(this.#globalName(node)) || this.#isOfMath(node);
   }
 
-  #isOfMath(node: SyntaxNode | undefined): boolean {
+  #isOfMath(node: AnyNode | undefined): boolean {
     const [owner, name = ""] = this.#globalName(node).split(".");
     return owner === "Math" && Object.hasOwn(Math, name);
   }
 
-  #isOwnFunction(node: SyntaxNode | undefined): boolean {
+  #isOwnFunction(node: AnyNode | undefined): boolean {
     return this.#always(node, (value) => value?.type.includes("Function") === true || this.#isOuter(value));
   }
 
-  #isOuter(node: SyntaxNode | undefined): boolean {
-    return node?.type === "Identifier" && !this.#variables.has(node) && this.#outer.includes(node["name"]);
+  #isOuter(node: AnyNode | undefined): boolean {
+    return node?.type === "Identifier" && !this.#variables.has(node) && this.#outer.includes(node.name);
   }
 
-  #isOwnContainer(node: SyntaxNode | undefined): boolean {
+  #isOwnContainer(node: AnyNode | undefined): boolean {
     return this.#always(node, (value) => this.#createsContainer(value));
   }
 
-  #createsContainer(node: SyntaxNode | undefined): boolean {
+  #createsContainer(node: AnyNode | undefined): boolean {
     if (node?.type !== "NewExpression") {
       return node?.type === "ArrayExpression" || node?.type === "ObjectExpression";
     }
-    const name = this.#globalName(asNode(node["callee"]));
-    return CONSTRUCTORS.has(name) || this.#isSize(nodesOf(node["arguments"])[0]);
+    const name = this.#globalName(node.callee);
+    return CONSTRUCTORS.has(name) || this.#isSize(node.arguments[0]);
   }
 
-  #isSize(node: SyntaxNode | undefined): boolean {
+  #isSize(node: AnyNode | undefined): boolean {
     return this.#always(
       node,
       (value) => this.#isNumeric(value) || (value?.type === "MemberExpression" && nameOf(value) === "length"),
     );
   }
 
-  #hasNumericKey(property: SyntaxNode): boolean {
-    return this.#isNumeric(asNode(property["property"] ?? property["key"]));
+  #hasNumericKey(property: Keyed): boolean {
+    return this.#isNumeric(keyNodeOf(property));
   }
 
   /**
@@ -241,39 +245,39 @@ class Rules {
    * value may be a string that contains such a result. That is harmless as a property key: it can't equal
    * `buffer`, or any name in this module's lists.
    */
-  #isNumeric(node: SyntaxNode | undefined): boolean {
+  #isNumeric(node: AnyNode | undefined): boolean {
     switch (node?.type) {
       case "Literal":
-        return typeof node["value"] === "number";
+        return typeof node.value === "number";
       case "Identifier":
         return this.#numeric.has(this.#variables.get(node));
       case "CallExpression":
-        return this.#isOfMath(asNode(node["callee"]));
+        return this.#isOfMath(node.callee);
       case "UpdateExpression":
         return true;
       case "UnaryExpression":
-        return ["+", "-", "~"].includes(String(node["operator"]));
+        return ["+", "-", "~"].includes(node.operator);
       case "BinaryExpression":
       case "AssignmentExpression":
-        if (["=", "&&=", "||=", "??="].includes(String(node["operator"]))) return false;
-        return !["+", "+="].includes(String(node["operator"])) ||
-          this.#isNumeric(asNode(node["left"])) || this.#isNumeric(asNode(node["right"]));
+        if (["=", "&&=", "||=", "??="].includes(node.operator)) return false;
+        return !["+", "+="].includes(node.operator) ||
+          this.#isNumeric(node.left) || this.#isNumeric(node.right);
       default:
         return false;
     }
   }
 
   /** Applies a test to an expression or, if that is a variable, to all values that it is ever given. */
-  #always(node: SyntaxNode | undefined, test: Test): boolean {
+  #always(node: AnyNode | undefined, test: Test): boolean {
     const writes = this.#writes.get(this.#variables.get(node));
     return writes === undefined ? test(node) : writes.every(({ value }) => test(value));
   }
 
   /** Returns the name of a global or of its property, such as `"Math.max"`; else an empty string. */
-  #globalName(node: SyntaxNode | undefined): string {
+  #globalName(node: AnyNode | undefined): string {
     const member = node?.type === "MemberExpression" ? node : undefined;
-    const root = member === undefined ? node : asNode(member["object"]);
+    const root = member?.object ?? node;
     if (root?.type !== "Identifier" || this.#variables.has(root) || this.#isOuter(root)) return "";
-    return member === undefined ? String(root["name"]) : `${root["name"]}.${nameOf(member)}`;
+    return member === undefined ? root.name : `${root.name}.${nameOf(member)}`;
   }
 }

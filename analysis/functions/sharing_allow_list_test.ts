@@ -1,10 +1,10 @@
 import { assertEquals } from "@std/assert";
-import type { SyntaxNode } from "./ast_helpers.ts";
+import type { FunctionNode } from "./ast_helpers.ts";
 import { parseFunction } from "./parse_function.ts";
 import { findSharing } from "./sharing_allow_list.ts";
 
 function assertSharing(expected: string, sources: readonly string[]): void {
-  const sharingOf = (source: string) => findSharing(parseFunction(source)?.node as SyntaxNode);
+  const sharingOf = (source: string) => findSharing(parseFunction(source)?.node as FunctionNode);
   assertEquals(sources.filter((source) => sharingOf(source) !== expected), []);
 }
 

@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { parseFunction } from "./parse_function.ts";
 import { findStrictDifference } from "./strict_mode.ts";
+import type { FunctionNode } from "./ast_helpers.ts";
 
 /** Whether a difference is found in a body. Running it in both modes must show one if `differs`. */
 function isFound(body: string, differs: boolean): boolean {
@@ -8,7 +9,7 @@ function isFound(body: string, differs: boolean): boolean {
   assertEquals(sloppy !== strict, differs, body);
   const parsed = parseFunction(`function (x) { ${body} }`);
   assert(parsed !== undefined);
-  return findStrictDifference(parsed.node) !== undefined;
+  return findStrictDifference(parsed.node as FunctionNode) !== undefined;
 }
 
 Deno.test("findStrictDifference accepts code that means the same in both modes", () => {

@@ -6,7 +6,6 @@
 import { isModuleNamespaceObject } from "node:util/types";
 import { PACKAGE } from "../../runtime/modules/package_files.ts";
 import { isRange, packageName } from "../../runtime/modules/package_versions.ts";
-import { nodesIn, nodesOf } from "../../analysis/functions/ast_helpers.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
 import { isOwnEntry } from "./program/call_sites.ts";
@@ -18,6 +17,7 @@ import { findConfiguration } from "./program/package_configuration.ts";
 import { adviceFor } from "./modules/package_versions.ts";
 import { programFiles } from "./program/program_files.ts";
 import { type ExternalPlace, externalPlaceOf, inside, makerOf, placeAt } from "./program/variable_uses.ts";
+import { identifierOf, isCall, nodesIn } from "../../analysis/functions/ast_helpers.ts";
 
 /** An outer variable of a function. */
 export interface OuterName {
@@ -88,7 +88,7 @@ function placesOf(
     const places = neighbours !== undefined ? [file.named(name)] : home.offsetsOf(text).map((at) =>
       placeAt(
         file,
-        nodesIn(file.program).find((node) => node["name"] === name && node.start === at + start),
+        nodesIn(file.program).find((node) => identifierOf(node) === name && node.start === at + start),
       )
     );
     return places.map((place): [Outline, Place | undefined] => [
@@ -102,19 +102,20 @@ function originAt(fn: User, outer: OuterName, file: Outline, place: Place, isCod
   const variable = isVariable(place.root) && place.path.length === 0 ? place.root : undefined;
   const promisified = variable && promisifiedBy(variable);
   const external = promisified ?? externalPlaceOf(place);
-  const link = outer.neighbours && file.importOf(outer.name);
+  const imported = outer.neighbours && file.importOf(outer.name);
   // The program may have taken data from a package, such as the command line. That is copied like its own.
-  const isImport = link !== undefined && variable === undefined && external?.path.at(-1) !== "argv";
+  const isImport = imported !== undefined && variable === undefined && external?.path.at(-1) !== "argv";
   if (external === undefined || !isPackage(external.root) || !(isCode || isImport)) {
     return variable ? { variable } : {};
   }
 
   // Import it through the user's module, which may configure it.
-  const name = link?.name ?? outer.member;
-  const own = link && name !== undefined && outlineOf(link.url) && referenceTo(link.url, name).body;
+  const name = imported?.name ?? outer.member;
+  const own = imported && name !== undefined && outlineOf(imported.url) &&
+    referenceTo(imported.url, name).body;
   const uses = `it uses "${outer.name}" from "${external.root}"`;
   if (!own && isRange(external.root)) throw refuse(fn.name, uses, adviceFor(external.root));
-  const loaded = own ? Object.keys(graphOfImport(link.url)?.files ?? {}) : [];
+  const loaded = own ? Object.keys(graphOfImport(imported.url)?.files ?? {}) : [];
   const configuration = findConfiguration([external.root], { loaded, text: fn.text });
   if (configuration !== undefined) {
     throw refuse(
@@ -132,7 +133,7 @@ function originAt(fn: User, outer: OuterName, file: Outline, place: Place, isCod
 function promisifiedBy(variable: Variable): ExternalPlace | undefined {
   const maker = makerOf(variable);
   if (maker?.root !== "node:util" || maker.path.at(-1) !== "promisify") return undefined;
-  const argument = placeAt(variable.file, nodesOf(variable.value?.["arguments"])[0]);
+  const argument = placeAt(variable.file, isCall(variable.value) ? variable.value.arguments[0] : undefined);
   return argument && externalPlaceOf(argument);
 }
 

@@ -3,10 +3,11 @@
  * worker need not have the program's import map or packages.
  */
 
-import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import type { AnyNode } from "acorn";
 import { isOwnEntry, occurrencesOf } from "./program/call_sites.ts";
 import { graphOfImport } from "./module_body.ts";
 import { resolveInProgram } from "./modules/program_imports.ts";
+import { nodesIn, stringOf } from "../../analysis/functions/ast_helpers.ts";
 
 /** A bare specifier or a package in a function's source: the offsets of its literal, and its value. */
 export type BareImport = readonly [start: number, end: number, name: string];
@@ -16,21 +17,15 @@ export type BareImport = readonly [start: number, end: number, name: string];
  *
  * @param shift Offset in the parsed string at which the sent source starts.
  */
-export function findBareImports(fn: SyntaxNode, shift: number): BareImport[] {
+export function findBareImports(fn: AnyNode, shift: number): BareImport[] {
   return nodesIn(fn).flatMap((node): BareImport[] => {
-    const literal = node.type === "ImportExpression" ? asNode(node["source"]) : undefined;
-    const name = literal && valueOf(literal);
-    if (literal === undefined || typeof name !== "string") return [];
+    const literal = node.type === "ImportExpression" ? node.source : undefined;
+    const name = stringOf(literal);
+    if (literal === undefined || name === undefined) return [];
     return (URL.canParse(name) && !/^(?:npm|jsr):/.test(name)) || /^\.{0,2}\//.test(name)
       ? []
       : [[literal.start - shift, literal.end - shift, name]];
   }).sort(([a], [b]) => a - b);
-}
-
-function valueOf(literal: SyntaxNode): unknown {
-  if (literal.type !== "TemplateLiteral") return literal["value"];
-  const [first, second] = nodesOf(literal["quasis"]);
-  return second === undefined ? (first?.["value"] as { readonly cooked?: string }).cooked : undefined;
 }
 
 /**

@@ -3,7 +3,8 @@
  * wrap functions in calls of a module-level helper: `__name(() => 1, "one")`.
  */
 
-import { asNode, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import type { AnyNode } from "acorn";
+import { identifierOf, isCall, nodesIn } from "../../analysis/functions/ast_helpers.ts";
 
 /** The name of esbuild's helper. */
 export const NAME_KEEPER = "__name";
@@ -13,27 +14,21 @@ export const NAME_KEEPER = "__name";
  *
  * @param offset Where `source` starts in the string that `node` was parsed from.
  */
-export function withoutKeptNames(source: string, node: SyntaxNode, offset: number): string {
+export function withoutKeptNames(source: string, node: AnyNode, offset: number): string {
   let text = source;
   const blank = (start: number, end: number): void => {
     text = text.slice(0, start - offset) + text.slice(start - offset, end - offset).replace(/./g, " ") +
       text.slice(end - offset);
   };
-  const visit = (value: unknown): void => {
-    if (Array.isArray(value)) return value.forEach(visit);
-    const at = asNode(value);
-    if (at === undefined) return;
-    const callee = asNode(at["callee"]);
-    const [kept, name] = Array.isArray(at["arguments"]) ? at["arguments"].map(asNode) : [];
-    if (callee?.["name"] === NAME_KEEPER && kept !== undefined && name?.type === "Literal") {
-      blank(callee.start, callee.end);
-      // Blank everything between the call's opening parenthesis and the argument, including any extra
-      // parentheses.
-      blank(source.indexOf("(", callee.end - offset) + offset + 1, kept.start);
-      blank(kept.end, at.end - 1);
-    }
-    for (const field in at) visit(at[field]);
-  };
-  visit(node);
+  for (const call of nodesIn(node)) {
+    if (!isCall(call) || identifierOf(call.callee) !== NAME_KEEPER) continue;
+    const { callee, arguments: [kept, name] } = call;
+    if (kept === undefined || name?.type !== "Literal") continue;
+    blank(callee.start, callee.end);
+    // Blank everything between the call's opening parenthesis and the argument, including any extra
+    // parentheses.
+    blank(source.indexOf("(", callee.end - offset) + offset + 1, kept.start);
+    blank(kept.end, call.end - 1);
+  }
   return text;
 }

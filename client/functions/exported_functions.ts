@@ -6,6 +6,7 @@
  * which returns the module that `import` has already evaluated.
  */
 
+import type { AnyNode } from "acorn";
 import Module, { createRequire } from "node:module";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -14,7 +15,6 @@ import { runtime } from "../../internal/js_runtime_compat.ts";
 import { tryResolveHere } from "../../runtime/modules/import_module.ts";
 import { readText } from "../../runtime/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../runtime/modules/source_maps.ts";
-import { asNode, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
 import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
 import { callingFiles, occurrencesOf } from "./program/call_sites.ts";
 import { noteErrorClass } from "./known_bodies.ts";
@@ -25,6 +25,7 @@ import { programFile, programFiles } from "./program/program_files.ts";
 import { resolveInProgram } from "./modules/program_imports.ts";
 import { replImports } from "./repl_imports.ts";
 import type { Use } from "./program/variable_uses.ts";
+import { identifierOf, literalOf } from "../../analysis/functions/ast_helpers.ts";
 
 /** The result of {@linkcode findExport}. */
 export interface ExportSearch {
@@ -233,22 +234,22 @@ function importsOf(file: string): readonly LoadedModule[] {
  * import, such as that of a type, and then the module is not loaded.
  */
 function readImports(file: string): LoadedModule[] {
-  const statements = nodesOf(programFile(file)?.syntax?.["body"]);
-  const code = statements.filter(({ type }) => type !== "ImportDeclaration")
-    .flatMap((statement) =>
-      statement.type.startsWith("Export") ? asNode(statement["declaration"]) ?? [] : statement
-    );
+  const statements = programFile(file)?.syntax?.body ?? [];
+  const code = statements.flatMap((statement): AnyNode | [] => {
+    if ("declaration" in statement) return statement.declaration ?? [];
+    return "source" in statement ? [] : statement;
+  });
   const used = new Set(code.flatMap((statement) => [...outerNamesOf(statement).keys()]));
-  return statements.filter(({ type }) => type === "ImportDeclaration").flatMap((declaration) => {
-    const specifiers = nodesOf(declaration["specifiers"])
-      .filter(({ local }) => used.has(String(asNode(local)?.["name"])));
-    if (specifiers.length === 0 || nodesOf(declaration["attributes"]).length > 0) return [];
-    const url = resolveInProgram(String(asNode(declaration["source"])?.["value"]), file);
+  return statements.filter((statement) => statement.type === "ImportDeclaration").flatMap((declaration) => {
+    const specifiers = declaration.specifiers.filter(({ local }) => used.has(local.name));
+    if (specifiers.length === 0 || declaration.attributes.length > 0) return [];
+    const url = resolveInProgram(String(declaration.source.value), file);
     const isWhole = specifiers.some(({ type }) => type === "ImportNamespaceSpecifier");
     return url === undefined ? [] : { url, names: isWhole ? undefined : specifiers.map(importedName) };
   });
 }
 
-function importedName({ imported }: SyntaxNode): string {
-  return String(asNode(imported)?.["name"] ?? asNode(imported)?.["value"] ?? "default");
+function importedName(specifier: AnyNode): string {
+  if (specifier.type !== "ImportSpecifier") return "default";
+  return identifierOf(specifier.imported) ?? String(literalOf(specifier.imported));
 }

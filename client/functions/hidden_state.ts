@@ -1,8 +1,17 @@
 /** Finds state of a class's instances that is not in their own properties, and so would not be sent. */
 
-import { asNode, keyOf, nodesIn, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
+import type { AnyNode } from "acorn";
 import { parseFunction } from "../../analysis/functions/parse_function.ts";
 import { type AnyFunction, isClass, textOf } from "./source_body.ts";
+import {
+  identifierOf,
+  isCall,
+  isStatic,
+  keyNodeOf,
+  keyOf,
+  membersOf,
+  nodesIn,
+} from "../../analysis/functions/ast_helpers.ts";
 
 /** The helpers that TypeScript, Babel, SWC and esbuild compile `#private` fields to. */
 const COMPILED_PRIVATE = /\b_+(?:class_?private_?field|private(?:Add|Get|Set))\w*(?=\)?\()/i;
@@ -15,9 +24,9 @@ export function hiddenStateOf(Class: AnyFunction): string | undefined {
     if (COMPILED_PRIVATE.test(source)) return "it has private members";
     const node = /#|\(\s*this\s*,/.test(source) ? parseFunction(source)?.node : undefined;
     if (node === undefined) continue;
-    const members = isClass(at) ? nodesOf(asNode(node["body"])?.["body"]) : [node];
-    const own = members.filter((member) => member["static"] !== true);
-    const hidden = own.find(({ key }) => asNode(key)?.type === "PrivateIdentifier");
+    const members: readonly AnyNode[] = isClass(at) ? membersOf(node) : [node];
+    const own = members.filter((member) => !isStatic(member));
+    const hidden = own.find((member) => keyNodeOf(member)?.type === "PrivateIdentifier");
     if (hidden !== undefined) return `it has the private member #${keyOf(hidden)}`;
     const table = sideTableOf(own);
     if (table !== undefined) return `it keeps state in "${table}"`;
@@ -29,18 +38,18 @@ export function hiddenStateOf(Class: AnyFunction): string | undefined {
  * Returns the name of a map in which instances are the keys. A memo table does not count: only one method
  * uses it, and that computes the entry if it is missing.
  */
-function sideTableOf(members: readonly SyntaxNode[]): string | undefined {
+function sideTableOf(members: readonly AnyNode[]): string | undefined {
   const calls = members.flatMap((member) =>
-    nodesIn(member).flatMap(({ callee, arguments: args }) => {
-      const access = asNode(callee);
-      const table = asNode(access?.["object"]);
-      const isOfThis = table?.type === "Identifier" && nodesOf(args)[0]?.type === "ThisExpression";
-      return access && isOfThis ? { member, table: String(table["name"]), method: keyOf(access) } : [];
+    nodesIn(member).flatMap((node) => {
+      if (!isCall(node) || node.callee.type !== "MemberExpression") return [];
+      const table = identifierOf(node.callee.object);
+      const isOfThis = table !== undefined && node.arguments[0]?.type === "ThisExpression";
+      return isOfThis ? { member, table, method: keyOf(node.callee) } : [];
     })
   );
   return calls.find(({ member, table, method }) => {
     if (method !== "set") return false;
-    const isMemo = /^(?:method|get)$/.test(String(member["kind"])) &&
+    const isMemo = member.type === "MethodDefinition" && /^(?:method|get)$/.test(member.kind) &&
       calls.every((other) => other.table !== table || other.member === member) &&
       nodesIn(member).some(({ type }) => type === "IfStatement");
     return !isMemo;

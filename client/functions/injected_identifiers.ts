@@ -3,10 +3,11 @@
  * them, and can neither pass nor declare them.
  */
 
+import type { AnyNode } from "acorn";
 import { IS_BUNDLED } from "../../runtime/modules/package_files.ts";
 import type { NameUse } from "../../analysis/functions/free_variables.ts";
-import { asNode, childrenOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
+import { childrenOf, identifierOf, nameOf } from "../../analysis/functions/ast_helpers.ts";
 
 /**
  * The variable names that Vitest, esbuild, TypeScript and Babel give this package when they rewrite its
@@ -31,23 +32,23 @@ export function isCompiledImport(name: string): boolean {
  */
 export function withWrittenImports(
   source: string,
-  node: SyntaxNode,
+  node: AnyNode,
   offset: number,
   free: readonly NameUse[],
 ): string {
   const packages = new Set<unknown>(
     free.map(({ name }) => name).filter((name) => COMPILED_PACKAGE.test(name)),
   );
-  const found: (readonly [at: SyntaxNode, written: string])[] = [];
+  const found: (readonly [at: AnyNode, written: string])[] = [];
   const names = new Set<unknown>();
-  const visit = (at: SyntaxNode): void => {
-    if (at.type === "MemberExpression" && at["computed"] !== true) {
-      const [object, name] = [asNode(at["object"])?.["name"], String(asNode(at["property"])?.["name"])];
-      if (packages.has(object) && TASK_NAMES.has(name)) return void found.push([at, name]);
+  const visit = (at: AnyNode): void => {
+    if (
+      at.type === "MemberExpression" && packages.has(identifierOf(at.object)) && TASK_NAMES.has(nameOf(at))
+    ) {
+      return void found.push([at, nameOf(at)]);
     }
-    const callee = at.type === "CallExpression" ? asNode(at["callee"]) : undefined;
-    if (callee?.["name"] === IMPORT) found.push([callee, "import"]);
-    names.add(at["name"]);
+    if (at.type === "CallExpression" && identifierOf(at.callee) === IMPORT) found.push([at.callee, "import"]);
+    names.add(identifierOf(at));
     for (const child of childrenOf(at)) visit(child);
   };
   visit(node);

@@ -4,14 +4,15 @@
  * are matched without regard to scope, which can affect only the advice.
  */
 
-import { parse } from "acorn";
 import { posix } from "node:path";
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { asNode, nodesIn, nodesOf, type SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
 import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
 import { callingFile, type Occurrence, occurrencesOf } from "./program/call_sites.ts";
 import { freeNamesOf, FunctionSourceError, LINE_SHOWN } from "./function_refusals.ts";
 import { localTexts } from "./modules/module_graph.ts";
+import { parseModule } from "../../analysis/functions/parse_function.ts";
+import { isCode } from "./program/module_outline.ts";
+import { idOf, type MaybeNode, nodesIn } from "../../analysis/functions/ast_helpers.ts";
 
 /** The function that an error is about. */
 export interface RefusedFunction {
@@ -42,8 +43,6 @@ interface Advice {
 type NameKind = "helper" | "unsendable";
 
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;
-const FUNCTION_OR_CLASS = /^(?:ArrowFunction|Function|Class)(?:Expression|Declaration)$/;
-
 const adviceByError = new WeakMap<Error, Advice>();
 
 /** Adds the lines of code that solve the problem, if the function depends on its surroundings. */
@@ -156,21 +155,17 @@ function exportedName(variable: string, code: string): string | undefined {
 
 /** Returns the kinds of the declarations that `code` has for these names. Data is omitted. */
 function kindsOf(names: readonly string[], code: string): NameKind[] {
-  let program: SyntaxNode | undefined;
-  try {
-    program = asNode(parse(code, { ecmaVersion: "latest", sourceType: "module" }));
-  } catch { // JSX, or TypeScript on a runtime that has no compiler
-    return [];
-  }
-  const isUsed = (id: unknown) => names.includes(asNode(id)?.["name"] as string);
-  return (program === undefined ? [] : nodesIn(program)).flatMap((node): NameKind[] => {
+  const program = parseModule(code);
+  if (program === undefined) return []; // JSX, or TypeScript on a runtime that has no compiler
+  const isUsed = (id: MaybeNode) => id?.type === "Identifier" && names.includes(id.name);
+  return nodesIn(program).flatMap((node): NameKind[] => {
     if (node.type === "ImportDeclaration") {
-      if (!nodesOf(node["specifiers"]).some(({ local }) => isUsed(local))) return [];
-      return [String(asNode(node["source"])?.["value"]).startsWith(".") ? "helper" : "unsendable"];
+      if (!node.specifiers.some(({ local }) => isUsed(local))) return [];
+      return [String(node.source.value).startsWith(".") ? "helper" : "unsendable"];
     }
-    const value = node.type === "VariableDeclarator" ? asNode(node["init"]) : node;
-    if (!isUsed(node["id"]) || value === undefined || !FUNCTION_OR_CLASS.test(value.type)) return [];
-    const own = asNode(value["id"])?.["name"];
+    const value = node.type === "VariableDeclarator" ? node.init : node;
+    if (!isUsed(idOf(node)) || !isCode(value)) return [];
+    const own = value.id?.name;
     const isSelfContained = outerNamesOf(value).keys().every((name) => name === own || name in globalThis);
     return [isSelfContained ? "helper" : "unsendable"];
   });

@@ -3,8 +3,8 @@
  * global or a variable of the enclosing scope. The function's own source can't show that.
  */
 
+import type { Program } from "acorn";
 import process from "node:process";
-import type { SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
 import { globalsUsedIn, type NameUse } from "../../analysis/functions/free_variables.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
 import { outlineOf } from "./program/module_outline.ts";
@@ -50,20 +50,20 @@ function mayDeclare(file: ProgramFile, name: string): boolean {
   return names.has(name);
 }
 
-const globals = new WeakMap<SyntaxNode, ReadonlySet<number>>();
+const globals = new WeakMap<Program, ReadonlySet<number>>();
 
-function globalsOf(program: SyntaxNode): ReadonlySet<number> {
+function globalsOf(program: Program): ReadonlySet<number> {
   if (!globals.has(program)) globals.set(program, globalsUsedIn(program));
   return globals.get(program) as ReadonlySet<number>;
 }
 
 /** Whether a file imports under `name` what a task has under that name anyway. */
 function importsTheGlobal({ url }: ProgramFile, name: string): boolean {
-  const link = outlineOf(url)?.importOf(name);
-  if (link === undefined) return false;
-  if (TASK_NAMES.has(name)) return link.name === name;
-  const module: unknown = process.getBuiltinModule(link.url);
-  const isWhole = link.name === undefined || link.name === "default";
+  const imported = outlineOf(url)?.importOf(name);
+  if (imported === undefined) return false;
+  if (TASK_NAMES.has(name)) return imported.name === name;
+  const module: unknown = process.getBuiltinModule(imported.url);
+  const isWhole = imported.name === undefined || imported.name === "default";
   return module !== undefined &&
-    (isWhole ? module : Object(module)[link.name]) === Reflect.get(globalThis, name);
+    (isWhole ? module : Object(module)[imported.name]) === Reflect.get(globalThis, name);
 }

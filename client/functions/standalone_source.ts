@@ -4,7 +4,6 @@
  */
 
 import { findOuterAssignment, findSelfAssignment } from "../../analysis/functions/assignment_targets.ts";
-import type { SyntaxNode } from "../../analysis/functions/ast_helpers.ts";
 import { findDependencies, type NameUse } from "../../analysis/functions/free_variables.ts";
 import { findOwnProperties, type PropertyTest } from "../../analysis/functions/function_properties.ts";
 import { findOuterUses, type OuterUses } from "../../analysis/functions/outer_uses.ts";
@@ -19,6 +18,7 @@ import { NAME_KEEPER, withoutKeptNames } from "./esbuild_keep_names.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
 import { placeIn, refusal, refuse, refuseBound, refuseNative, shown } from "./function_refusals.ts";
 import { adviceForCompiled, isCompiledImport, withWrittenImports } from "./injected_identifiers.ts";
+import type { FunctionNode } from "../../analysis/functions/ast_helpers.ts";
 
 /** Globals that programs don't shadow. */
 const CONSTANTS: ReadonlySet<string> = new Set(["undefined", "NaN", "Infinity", "globalThis"]);
@@ -84,7 +84,7 @@ export function standaloneSource(
     );
   }
   const { node, offset } = parseSendable(name, source);
-  if (node["generator"] === true && !isValue) {
+  if (node.generator && !isValue) {
     throw refuse(
       name,
       "it is a generator, whose values can't be streamed from another process",
@@ -127,7 +127,7 @@ export function standaloneSource(
     .filter(({ name }) => !unknown.some((use) => use.name === name));
   const assigned = findSelfAssignment(node);
   if (assigned !== undefined) {
-    const place = placeOf({ name: String(assigned["name"]), start: assigned.start });
+    const place = placeOf({ name: assigned.name, start: assigned.start });
     throw refusal(
       `Cannot send function "${name}" to a worker: it assigns to its own name, ${
         shown(`"${place.name}"`, place)
@@ -139,11 +139,9 @@ export function standaloneSource(
   const written = findOuterAssignment(node, captured);
   if (written !== undefined) {
     throw refusal(
-      `Cannot send function "${name}" to a worker: it assigns to "${
-        written["name"]
-      }", but each task has its ` +
+      `Cannot send function "${name}" to a worker: it assigns to "${written.name}", but each task has its ` +
         "own copy of that variable; return the new value instead",
-      placeOf({ name: String(written["name"]), start: written.start }),
+      placeOf({ name: written.name, start: written.start }),
     );
   }
   const uses = found.length === 0 ? undefined : findOuterUses(node, found);
@@ -169,10 +167,8 @@ export function standaloneSource(
  * positions in the parsed method to get positions in the new source. The expression is anonymous, because a
  * method can't refer to itself by name.
  */
-function asExpression(source: string, method: SyntaxNode, offset: number): [text: string, shift: number] {
-  const begin = `${method["async"] === true ? "async " : ""}function${
-    method["generator"] === true ? "*" : ""
-  }`;
+function asExpression(source: string, method: FunctionNode, offset: number): [text: string, shift: number] {
+  const begin = `${method.async ? "async " : ""}function${method.generator ? "*" : ""}`;
   return [begin + source.slice(method.start - offset), method.start - begin.length];
 }
 
@@ -180,7 +176,10 @@ function asExpression(source: string, method: SyntaxNode, offset: number): [text
  * Parses a function's source. Throws a `FunctionSourceError` if it is not a kind of function that can be
  * sent.
  */
-function parseSendable(name: string, source: string): ParsedFunction {
+function parseSendable(
+  name: string,
+  source: string,
+): { readonly node: FunctionNode; readonly offset: number } {
   let parsed: ParsedFunction | undefined;
   try {
     parsed = parseFunction(source);
@@ -207,5 +206,5 @@ function parseSendable(name: string, source: string): ParsedFunction {
     );
   }
   if (parsed.kind === "accessor") throw refuse(name, "it is a getter or setter", "submit a function");
-  return parsed;
+  return { node: parsed.node, offset: parsed.offset };
 }

@@ -10,9 +10,9 @@ import { isProxy } from "node:util/types";
 import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import type { Rejection } from "../../protocol/values/clone/format.ts";
 import { parseFunction } from "../../analysis/functions/parse_function.ts";
-import { nodesIn } from "../../analysis/functions/ast_helpers.ts";
 import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
 import { type AnyFunction, textOf } from "./source_body.ts";
+import { nodesIn } from "../../analysis/functions/ast_helpers.ts";
 
 const KEY_MARK = "PRIVATE KEY-----";
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;

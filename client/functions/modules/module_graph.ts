@@ -15,7 +15,6 @@ import { readBytes, readText, stringFromUtf8 } from "../../../runtime/modules/lo
 import { isRequiredPath } from "../../../runtime/modules/require_specifiers.ts";
 import { compiledModule, isTypeScript } from "../../../runtime/modules/source_maps.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
-import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../../analysis/functions/ast_helpers.ts";
 import { syntaxOf } from "./module_syntax.ts";
 import { describePackages } from "./package_tree.ts";
 import { installedPackage } from "./program_imports.ts";
@@ -23,6 +22,7 @@ import { adviceFor, exactPackage } from "./package_versions.ts";
 import { absolute, readScopes, remapped } from "./import_map.ts";
 import { guessRequired, requiredIn } from "./require_calls.ts";
 import { isFromWeb, type WebPins, webPins } from "./http_modules.ts";
+import { nodesIn, specifierOf, stringOf } from "../../../analysis/functions/ast_helpers.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -273,14 +273,14 @@ function importsOf(text: string, url: string): Imports {
   }
   const nodes = nodesIn(program);
   const { sure, likely } = requiredIn(nodes);
-  let hasComputed = sure.some((node) => textOf(node) === undefined);
+  let hasComputed = sure.some((node) => stringOf(node) === undefined);
   for (const node of nodes) {
-    const name = textOf(asNode(node["source"]));
+    const name = stringOf(specifierOf(node));
     if (name !== undefined) names.add(name);
     else hasComputed ||= node.type === "ImportExpression";
   }
   if (hasComputed) warnOfComputed(url);
-  const required = [...sure, ...likely].flatMap((node) => textOf(node) ?? []);
+  const required = [...sure, ...likely].flatMap((node) => stringOf(node) ?? []);
   hasComputed ||= required.length < sure.length + likely.length;
   return { names, required, areSure: true, hasComputed };
 }
@@ -321,14 +321,6 @@ function warnOfComputed(url: string): void {
     `"${url}" computes the name of a module that it imports. Workers that imported that module before it changed ` +
       "keep its old version: write the names as string literals, such as one import() or require() for each",
   );
-}
-
-/** Returns the value of a string literal, or of a template literal without substitutions. */
-function textOf(node: SyntaxNode | undefined): string | undefined {
-  if (typeof node?.["value"] === "string") return node["value"];
-  const [part, ...others] = node?.type === "TemplateLiteral" ? childrenOf(node) : [];
-  const value = part?.["value"] as { readonly cooked?: string } | undefined;
-  return others.length === 0 ? value?.cooked : undefined;
 }
 
 /** Pins a package to the version that this program uses. */

@@ -1,7 +1,7 @@
 /** Parses the user's modules on any runtime. */
 
+import type { Program } from "acorn";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
-import type { SyntaxNode } from "../../../analysis/functions/ast_helpers.ts";
 import { parseModule } from "../../../analysis/functions/parse_function.ts";
 
 /** Returns the JavaScript of a module, much as this runtime holds it; undefined if it can't be compiled. */
@@ -14,7 +14,7 @@ export function javaScriptOf(url: string, text: string): string | undefined {
 }
 
 /** Returns the syntax tree of a module's JavaScript; undefined if it has JSX, decorators or an error. */
-export function syntaxOf(url: string, text: string): SyntaxNode | undefined {
+export function syntaxOf(url: string, text: string): Program | undefined {
   const code = javaScriptOf(url, text);
   return code === undefined ? undefined : parseModule(code);
 }

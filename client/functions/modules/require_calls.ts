@@ -3,7 +3,8 @@
  * `createRequire`.
  */
 
-import { asNode, type SyntaxNode } from "../../../analysis/functions/ast_helpers.ts";
+import type { AnyNode } from "acorn";
+import { identifierOf, type MaybeNode } from "../../../analysis/functions/ast_helpers.ts";
 
 /** Matches likely `require` calls with a path, in source that can't be parsed. */
 const REQUIRED = /require\b[^"'`\n]{0,100}\(\s*["'`](\.{0,2}\/[^"'`$\n]+)["'`]/gi;
@@ -11,35 +12,34 @@ const REQUIRED = /require\b[^"'`\n]{0,100}\(\s*["'`](\.{0,2}\/[^"'`$\n]+)["'`]/g
 /** The first arguments of a module's `require` calls. */
 export interface RequiredNames {
   /** Arguments of calls that are known to load a module. */
-  readonly sure: readonly SyntaxNode[];
+  readonly sure: readonly AnyNode[];
   /**
    * Arguments of calls that probably load a module, such as calls of a bundler's `__require`, or of an alias
    * like `this.load`.
    */
-  readonly likely: readonly SyntaxNode[];
+  readonly likely: readonly AnyNode[];
 }
 
 /** Finds the `require` calls among `nodes`, which are all syntax nodes of one module. */
-export function requiredIn(nodes: readonly SyntaxNode[]): RequiredNames {
+export function requiredIn(nodes: readonly AnyNode[]): RequiredNames {
   const makers = new Set<unknown>(["createRequire"]);
   for (const node of nodes) { // Collect aliases: { createRequire as make } or { createRequire: make }
-    const isMaker = nameOf(node["imported"] ?? node["key"]) === "createRequire";
-    if (isMaker) makers.add(nameOf(node["local"] ?? node["value"]) ?? "createRequire");
+    const [name, alias] = node.type === "ImportSpecifier" ? [node.imported, node.local] : propertyIn(node);
+    if (lastNameOf(name) === "createRequire") makers.add(lastNameOf(alias) ?? "createRequire");
   }
   const loaders = new Set<unknown>(["require"]);
-  const isLoader = (value: unknown): boolean => {
-    const node = asNode(value);
+  const isLoader = (node: MaybeNode): boolean => {
     switch (node?.type) {
       case "Identifier":
-        return loaders.has(node["name"]);
+        return loaders.has(node.name);
       case "MemberExpression":
-        return nameOf(node) === "require" && OWNERS.has(nameOf(node["object"]));
+        return lastNameOf(node) === "require" && OWNERS.has(lastNameOf(node.object));
       case "CallExpression":
-        return makers.has(nameOf(node["callee"]));
+        return makers.has(lastNameOf(node.callee));
       case "LogicalExpression":
-        return isLoader(node["left"]) || isLoader(node["right"]);
+        return isLoader(node.left) || isLoader(node.right);
       case "SequenceExpression":
-        return isLoader(lastOf(node));
+        return isLoader(node.expressions.at(-1));
       default:
         return false;
     }
@@ -47,27 +47,25 @@ export function requiredIn(nodes: readonly SyntaxNode[]): RequiredNames {
   for (let known = 0; known < loaders.size;) { // repeat until no new alias is found
     known = loaders.size;
     for (const node of nodes) {
-      const target = asNode(node["id"] ?? node["left"]);
-      const isNamed = NAMING.has(node.type) && target?.type === "Identifier";
-      if (isNamed && isLoader(node["init"] ?? node["right"])) loaders.add(target["name"]);
+      const [target, value] = bindingIn(node);
+      if (target?.type === "Identifier" && isLoader(value)) loaders.add(target.name);
     }
   }
   const properties = new Set<unknown>();
   for (const node of nodes) {
-    const target = asNode(node["left"] ?? node["key"]);
-    const isProperty = node.type === "AssignmentExpression"
-      ? target?.type === "MemberExpression"
-      : "key" in node;
-    if (isProperty && isLoader(node["right"] ?? node["value"])) properties.add(nameOf(target));
+    const isAssigned = node.type === "AssignmentExpression" && node.left.type === "MemberExpression";
+    const [target, value] = isAssigned ? bindingIn(node) : propertyIn(node);
+    if (isLoader(value)) properties.add(lastNameOf(target));
   }
-  const [sure, likely]: [SyntaxNode[], SyntaxNode[]] = [[], []];
-  for (const { type, callee, arguments: args } of nodes) {
-    const first = type === "CallExpression" ? asNode((args as readonly unknown[])[0]) : undefined;
+  const [sure, likely]: [AnyNode[], AnyNode[]] = [[], []];
+  for (const node of nodes) {
+    if (node.type !== "CallExpression") continue;
+    const { callee, arguments: [first] } = node;
     if (first === undefined) continue;
-    const name = nameOf(callee);
+    const name = lastNameOf(callee);
     if (isLoader(callee)) sure.push(first);
     else if (
-      typeof name === "string" && !makers.has(name) && (properties.has(name) || LIKE_REQUIRE.test(name))
+      name !== undefined && !makers.has(name) && (properties.has(name) || LIKE_REQUIRE.test(name))
     ) {
       likely.push(first);
     }
@@ -80,25 +78,25 @@ const LIKE_REQUIRE = /require[_$\d]*$/i;
 /** Objects whose `require` is Node's. */
 const OWNERS: ReadonlySet<unknown> = new Set(["global", "globalThis", "module"]);
 
-/** Types of nodes that bind a value to a name. */
-const NAMING: ReadonlySet<string> = new Set([
-  "AssignmentExpression",
-  "AssignmentPattern",
-  "VariableDeclarator",
-]);
-
 /** Returns the paths that unparsable source may require. */
 export function guessRequired(text: string): string[] {
   return Array.from(text.matchAll(REQUIRED), ([, name = ""]) => name);
 }
 
 /** Returns the name of a variable, or of the property in `a.b` and `(0, a.b)`. */
-function nameOf(value: unknown): unknown {
-  const node = asNode(value);
-  if (node?.type === "SequenceExpression") return nameOf(lastOf(node));
-  return node?.type === "MemberExpression" ? nameOf(node["property"]) : node?.["name"];
+function lastNameOf(node: MaybeNode): string | undefined {
+  if (node?.type === "SequenceExpression") return lastNameOf(node.expressions.at(-1));
+  return node?.type === "MemberExpression" ? lastNameOf(node.property) : identifierOf(node);
 }
 
-function lastOf(sequence: SyntaxNode): unknown {
-  return (sequence["expressions"] as readonly unknown[]).at(-1);
+/** Returns the two sides of an assignment, a declarator or a default value. */
+function bindingIn(node: AnyNode): [target?: MaybeNode, value?: MaybeNode] {
+  if (node.type === "VariableDeclarator") return [node.id, node.init];
+  return node.type === "AssignmentExpression" || node.type === "AssignmentPattern"
+    ? [node.left, node.right]
+    : [];
+}
+
+function propertyIn(node: AnyNode): [key?: MaybeNode, value?: MaybeNode] {
+  return "key" in node ? [node.key, node.value] : [];
 }

@@ -3,11 +3,21 @@
  * in another.
  */
 
-import { asNode, nodesOf, type SyntaxNode } from "../../../analysis/functions/ast_helpers.ts";
+import type { AnyNode, Program } from "acorn";
 import { namesInPattern } from "../../../analysis/functions/free_variables.ts";
 import { isOwnEntry } from "./call_sites.ts";
 import { type ProgramFile, programFile } from "./program_files.ts";
 import { resolveInProgram } from "../modules/program_imports.ts";
+import {
+  type ClassNode,
+  type FunctionNode,
+  identifierOf,
+  isClassNode,
+  isFunctionNode,
+  literalOf,
+  type MaybeNode,
+  specifierOf,
+} from "../../../analysis/functions/ast_helpers.ts";
 
 /** A top-level variable of one of the program's files. */
 export interface Variable {
@@ -15,9 +25,9 @@ export interface Variable {
   /** Its name; `default` for the expression after `export default`. */
   readonly name: string;
   /** The part of a statement that declares it. */
-  readonly declaration: SyntaxNode;
+  readonly declaration: AnyNode;
   /** Its initial value, or the value from which a pattern takes it. */
-  readonly value: SyntaxNode | undefined;
+  readonly value: AnyNode | undefined;
 }
 
 /**
@@ -33,7 +43,7 @@ export interface Place {
 }
 
 /** The export `name` of the module `from`; its whole namespace if there is no name. */
-type Link = readonly [from: string, name?: string];
+type ImportSource = readonly [from: string, name?: string];
 
 /** Whether a root is a variable. */
 export function isVariable(root: Root | undefined): root is Variable {
@@ -41,8 +51,8 @@ export function isVariable(root: Root | undefined): root is Variable {
 }
 
 /** Whether a node is a function or a class. */
-export function isCode(node: SyntaxNode | undefined): boolean {
-  return /^(?:ArrowFunction|Function|Class)(?:Expression|Declaration)$/.test(node?.type ?? "");
+export function isCode(node: MaybeNode): node is FunctionNode | ClassNode {
+  return isFunctionNode(node) || isClassNode(node);
 }
 
 /** Whether a URL names a file with the user's code. */
@@ -65,49 +75,49 @@ export class Outline {
   readonly url: string;
   /** The JavaScript that `program` was parsed from. */
   readonly code: string;
-  readonly program: SyntaxNode;
+  readonly program: Program;
   readonly variables: Map<string, Variable> = new Map();
   /** The top-level statements that declare nothing. */
-  readonly statements: SyntaxNode[] = [];
-  readonly #imports = new Map<string, Link>();
+  readonly statements: AnyNode[] = [];
+  readonly #imports = new Map<string, ImportSource>();
   /** For each export: the local name, or the module that it comes from. */
-  readonly #exports = new Map<string, string | Link>();
+  readonly #exports = new Map<string, string | ImportSource>();
   /** The modules after `export * from`. */
   readonly #stars: string[] = [];
 
-  constructor(url: string, code: string, program: SyntaxNode) {
+  constructor(url: string, code: string, program: Program) {
     this.url = url;
     this.code = code;
     this.program = program;
-    for (const statement of nodesOf(program["body"])) this.#read(statement);
+    for (const statement of program.body) this.#read(statement);
   }
 
-  #read(statement: SyntaxNode): void {
-    const from = String(asNode(statement["source"])?.["value"]);
-    const declaration = asNode(statement["declaration"]);
-    const specifiers = nodesOf(statement["specifiers"]);
+  #read(statement: AnyNode): void {
+    const from = nameIn(specifierOf(statement));
     switch (statement.type) {
       case "ImportDeclaration":
-        if (nodesOf(statement["attributes"]).some(({ value }) => nameIn(value) !== "json")) return;
-        for (const { type, local, imported } of specifiers) {
-          const name = imported === undefined ? "default" : nameIn(imported);
-          this.#imports.set(nameIn(local), type === "ImportNamespaceSpecifier" ? [from] : [from, name]);
+        if (statement.attributes.some(({ value }) => nameIn(value) !== "json")) return;
+        for (const one of statement.specifiers) {
+          const name = one.type === "ImportSpecifier" ? nameIn(one.imported) : "default";
+          this.#imports.set(one.local.name, one.type === "ImportNamespaceSpecifier" ? [from] : [from, name]);
         }
         return;
       case "ExportAllDeclaration":
-        if (statement["exported"] === null) this.#stars.push(from);
-        else this.#exports.set(nameIn(statement["exported"]), [from]);
+        if (statement.exported) this.#exports.set(nameIn(statement.exported), [from]);
+        else this.#stars.push(from);
         return;
-      case "ExportNamedDeclaration":
+      case "ExportNamedDeclaration": {
+        const { declaration, specifiers, source } = statement;
         for (const name of declaration ? this.#declare(declaration) : []) this.#exports.set(name, name);
         for (const { local, exported } of specifiers) {
-          this.#exports.set(nameIn(exported), statement["source"] ? [from, nameIn(local)] : nameIn(local));
+          this.#exports.set(nameIn(exported), source ? [from, nameIn(local)] : nameIn(local));
         }
         return;
+      }
       case "ExportDefaultDeclaration": {
-        const value = declaration as SyntaxNode;
+        const value = statement.declaration;
         const [name = this.#add("default", value, value)] = this.#declare(value);
-        return void this.#exports.set("default", value.type === "Identifier" ? nameIn(value) : name);
+        return void this.#exports.set("default", value.type === "Identifier" ? value.name : name);
       }
       default:
         if (this.#declare(statement).length === 0) this.statements.push(statement);
@@ -115,25 +125,25 @@ export class Outline {
   }
 
   /** Adds the variables that a statement declares, and returns their names. */
-  #declare(statement: SyntaxNode): string[] {
+  #declare(statement: AnyNode): string[] {
     if (statement.type === "VariableDeclaration") {
-      return nodesOf(statement["declarations"]).flatMap((part) =>
-        Array.from(namesInPattern(asNode(part["id"])), (name) => this.#add(name, part, asNode(part["init"])))
+      return statement.declarations.flatMap((part) =>
+        Array.from(namesInPattern(part.id), (name) => this.#add(name, part, part.init ?? undefined))
       );
     }
-    const isNamed = statement.type.endsWith("Declaration") && statement["id"] !== null;
-    return isNamed ? [this.#add(nameIn(statement["id"]), statement, statement)] : [];
+    const isDeclaration = statement.type === "FunctionDeclaration" || statement.type === "ClassDeclaration";
+    return isDeclaration && statement.id ? [this.#add(statement.id.name, statement, statement)] : [];
   }
 
-  #add(name: string, declaration: SyntaxNode, value: SyntaxNode | undefined): string {
+  #add(name: string, declaration: AnyNode, value: AnyNode | undefined): string {
     this.variables.set(name, { file: this, name, declaration, value });
     return name;
   }
 
   /** Returns what a top-level name refers to. */
   named(name: string, seen: Set<string> = new Set()): Place | undefined {
-    const [variable, link] = [this.variables.get(name), this.#imports.get(name)];
-    return variable === undefined ? link && this.linked(link, seen) : { root: variable, path: [] };
+    const [variable, source] = [this.variables.get(name), this.#imports.get(name)];
+    return variable === undefined ? source && this.importedFrom(source, seen) : { root: variable, path: [] };
   }
 
   /** Returns the module and the export that a top-level name is imported from; no name for a namespace. */
@@ -148,8 +158,10 @@ export class Outline {
     if (seen.has(`${this.url} ${name}`)) return undefined; // a cycle of re-exports
     seen.add(`${this.url} ${name}`);
     const own = this.#exports.get(name);
-    if (own !== undefined) return typeof own === "string" ? this.named(own, seen) : this.linked(own, seen);
-    const places = this.#stars.flatMap((from) => this.linked([from, name], seen) ?? []);
+    if (own !== undefined) {
+      return typeof own === "string" ? this.named(own, seen) : this.importedFrom(own, seen);
+    }
+    const places = this.#stars.flatMap((from) => this.importedFrom([from, name], seen) ?? []);
     return places.find(({ root }) => typeof root !== "string") ?? places[0];
   }
 
@@ -162,7 +174,7 @@ export class Outline {
   }
 
   /** Returns what this file gets from a module. */
-  linked([from, name]: Link, seen: Set<string> = new Set()): Place | undefined {
+  importedFrom([from, name]: ImportSource, seen: Set<string> = new Set()): Place | undefined {
     const file = this.#outlineOf(from);
     if (file === undefined) {
       return { root: resolvedIn(this.url, from) ?? "", path: name === undefined ? [] : [name] };
@@ -186,6 +198,6 @@ export function resolvedIn(file: string, specifier: string): string | undefined 
 }
 
 /** Returns the name in an identifier or a string literal. */
-function nameIn(node: unknown): string {
-  return String(asNode(node)?.["name"] ?? asNode(node)?.["value"]);
+function nameIn(node: MaybeNode): string {
+  return identifierOf(node) ?? String(literalOf(node));
 }

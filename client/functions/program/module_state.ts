@@ -7,13 +7,13 @@
  */
 
 import { runtime } from "../../../internal/js_runtime_compat.ts";
-import { asNode, nodesIn } from "../../../analysis/functions/ast_helpers.ts";
 import { callingFiles } from "./call_sites.ts";
 import { ANY_IMPORT } from "../modules/module_graph.ts";
 import { isCode, isProgramFile, isVariable, outlineOf, resolvedIn, type Variable } from "./module_outline.ts";
 import { findConfiguration } from "./package_configuration.ts";
 import { programFile } from "./program_files.ts";
 import { allUses, externalPlaceOf, makerOf, type Use, usesIn, usesOf } from "./variable_uses.ts";
+import { identifierOf, literalOf, nodesIn, specifierOf } from "../../../analysis/functions/ast_helpers.ts";
 
 /** Why a function would compute something else on a worker, and what to do. */
 export interface UnseenState {
@@ -188,7 +188,9 @@ function* changesBy(loaded: ReadonlySet<string>, targets: ReadonlySet<string>): 
   );
   const names = new Set(
     files.flatMap(({ program }) =>
-      nodesIn(program).flatMap((node) => asNode(node["property"])?.["name"] ?? [])
+      nodesIn(program).flatMap((node) =>
+        node.type === "MemberExpression" ? identifierOf(node.property) ?? [] : []
+      )
     ),
   );
   const running = new Map<Use, Pick<Change, "cause" | "isEarly">>();
@@ -254,7 +256,7 @@ function importersOf(targets: ReadonlySet<string>, roots: readonly string[]): st
   const loaded = new Set(roots.filter((url) => leading.has(url)));
   for (const url of loaded) {
     const program = outlineOf(url)?.program;
-    const specifiers = program && nodesIn(program).flatMap(({ source }) => asNode(source)?.["value"] ?? []);
+    const specifiers = program && nodesIn(program).flatMap((node) => literalOf(specifierOf(node)) ?? []);
     const imports = specifiers?.map((name) => resolvedIn(url, String(name))) ?? likelyImportsOf(url);
     for (const target of imports) if (target !== undefined && leading.has(target)) loaded.add(target);
   }

@@ -1,7 +1,6 @@
 /** Finds where the program configures a package. Workers import it anew, and would compute something else. */
 
 import { packageName } from "../../../runtime/modules/package_versions.ts";
-import { asNode, nodesOf } from "../../../analysis/functions/ast_helpers.ts";
 import { isOwnEntry } from "./call_sites.ts";
 import { type Outline, outlineOf, type Place, resolvedIn } from "./module_outline.ts";
 import { programFiles } from "./program_files.ts";
@@ -55,9 +54,9 @@ function packageOf(url: Place["root"]): string {
 
 /** Returns the modules that a file imports only for their effects. */
 function pluginsOf(file: Outline): string[] {
-  return nodesOf(file.program["body"])
-    .filter(({ type, specifiers }) => type === "ImportDeclaration" && nodesOf(specifiers).length === 0)
-    .flatMap(({ source }) => resolvedIn(file.url, String(asNode(source)?.["value"])) ?? []);
+  return file.program.body.filter((statement) => statement.type === "ImportDeclaration")
+    .filter(({ specifiers }) => specifiers.length === 0)
+    .flatMap(({ source }) => resolvedIn(file.url, String(source.value)) ?? []);
 }
 
 /** @param isStrict Whether any synchronous call of a method at the top level counts, whatever its name. */

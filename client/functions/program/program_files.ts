@@ -3,9 +3,9 @@
  * and parsed at most once, as the program has loaded it once.
  */
 
+import type { Program } from "acorn";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { readText } from "../../../runtime/modules/local_files.ts";
-import type { SyntaxNode } from "../../../analysis/functions/ast_helpers.ts";
 import { parseModule } from "../../../analysis/functions/parse_function.ts";
 import { callingFiles, isOwnFile, resolveOrSkip, startsIn, wordsOf } from "./call_sites.ts";
 import { localTexts } from "../modules/module_graph.ts";
@@ -19,7 +19,7 @@ export class ProgramFile {
   readonly url: string;
   readonly source: string;
   #code: string | undefined = undefined;
-  #syntax: SyntaxNode | null | undefined = undefined;
+  #syntax: Program | null | undefined = undefined;
 
   constructor(url: string, source: string) {
     this.url = url;
@@ -27,7 +27,7 @@ export class ProgramFile {
   }
 
   /** The syntax tree of its JavaScript; undefined if it can't be parsed. */
-  get syntax(): SyntaxNode | undefined {
+  get syntax(): Program | undefined {
     if (this.#syntax === undefined) this.#syntax = parseModule(this.code) ?? null;
     return this.#syntax ?? undefined;
   }

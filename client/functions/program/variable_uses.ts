@@ -1,17 +1,21 @@
 /** Lists where the code of a file reads, writes and calls top-level variables, its own or imported ones. */
 
+import type { AnyNode, CallExpression, Identifier, NewExpression, Pattern } from "acorn";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { writesOf } from "../../../analysis/functions/assignment_targets.ts";
-import {
-  asNode,
-  childrenOf,
-  keyOf,
-  nodesIn,
-  nodesOf,
-  type SyntaxNode,
-} from "../../../analysis/functions/ast_helpers.ts";
 import { type ModuleVariables, resolveModuleVariables } from "../../../analysis/functions/free_variables.ts";
 import { isCode, isVariable, Outline, type Place, type Variable } from "./module_outline.ts";
+import {
+  childrenOf,
+  hasInterpolatedKey,
+  isCall,
+  isClassNode,
+  isFunctionNode,
+  keyOf,
+  literalOf,
+  type MaybeNode,
+  nodesIn,
+} from "../../../analysis/functions/ast_helpers.ts";
 
 /** Where a use stands within its top-level statement. */
 interface Context {
@@ -64,7 +68,7 @@ function finderOf(file: Outline): UseFinder {
 }
 
 /** Returns the uses in a top-level statement or declaration. The same use is always the same object. */
-export function usesIn(file: Outline, node: SyntaxNode): readonly Use[] {
+export function usesIn(file: Outline, node: AnyNode): readonly Use[] {
   return finderOf(file).usesIn(node);
 }
 
@@ -82,7 +86,7 @@ export function allUses(file: Outline): Use[] {
 }
 
 /** Returns the place that an expression of a file is, if it is one. */
-export function placeAt(file: Outline, node: SyntaxNode | undefined): Place | undefined {
+export function placeAt(file: Outline, node: AnyNode | undefined): Place | undefined {
   return finderOf(file).placeOf(node);
 }
 
@@ -101,13 +105,13 @@ export function externalPlaceOf(start: Place): ExternalPlace | undefined {
 
 /** Returns what the initial value of a variable is made by, if it is the result of a call or of `new`. */
 export function makerOf({ file, value }: Variable): Place | undefined {
-  const callee = asNode(unwrapped(value)?.["callee"]);
-  return callee && finderOf(file).placeOf(callee);
+  const call = value && unwrapped(value);
+  return isCall(call) ? finderOf(file).placeOf(call.callee) : undefined;
 }
 
-function unwrapped(node: SyntaxNode | undefined): SyntaxNode | undefined {
-  if (node?.type === "AwaitExpression") return unwrapped(asNode(node["argument"]));
-  return node?.type === "ChainExpression" ? unwrapped(asNode(node["expression"])) : node;
+function unwrapped(node: AnyNode): AnyNode {
+  if (node.type === "AwaitExpression") return unwrapped(node.argument);
+  return node.type === "ChainExpression" ? unwrapped(node.expression) : node;
 }
 
 /** Returns a property of a place. */
@@ -121,63 +125,63 @@ class UseFinder {
   /** The variables that are declared as a place, as in `const { limits } = settings`. */
   readonly aliases = new Map<string, Place>();
   readonly #parameters: ReadonlySet<string>;
-  readonly #effects = new Map<SyntaxNode, Use["effect"]>();
-  readonly #known = new Map<SyntaxNode, readonly Use[]>();
+  readonly #effects = new Map<AnyNode, Use["effect"]>();
+  readonly #known = new Map<AnyNode, readonly Use[]>();
   #uses: Use[] = [];
 
   constructor(file: Outline) {
     this.#file = file;
     this.#variables = resolveModuleVariables(file.program);
-    const declarators = nodesIn(file.program).filter(({ kind }) => kind === "const")
-      .flatMap(({ declarations }) => nodesOf(declarations)).sort((a, b) => a.start - b.start);
-    for (const { id, init } of declarators) this.#alias(asNode(id), this.placeOf(asNode(init), true));
-    const parameters = nodesIn(file.program).flatMap(({ params }) => nodesOf(params)).flatMap(nodesIn);
+    const declarators = nodesIn(file.program)
+      .flatMap((node) =>
+        node.type === "VariableDeclaration" && node.kind === "const" ? node.declarations : []
+      )
+      .sort((a, b) => a.start - b.start);
+    for (const { id, init } of declarators) this.#alias(id, this.placeOf(init, true));
+    const parameters = nodesIn(file.program).filter(isFunctionNode).flatMap(({ params }) => params).flatMap(
+      nodesIn,
+    );
     this.#parameters = new Set(parameters.flatMap((node) => this.#variables.locals.get(node) ?? []));
     const topLevel = new Set(file.statements);
     for (const node of nodesIn(file.program)) {
-      const result = asNode(
-        node.type === "ExpressionStatement"
-          ? node["expression"]
-          : node["expression"] === true && node["body"],
-      );
+      const isStatement = node.type === "ExpressionStatement";
+      const result = isStatement ? node.expression : isFunctionNode(node) ? node.body : undefined;
       const call = firstCallIn(result);
-      const isMethod = asNode(call?.["callee"])?.type === "MemberExpression" &&
-        result?.type !== "AwaitExpression";
+      if (call === undefined) continue;
+      const isMethod = call.callee.type === "MemberExpression" && result?.type !== "AwaitExpression";
       // An arrow function may also be called for its result, so only the surest names count there.
-      const counts = node.type === "ExpressionStatement" ||
-        SURE_EFFECT.test(keyOf(asNode(call?.["callee"]) ?? node));
-      if (call && counts) {
+      if (isStatement || SURE_EFFECT.test(keyOf(call.callee))) {
         this.#effects.set(call, isMethod && topLevel.has(node) ? "top-level method" : "other");
       }
     }
   }
 
-  #alias(pattern: SyntaxNode | undefined, place: Place | undefined): void {
-    if (pattern === undefined || place === undefined) return;
+  #alias(pattern: Pattern, place: Place | undefined): void {
+    if (place === undefined) return;
     if (pattern.type === "Identifier") this.aliases.set(this.#idOf(pattern), place);
-    for (const property of nodesOf(pattern["properties"])) {
-      this.#alias(asNode(property["value"]), inside(place, keyOf(property)));
+    for (const property of pattern.type === "ObjectPattern" ? pattern.properties : []) {
+      if (property.type === "Property") this.#alias(property.value, inside(place, keyOf(property)));
     }
   }
 
-  #idOf(name: SyntaxNode): string {
-    return this.#variables.locals.get(name) ?? String(name["name"]);
+  #idOf(name: Identifier): string {
+    return this.#variables.locals.get(name) ?? name.name;
   }
 
   /** @param seesThrough Whether an alias stands for the object that it was given, and not for itself. */
-  placeOf(expression: SyntaxNode | undefined, seesThrough = false): Place | undefined {
-    const node = unwrapped(expression);
+  placeOf(expression: MaybeNode, seesThrough = false): Place | undefined {
+    const node = expression && unwrapped(expression);
     switch (node?.type) {
       case "ThisExpression":
         return { root: "this", path: [] };
       case "ImportExpression":
-        return this.#file.linked([String(asNode(node["source"])?.["value"])]);
+        return this.#file.importedFrom([String(literalOf(node.source))]);
       case "MemberExpression": {
-        const object = this.placeOf(asNode(node["object"]), seesThrough);
-        return object && inside(object, isInterpolated(node) ? "" : keyOf(node));
+        const object = this.placeOf(node.object, seesThrough);
+        return object && inside(object, hasInterpolatedKey(node) ? "" : keyOf(node));
       }
       case "Identifier": {
-        const [name, isLocal] = [String(node["name"]), this.#variables.locals.has(node)];
+        const [name, isLocal] = [node.name, this.#variables.locals.has(node)];
         const alias = this.aliases.get(this.#idOf(node));
         if (isLocal || (alias !== undefined && (seesThrough || alias.root instanceof Outline))) return alias;
         return this.#file.named(name) ?? { root: name, path: [] };
@@ -187,7 +191,7 @@ class UseFinder {
     }
   }
 
-  usesIn(node: SyntaxNode): readonly Use[] {
+  usesIn(node: AnyNode): readonly Use[] {
     if (!this.#known.has(node)) {
       this.#known.set(node, this.#uses = []);
       this.#visit(node, { when: "now" });
@@ -195,9 +199,9 @@ class UseFinder {
     return this.#known.get(node) as readonly Use[];
   }
 
-  #visit(node: SyntaxNode, context: Context): void {
-    const visitAll = (nodes: readonly unknown[], inner = context) =>
-      nodes.forEach((child) => asNode(child) && this.#visit(child as SyntaxNode, inner));
+  #visit(node: AnyNode, context: Context): void {
+    const visitAll = (nodes: readonly MaybeNode[], inner = context) =>
+      nodes.forEach((child) => child && this.#visit(child, inner));
     switch (node.type) {
       case "Identifier":
       case "MemberExpression":
@@ -208,77 +212,80 @@ class UseFinder {
       case "AssignmentExpression":
       case "UpdateExpression":
         for (const { target } of writesOf(node)) this.#write(target, node, context);
-        return visitAll([node["right"]]);
+        return visitAll(node.type === "AssignmentExpression" ? [node.right] : []);
       case "UnaryExpression":
-        if (node["operator"] !== "delete") break;
-        return this.#write(node["argument"] as SyntaxNode, node, context);
+        if (node.operator !== "delete") break;
+        return this.#write(node.argument, node, context);
       case "VariableDeclarator":
-        return visitAll([...defaultsIn(asNode(node["id"])), node["init"]]);
+        return visitAll([...defaultsIn(node.id), node.init]);
       case "Property":
       case "MethodDefinition":
       case "PropertyDefinition": {
-        const isDeferred = node.type === "PropertyDefinition" && node["static"] !== true;
+        const isDeferred = node.type === "PropertyDefinition" && !node.static;
         const inner = { member: isDeferred ? "constructor" : keyOf(node), ...context };
-        visitAll(node["computed"] === true ? [node["key"]] : []);
-        return visitAll([node["value"]], isDeferred ? { ...inner, when: "later" } : inner);
+        visitAll(node.computed ? [node.key] : []);
+        return visitAll([node.value], isDeferred ? { ...inner, when: "later" } : inner);
       }
       case "IfStatement":
       case "ConditionalExpression":
       case "LogicalExpression": {
-        const test = (node["test"] ?? node["left"]) as SyntaxNode;
+        const test = node.type === "LogicalExpression" ? node.left : node.test;
         const outcome = this.#outcomeOf(test);
         if (outcome === undefined) break;
-        if (node.type !== "LogicalExpression") return visitAll([node[outcome ? "consequent" : "alternate"]]);
-        return visitAll((node["operator"] === "&&") === outcome ? [node["right"]] : []);
+        if (node.type !== "LogicalExpression") return visitAll([outcome ? node.consequent : node.alternate]);
+        return visitAll((node.operator === "&&") === outcome ? [node.right] : []);
       }
     }
-    if (!isCode(node)) return visitAll(childrenOf(node));
-    const parts = [node["superClass"], ...nodesOf(node["params"]).flatMap(defaultsIn), node["body"]];
-    visitAll(parts, node.type.startsWith("Class") ? context : { ...context, when: "later" });
+    if (isClassNode(node)) return visitAll([node.superClass, node.body]);
+    if (!isFunctionNode(node)) return visitAll(childrenOf(node));
+    visitAll([...node.params.flatMap(defaultsIn), node.body], { ...context, when: "later" });
   }
 
   /** Returns the value of a test for the main module in any other module; undefined for other tests. */
-  #outcomeOf(test: SyntaxNode): boolean | undefined {
+  #outcomeOf(test: AnyNode): boolean | undefined {
     if (this.#file.url === runtime.mainModule) return undefined;
-    const { operator, argument, left, right } = test;
-    const outcomeOf = (part: unknown) => this.#outcomeOf(part as SyntaxNode);
-    if (operator === "!") {
-      return ((outcome) => outcome === undefined ? undefined : !outcome)(outcomeOf(argument));
+    if (test.type === "UnaryExpression" && test.operator === "!") {
+      const outcome = this.#outcomeOf(test.argument);
+      return outcome === undefined ? undefined : !outcome;
     }
-    if (operator === "&&") return outcomeOf(left) === false || outcomeOf(right) === false ? false : undefined;
-    if (operator === "||") return outcomeOf(left) === false && outcomeOf(right) === false ? false : undefined;
+    if (test.type === "LogicalExpression" && test.operator !== "??") {
+      const [left, right] = [test.left, test.right].map((part) => this.#outcomeOf(part) === false);
+      return (test.operator === "&&" ? left || right : left && right) ? false : undefined;
+    }
     if (!IS_MAIN.test(this.#textOf(test))) return undefined;
-    return operator === "!==" || operator === "!=";
+    return test.type === "BinaryExpression" && (test.operator === "!==" || test.operator === "!=");
   }
 
-  #textOf(node: SyntaxNode): string {
+  #textOf(node: AnyNode): string {
     return this.#file.code.slice(node.start, node.end);
   }
 
   /** Adds the use of a chain of properties, and the uses in its computed names. */
-  #use(node: SyntaxNode, kind: Use["kind"], context: Context & Pick<Use, "isSetting" | "effect">): void {
+  #use(node: AnyNode, kind: Use["kind"], context: Context & Pick<Use, "isSetting" | "effect">): void {
     const place = this.placeOf(node, kind === "call" || (kind === "write" && node.type !== "Identifier"));
     if (place !== undefined) {
       this.#uses.push({ ...place, ...context, kind, start: node.start, end: node.end });
     }
     context = { ...context, effect: undefined };
-    let part = unwrapped(node) as SyntaxNode;
-    for (; part.type === "MemberExpression"; part = unwrapped(asNode(part["object"])) as SyntaxNode) {
-      if (part["computed"] === true) this.#visit(part["property"] as SyntaxNode, context);
+    let part = unwrapped(node);
+    for (; part.type === "MemberExpression"; part = unwrapped(part.object)) {
+      if (part.computed) this.#visit(part.property, context);
     }
     if (part.type !== "Identifier") this.#visit(part, context);
   }
 
-  #write(target: SyntaxNode, assignment: SyntaxNode, context: Context): void {
-    const value = assignment["operator"] === "=" ? asNode(assignment["right"]) : undefined;
+  #write(target: AnyNode, assignment: AnyNode, context: Context): void {
+    const value = assignment.type === "AssignmentExpression" && assignment.operator === "="
+      ? assignment.right
+      : undefined;
     const isSetting = value !== undefined &&
       nodesIn(value).some((node) => this.#parameters.has(this.#variables.locals.get(node) ?? ""));
     this.#use(target, "write", { ...context, isSetting });
     if (value === undefined) this.#use(target, "read", context);
   }
 
-  #call(call: SyntaxNode, context: Context): void {
-    const [callee, args] = [unwrapped(asNode(call["callee"])) as SyntaxNode, nodesOf(call["arguments"])];
+  #call(call: CallExpression | NewExpression, context: Context): void {
+    const [callee, args] = [unwrapped(call.callee), call.arguments];
     const name = isCode(callee) ? "" : this.#textOf(callee);
     const method = callee.type === "MemberExpression" ? keyOf(callee) : "";
     if (isCode(callee)) this.#callback(callee, context);
@@ -289,7 +296,7 @@ class UseFinder {
     }
     const changed = isUtility || CHANGES_ARGUMENT.test(name)
       ? this.placeOf(args[0], true)
-      : MUTATOR.test(method) && this.#containerOf(callee["object"] as SyntaxNode);
+      : callee.type === "MemberExpression" && MUTATOR.test(method) && this.#containerOf(callee.object);
     if (changed) {
       this.#uses.push({
         ...changed,
@@ -310,7 +317,7 @@ class UseFinder {
     }
   }
 
-  #callback(fn: SyntaxNode, context: Context): void {
+  #callback(fn: AnyNode, context: Context): void {
     const first = this.#uses.length;
     this.#visit(fn, context);
     if (context.when === "later") return;
@@ -323,7 +330,7 @@ class UseFinder {
    * Returns the place of an object that may be a built-in container. The `set` or `delete` of a package's
    * object, such as a database, often changes something outside the program.
    */
-  #containerOf(object: SyntaxNode): Place | undefined {
+  #containerOf(object: AnyNode): Place | undefined {
     const place = this.placeOf(object, true);
     if (!isVariable(place?.root)) return String(place?.root).match(/^(?:this$|file:)/) ? place : undefined;
     const maker = makerOf(place.root)?.root;
@@ -333,20 +340,17 @@ class UseFinder {
 }
 
 /** Returns the first call in a chain such as `a.use(x).use(y)`, which may be awaited. */
-function firstCallIn(expression: SyntaxNode | undefined): SyntaxNode | undefined {
-  let call: SyntaxNode | undefined;
-  for (let at = unwrapped(expression); at !== undefined; at = asNode(at["callee"] ?? at["object"])) {
+function firstCallIn(expression: AnyNode | undefined): CallExpression | undefined {
+  let call: CallExpression | undefined;
+  let at = expression && unwrapped(expression);
+  while (isCall(at) || at?.type === "MemberExpression") {
     if (at.type === "CallExpression") call = at;
+    at = isCall(at) ? at.callee : at.object;
   }
   return call;
 }
 
-function isInterpolated(member: SyntaxNode): boolean {
-  return nodesOf(asNode(member["property"])?.["expressions"]).length > 0;
-}
-
 /** Returns the default values in a pattern. */
-function defaultsIn(pattern: SyntaxNode | undefined): unknown[] {
-  return (pattern ? nodesIn(pattern) : []).filter(({ type }) => type === "AssignmentPattern")
-    .map(({ right }) => right);
+function defaultsIn(pattern: Pattern): AnyNode[] {
+  return nodesIn(pattern).flatMap((node) => node.type === "AssignmentPattern" ? node.right : []);
 }

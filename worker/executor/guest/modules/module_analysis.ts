@@ -1,11 +1,12 @@
 /** Finds where a module can be stopped, and whether stopping it could damage state that later tasks use. */
 
-import { writesOf } from "../../../../analysis/functions/assignment_targets.ts";
-import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../../../analysis/functions/ast_helpers.ts";
+import type { AnyNode, Program } from "acorn";
+import { reassignedIn } from "../../../../analysis/functions/assignment_targets.ts";
 import { resolveModuleVariables } from "../../../../analysis/functions/free_variables.ts";
 import { parseModule } from "../../../../analysis/functions/parse_function.ts";
 import { findModuleStopPoints } from "../../../../protocol/find_stop_points.ts";
 import type { StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
+import { childrenOf } from "../../../../analysis/functions/ast_helpers.ts";
 
 /** The result of {@linkcode analyseModule}. */
 export interface ModuleAnalysis {
@@ -30,18 +31,17 @@ const INERT_IF_ITS_PARTS_ARE =
   /^(?:Program|Export|Variable|Class|MethodDefinition|TemplateLiteral|Unary|Binary|Member|Meta)/;
 
 /** Whether evaluating a node runs no code, and creates no object but functions and classes. */
-function isInert(node: SyntaxNode): boolean {
+function isInert(node: AnyNode): boolean {
   if (node.type === "ImportExpression") return false;
-  if (node.type === "PropertyDefinition") return node["static"] !== true;
+  if (node.type === "PropertyDefinition") return !node.static;
   return INERT.test(node.type) || (INERT_IF_ITS_PARTS_ARE.test(node.type) && childrenOf(node).every(isInert));
 }
 
 /** Whether a function assigns to a variable of the module or a global, or to a property of one. */
-function writesOutside(program: SyntaxNode): boolean {
+function writesOutside(program: Program): boolean {
   const { locals } = resolveModuleVariables(program);
-  return nodesIn(program).filter(({ type }) => /^(?:Assignment|Update)Expression$|^For(?:In|Of)/.test(type))
-    .flatMap(writesOf).some(({ target }) => {
-      while (target.type === "MemberExpression") target = asNode(target["object"]) as SyntaxNode;
-      return target.type === "Identifier" && !locals.has(target);
-    });
+  return reassignedIn(program).some((target) => {
+    while (target.type === "MemberExpression") target = target.object;
+    return target.type === "Identifier" && !locals.has(target);
+  });
 }
