@@ -164,8 +164,8 @@ class WorkerNetwork {
     const terms = { peerAddress, compression: null, silenceTimeout, limits, isAccepted: false, signal };
     try {
       // Prepare the handshake now: the peer waits only seconds for it, and this thread may be busy by then.
-      const greeting = encodedHandshake({ ...terms, localAddress: peerAddress });
-      const stream = await this.#place.open(peerAddress, expect, greeting);
+      const handshake = encodedHandshake({ ...terms, localAddress: peerAddress });
+      const stream = await this.#place.open(peerAddress, expect, handshake);
       const { hostname, port } = stream.localAddr;
       const localAddress = formatAddress(parseAddress(address).scheme, hostname, port);
       return await openStreamComm(stream, { ...terms, localAddress, isHandshakeSent: true });

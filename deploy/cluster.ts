@@ -12,7 +12,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import type { Security } from "../security/security.ts";
 import { ADAPT_OPTIONS, type Adaptive, type AdaptOptions } from "../launcher/adaptive.ts";
-import type { ClusterRoles } from "../launcher/cluster_lifecycle.ts";
+import type { ClusterLifecycle } from "../launcher/cluster_lifecycle.ts";
 import { configOf } from "../runtime/config/load.ts";
 
 /**
@@ -60,36 +60,36 @@ export abstract class Cluster implements AsyncDisposable {
    * ```
    */
   readonly finished: Promise<void>;
-  readonly #roles: ClusterRoles;
+  readonly #lifecycle: ClusterLifecycle;
   readonly #clients = new Set<Client>();
   readonly #own: OwnCluster;
   readonly #closer = new Closer("Cluster.close", (cancel) => this.#close(cancel));
 
   static {
     showAs(this.prototype, (cluster) => ({
-      status: cluster.#roles.isOpen ? "running" : "closed",
+      status: cluster.#lifecycle.isOpen ? "running" : "closed",
       scheduler: cluster.schedulerAddress,
       workers: cluster.workers.size,
     }));
   }
 
   /** Called by the `start` method of each subclass. */
-  protected constructor(roles: ClusterRoles) {
-    this.security = roles.security;
-    this.config = roles.config;
-    this.finished = roles.finished;
-    this.#roles = roles;
-    this.#own = OwnCluster.register(roles);
+  protected constructor(lifecycle: ClusterLifecycle) {
+    this.security = lifecycle.security;
+    this.config = lifecycle.config;
+    this.finished = lifecycle.finished;
+    this.#lifecycle = lifecycle;
+    this.#own = OwnCluster.register(lifecycle);
   }
 
   /** Address of the scheduler. */
   get schedulerAddress(): Address {
-    return this.#roles.schedulerAddress;
+    return this.#lifecycle.schedulerAddress;
   }
 
   /** URL of the scheduler's dashboard; undefined if it has none. */
   get dashboardLink(): string | undefined {
-    return this.#roles.dashboardLink;
+    return this.#lifecycle.dashboardLink;
   }
 
   /**
@@ -97,7 +97,7 @@ export abstract class Cluster implements AsyncDisposable {
    * started a worker gave no address, a new address after a restart can take 5 s to appear.
    */
   get workers(): ReadonlyMap<string, Address> {
-    return this.#roles.workers;
+    return this.#lifecycle.workers;
   }
 
   /**
@@ -106,19 +106,19 @@ export abstract class Cluster implements AsyncDisposable {
    */
   async connectClient(options: Omit<ClientOptions, "security"> = {}): Promise<Client> {
     checkOptions("Cluster.connectClient", options, CONNECT_OPTIONS);
-    this.#roles.checkOpen("connect a client");
+    this.#lifecycle.checkOpen("connect a client");
     const client = await Client.connect(this.schedulerAddress, {
       ...options,
       // Stop connecting if the cluster closes, because its scheduler is then gone.
-      signal: this.#roles.untilClosed(options.signal),
+      signal: this.#lifecycle.untilClosed(options.signal),
       config: configOf(options.config, this.config),
       ...this.security !== undefined && { security: this.security },
     });
     if (this.#closer.hasBegun) {
       await client.close();
-      this.#roles.checkOpen("connect a client");
+      this.#lifecycle.checkOpen("connect a client");
     }
-    offerDashboardLink(client, this.#roles.privateDashboardLink);
+    offerDashboardLink(client, this.#lifecycle.privateDashboardLink);
     this.#clients.add(client);
     onceClosed(client, () => this.#clients.delete(client));
     return client;
@@ -137,7 +137,7 @@ export abstract class Cluster implements AsyncDisposable {
   async scale(nWorkers: number, options: WaitOptions = {}): Promise<void> {
     checkArgument("Cluster.scale", "nWorkers", nWorkers, SIZE);
     checkOptions("Cluster.scale", options, WAIT_OPTIONS);
-    await this.#roles.scale(nWorkers, options);
+    await this.#lifecycle.scale(nWorkers, options);
   }
 
   /**
@@ -160,7 +160,7 @@ export abstract class Cluster implements AsyncDisposable {
    */
   adapt(options: AdaptOptions = {}): Adaptive {
     checkOptions("Cluster.adapt", options, ADAPT_OPTIONS);
-    return this.#roles.adapt(options);
+    return this.#lifecycle.adapt(options);
   }
 
   /**
@@ -180,7 +180,7 @@ export abstract class Cluster implements AsyncDisposable {
   }
 
   #close(cancel: AbortSignal): Promise<void> {
-    this.#roles.drain();
+    this.#lifecycle.drain();
     const closeClient = (client: Client) => client.close({ cancel: true });
     return this.#own.close(cancel, () => Promise.all(Array.from(this.#clients, closeClient)));
   }

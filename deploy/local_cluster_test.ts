@@ -260,8 +260,8 @@ Deno.test("Client.connect without an address starts a cluster and closes it with
   const address = client.schedulerAddress;
   assertMatch(address, /^tls:\/\/127\.0\.0\.1:/);
   assertEquals(await sumOfSquares(client, 4), 14);
-  const [link] = await client.links();
-  assertMatch(link?.tls?.peer.issuer ?? "", /own/);
+  const [connection] = await client.links();
+  assertMatch(connection?.tls?.peer.issuer ?? "", /own/);
   await client.close();
   // Somebody else may have the port by now, but no certificate of this CA.
   await assertRejects(() => Client.connect(address, { security, timeout: 0.5 }), DistributedError);
@@ -306,7 +306,7 @@ Deno.test("LocalCluster.scale does not count workers that a client has retired, 
   assertEquals([await running(), cluster.workers.size], [3, 3]);
   assert(gone !== undefined && ![...cluster.workers.values()].includes(gone));
   const retiring = client.retireWorkers({ n: 2 });
-  await client.nthreads(); // the request before it was heard
+  await client.nthreads(); // the request before it was handled
   await cluster.scale(3);
   assertEquals((await retiring).length, 2);
   assertEquals(await running(), 3);

@@ -11,7 +11,7 @@ import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
-import { ClusterRoles } from "../launcher/cluster_lifecycle.ts";
+import { ClusterLifecycle } from "../launcher/cluster_lifecycle.ts";
 import type { StartScheduler, StartWorker } from "../launcher/spec.ts";
 
 /** Options of {@linkcode SpecCluster.start}. */
@@ -94,6 +94,6 @@ export class SpecCluster extends Cluster {
       config,
       isNameAsked: true,
     };
-    return new SpecCluster(await ClusterRoles.start(plan, options));
+    return new SpecCluster(await ClusterLifecycle.start(plan, options));
   }
 }

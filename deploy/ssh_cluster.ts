@@ -14,9 +14,9 @@ import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
-import { ClusterRoles } from "../launcher/cluster_lifecycle.ts";
+import { ClusterLifecycle } from "../launcher/cluster_lifecycle.ts";
 import { SILENCE } from "../launcher/options.ts";
-import { RemoteRole } from "../launcher/remote_process.ts";
+import { RemoteProcess } from "../launcher/remote_process.ts";
 import {
   REMOTE_SCHEDULER_OPTIONS,
   REMOTE_WORKER_OPTIONS,
@@ -135,7 +135,7 @@ export class SSHCluster extends Cluster {
     const security = options.security ?? await Security.temporary();
     const machines = new Machines(options, security, config);
     const [first = "", ...others] = hosts;
-    const roles = await ClusterRoles.start({
+    const roles = await ClusterLifecycle.start({
       name: "SSHCluster",
       scheduler: async ({ signal }) => {
         // A scheduler listening on all interfaces does not know its public name, so ask `ssh` for it.
@@ -212,7 +212,7 @@ class Machines {
     } = this.#options;
     const needed = ["--allow-net", "--allow-read", "--allow-sys"];
     const { remoteFlags = role.role === "worker" ? [...needed, "--allow-run"] : needed } = this.#options;
-    return await RemoteRole.start({
+    return await RemoteProcess.start({
       what: `${what} on "${host}"`,
       role,
       security: this.#security,

@@ -29,8 +29,8 @@ Deno.test({
         client.with({ workers: [one], pure: false }).submit(() => Deno.pid)
       ),
     );
-    const [link] = await client.links();
-    assert(link?.tls !== undefined);
+    const [connection] = await client.links();
+    assert(connection?.tls !== undefined);
     await cluster.scale(1);
     assertEquals(await client.with({ pure: false }).submit(() => Deno.pid).result(), pids[0]);
     await cluster.close();

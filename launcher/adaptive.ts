@@ -11,8 +11,8 @@ import { messageOf, outOfRange } from "../internal/errors.ts";
 import { either, TIMEOUT, type Validator, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
 import { type AdaptiveLimits, AdaptiveState } from "./state/adaptive_state.ts";
-import type { Member } from "./managed_worker.ts";
-import type { SchedulerControl } from "./scheduler_requests.ts";
+import type { ManagedWorker } from "./managed_worker.ts";
+import type { SchedulerRequests } from "./scheduler_requests.ts";
 
 const logger = getLogger("distributed.deploy.adaptive");
 
@@ -106,13 +106,13 @@ export interface AdaptiveCluster {
   /** Times the interval between polls. */
   readonly clock: Clock;
   /** Queries the scheduler about its load. */
-  readonly control: Pick<SchedulerControl, "adaptiveTarget" | "load" | "workers" | "workersToClose">;
+  readonly control: Pick<SchedulerRequests, "adaptiveTarget" | "load" | "workers" | "workersToClose">;
   /** Returns the workers that are not being retired. */
-  readonly staying: () => readonly Member[];
+  readonly staying: () => readonly ManagedWorker[];
   /** Starts `count` workers, without waiting for them. */
-  readonly start: (count: number) => readonly Member[];
+  readonly start: (count: number) => readonly ManagedWorker[];
   /** Closes workers once their results have been moved. */
-  readonly close: (members: readonly Member[]) => Promise<void>;
+  readonly close: (managed: readonly ManagedWorker[]) => Promise<void>;
 }
 
 /** A handle that stops the scaling started by {@linkcode Cluster.adapt}. */
@@ -170,7 +170,7 @@ export class AdaptiveLoop implements Adaptive {
     const asked = await control.adaptiveTarget(this.#settings.targetDuration, signal);
     const { workers, graphs } = await control.load(signal);
     const staying = this.#cluster.staying();
-    const starting = new Set(staying.flatMap((member) => member.isStarting ? [member.name] : []));
+    const starting = new Set(staying.flatMap((worker) => worker.isStarting ? [worker.name] : []));
     // A worker can be running tasks long before its start function returns. So ask the scheduler which
     // workers have started, as Dask does. The list of workers is large, so request it only if the scheduler's
     // worker count shows a new worker, or if workers may be closed. Before closing, the count is not enough:
@@ -200,20 +200,20 @@ export class AdaptiveLoop implements Adaptive {
     if (close.length === 0) return;
     logger.info(`Retiring workers ${close.join(", ")}`);
     // A worker that has not registered holds no results, so close it at once. Drain the others first.
-    const present: Member[] = [];
-    for (const member of staying.filter(({ name }) => close.includes(name))) {
-      if (member.isStarting && starting.has(member.name)) void member.close();
-      else present.push(member);
+    const present: ManagedWorker[] = [];
+    for (const worker of staying.filter(({ name }) => close.includes(name))) {
+      if (worker.isStarting && starting.has(worker.name)) void worker.close();
+      else present.push(worker);
     }
     if (present.length > 0) await orAborted(this.#cluster.close(present), signal);
   }
 
   #start(count: number, running: number): void {
     logger.info(`Starting ${count} workers in addition to ${running}`);
-    for (const member of this.#cluster.start(count)) {
-      member.started.then(() => this.#state.onStarted(), (error) => {
-        if (member.isLeaving || this.#stopped.signal.aborted) return;
-        logger.warning(`Worker "${member.name}" did not start: ${messageOf(error)}`);
+    for (const worker of this.#cluster.start(count)) {
+      worker.started.then(() => this.#state.onStarted(), (error) => {
+        if (worker.isLeaving || this.#stopped.signal.aborted) return;
+        logger.warning(`Worker "${worker.name}" did not start: ${messageOf(error)}`);
         this.#state.onStartFailed();
       });
     }

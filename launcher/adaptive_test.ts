@@ -2,14 +2,14 @@ import { assertEquals } from "@std/assert";
 import { systemClock } from "../internal/async/clock.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { AdaptiveLoop } from "./adaptive.ts";
-import { Member } from "./managed_worker.ts";
+import { ManagedWorker } from "./managed_worker.ts";
 import type { StartWorker } from "./spec.ts";
 
 const ROLE = { address: "tcp://w:1", finished: new Promise<void>(() => {}), close: () => Promise.resolve() };
 
-function memberOf(name: string, start: StartWorker): Member {
+function workerOf(name: string, start: StartWorker): ManagedWorker {
   const { signal } = new AbortController();
-  return new Member({ name, start, scheduler: "tcp://s:1" as Address, signal, onEnd: () => {} });
+  return new ManagedWorker({ name, start, scheduler: "tcp://s:1" as Address, signal, onEnd: () => {} });
 }
 
 /** What a scheduler answers to one look. */
@@ -21,29 +21,29 @@ interface Answers {
 
 /** Returns the number of workers after each look at a cluster whose scheduler answers by their number. */
 async function sizes(polls: number, answer: (running: number) => Answers): Promise<number[]> {
-  const members: Member[] = [];
+  const managed: ManagedWorker[] = [];
   const found: number[] = [];
   const settings = { minimum: 0, maximum: Infinity, waitCount: 3, intervalMs: 10, targetDuration: 5 };
   const loop = new AdaptiveLoop(settings, {
     clock: {
       ...systemClock,
       sleep: async () => {
-        await Promise.all(members.map(({ started }) => started));
-        if (found.push(members.length) === polls) loop.stop();
+        await Promise.all(managed.map(({ started }) => started));
+        if (found.push(managed.length) === polls) loop.stop();
       },
     },
     control: {
-      adaptiveTarget: () => Promise.resolve(answer(members.length).target),
-      load: () => Promise.resolve({ graphs: 0, ...answer(members.length) }),
+      adaptiveTarget: () => Promise.resolve(answer(managed.length).target),
+      load: () => Promise.resolve({ graphs: 0, ...answer(managed.length) }),
       workers: () => Promise.resolve(new Map()),
       workersToClose: () => Promise.resolve([]),
     },
-    staying: () => members,
+    staying: () => managed,
     start: (count) =>
       Array.from({ length: count }, () => {
-        const member = memberOf(String(members.length), () => Promise.resolve(ROLE));
-        members.push(member);
-        return member;
+        const worker = workerOf(String(managed.length), () => Promise.resolve(ROLE));
+        managed.push(worker);
+        return worker;
       }),
     close: () => Promise.resolve(),
   });
@@ -66,8 +66,8 @@ Deno.test("AdaptiveLoop notices a worker that registers while another one is los
   const settings = { minimum: 0, maximum: Infinity, waitCount: 1, intervalMs: 10, targetDuration: 5 };
   // One worker is needed, or a graph asks for another in vain.
   for (const [target, graphs] of [[1, 0], [2, 1]] as const) {
-    const lost = memberOf("lost", () => Promise.resolve(ROLE));
-    const busy = memberOf("busy", () => new Promise(() => {}));
+    const lost = workerOf("lost", () => Promise.resolve(ROLE));
+    const busy = workerOf("busy", () => new Promise(() => {}));
     await lost.started;
     const loop: AdaptiveLoop = new AdaptiveLoop(settings, {
       clock: { ...systemClock, sleep: () => Promise.resolve(loop.stop()) },

@@ -17,14 +17,14 @@ import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
 import { type Adaptive, AdaptiveLoop, adaptiveSettings, type AdaptOptions } from "./adaptive.ts";
 import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
-import { checkedRole, Member } from "./managed_worker.ts";
-import { SchedulerControl } from "./scheduler_requests.ts";
+import { checkedRole, ManagedWorker } from "./managed_worker.ts";
+import { SchedulerRequests } from "./scheduler_requests.ts";
 import type { ClusterPlan, ClusterRole, StartWorker } from "./spec.ts";
 
 const logger = getLogger("distributed.deploy");
 
 /** A scheduler and workers. */
-export class ClusterRoles {
+export class ClusterLifecycle {
   /** Certificates of the cluster and its clients; absent without TLS. */
   readonly security: Security | undefined;
   /** Configuration of the cluster and its clients. */
@@ -34,9 +34,9 @@ export class ClusterRoles {
   readonly #plan: ClusterPlan;
   readonly #platform: Platform;
   readonly #scheduler: ClusterRole;
-  readonly #control: SchedulerControl;
+  readonly #control: SchedulerRequests;
   /** Workers by name, in start order. */
-  readonly #members = new Map<string, Member>();
+  readonly #managed = new Map<string, ManagedWorker>();
   /** Retirements in progress: workers being drained and closed. */
   readonly #departures = new Set<Promise<void>>();
   #nextName = 0;
@@ -58,7 +58,7 @@ export class ClusterRoles {
     this.#plan = plan;
     this.#platform = platform;
     this.#scheduler = scheduler;
-    this.#control = new SchedulerControl({ address: this.schedulerAddress, security, config, platform });
+    this.#control = new SchedulerRequests({ address: this.schedulerAddress, security, config, platform });
     // Close the cluster when the scheduler stops, as when a client shuts it down.
     scheduler.finished
       .catch((error) => logger.error(`The scheduler failed: ${messageOf(error)}`))
@@ -67,7 +67,7 @@ export class ClusterRoles {
   }
 
   /** Starts the scheduler and the first workers, and waits until they run. */
-  static async start(plan: ClusterPlan, options: DeadlineOptions): Promise<ClusterRoles> {
+  static async start(plan: ClusterPlan, options: DeadlineOptions): Promise<ClusterLifecycle> {
     using deadline = new Deadline(
       options,
       (ms) => new TimeoutError(`The ${plan.name} did not start within ${ms} ms`),
@@ -79,21 +79,21 @@ export class ClusterRoles {
     signal.throwIfAborted();
     const lostMs = lostWorkerTimeout(plan.config);
     const scheduler = checkedRole("scheduler", await plan.scheduler({ signal }));
-    const roles = new ClusterRoles(plan, scheduler);
+    const lifecycle = new ClusterLifecycle(plan, scheduler);
     starting.move();
     try {
       signal.throwIfAborted();
-      if (plan.servesDashboard === true) await roles.#serveDashboard(signal);
-      const more = plan.nWorkers > 0 ? roles.#newWorkers(plan.nWorkers) : [];
-      await roles.#add([...Object.entries(plan.workers), ...more], signal);
+      if (plan.servesDashboard === true) await lifecycle.#serveDashboard(signal);
+      const more = plan.nWorkers > 0 ? lifecycle.#newWorkers(plan.nWorkers) : [];
+      await lifecycle.#add([...Object.entries(plan.workers), ...more], signal);
     } catch (error) {
-      await roles.close();
+      await lifecycle.close();
       throw error;
     }
-    const { clock } = roles.#platform;
-    const members = () => roles.#members.values();
-    void endLostWorkers({ clock, control: roles.#control, members }, lostMs, roles.#closed.signal);
-    return roles;
+    const { clock } = lifecycle.#platform;
+    const managed = () => lifecycle.#managed.values();
+    void endLostWorkers({ clock, control: lifecycle.#control, managed }, lostMs, lifecycle.#closed.signal);
+    return lifecycle;
   }
 
   /** Address of the scheduler. */
@@ -121,7 +121,7 @@ export class ClusterRoles {
   /** Addresses of the workers by name, excluding workers that are starting or leaving. */
   get workers(): ReadonlyMap<string, Address> {
     const running = new Map<string, Address>();
-    for (const { name, address, isLeaving, isGone } of this.#members.values()) {
+    for (const { name, address, isLeaving, isGone } of this.#managed.values()) {
       if (address !== undefined && !isLeaving && !isGone) running.set(name, address);
     }
     return running;
@@ -154,10 +154,10 @@ export class ClusterRoles {
     const adaptive = new AdaptiveLoop(settings, {
       clock: this.#platform.clock,
       control: this.#control,
-      staying: () => [...this.#members.values()].filter(({ isLeaving }) => !isLeaving),
+      staying: () => [...this.#managed.values()].filter(({ isLeaving }) => !isLeaving),
       start: (count) =>
         this.#newWorkers(count).map(([name, start]) => this.#begin(name, start, this.#closed.signal)),
-      close: (members) => this.#depart(() => this.#closeSpared(members)),
+      close: (managed) => this.#depart(() => this.#closeSpared(managed)),
     });
     this.#adaptive = adaptive;
     this.#scaling = previous.catch(() => {}).then(() => adaptive.run());
@@ -172,7 +172,7 @@ export class ClusterRoles {
   /** Whether more workers than those with these names may come: by adaptive scaling, a start or a restart. */
   canGrow(workers: readonly string[]): boolean {
     const listed = new Set(workers);
-    const staying = [...this.#members.values()].filter(({ isLeaving }) => !isLeaving);
+    const staying = [...this.#managed.values()].filter(({ isLeaving }) => !isLeaving);
     return staying.length < (this.#adaptive?.maximum ?? 0) || staying.some(({ name }) => !listed.has(name));
   }
 
@@ -231,7 +231,7 @@ export class ClusterRoles {
     for (;;) {
       const staying = await this.#staying(signal);
       const missing = nWorkers - staying.length;
-      const starting = staying.filter((member) => member.isStarting);
+      const starting = staying.filter((worker) => worker.isStarting);
       if (missing > 0) await this.#add(this.#newWorkers(missing), signal);
       else if (missing < 0) await this.#leave(await this.#dispensable(staying, -missing, signal), signal);
       else if (starting.length === 0) break;
@@ -246,7 +246,7 @@ export class ClusterRoles {
    * closed only if `nWorkers` is 0.
    */
   #closeGone(nWorkers: number): void {
-    const gone = [...this.#members.values()].filter(({ name, isGone, isLeaving }) =>
+    const gone = [...this.#managed.values()].filter(({ name, isGone, isLeaving }) =>
       isGone && !isLeaving && (nWorkers === 0 || !Object.hasOwn(this.#plan.workers, name))
     );
     if (gone.length === 0) return;
@@ -257,16 +257,16 @@ export class ClusterRoles {
   }
 
   /** Returns the workers that are neither leaving nor gone, newest last. */
-  async #staying(signal: AbortSignal): Promise<Member[]> {
-    if (this.#members.size > 0) {
+  async #staying(signal: AbortSignal): Promise<ManagedWorker[]> {
+    if (this.#managed.size > 0) {
       const known = await this.#control.workers(signal);
-      for (const member of this.#members.values()) {
-        const listed = known.get(member.name);
-        member.isGone = !member.isStarting && (listed?.status.startsWith("closing") ?? true);
-        if (listed !== undefined) member.noteListed(listed.address);
+      for (const worker of this.#managed.values()) {
+        const listed = known.get(worker.name);
+        worker.isGone = !worker.isStarting && (listed?.status.startsWith("closing") ?? true);
+        if (listed !== undefined) worker.noteListed(listed.address);
       }
     }
-    return [...this.#members.values()].filter(({ isLeaving, isGone }) => !isLeaving && !isGone);
+    return [...this.#managed.values()].filter(({ isLeaving, isGone }) => !isLeaving && !isGone);
   }
 
   /**
@@ -274,13 +274,17 @@ export class ClusterRoles {
    * first, then busy ones, then those that can't be drained. Workers with actors go last, because a task can
    * run again but an actor can't.
    */
-  async #dispensable(staying: readonly Member[], count: number, signal: AbortSignal): Promise<Member[]> {
+  async #dispensable(
+    staying: readonly ManagedWorker[],
+    count: number,
+    signal: AbortSignal,
+  ): Promise<ManagedWorker[]> {
     // A worker can be running tasks before its start function returns. Only one that the scheduler does not
     // list is sure to hold nothing.
     const known = await this.#control.workers(signal);
     const movable = new Set(await this.#control.workersToClose(0, signal));
-    const canLeave = ({ name }: Member) => !known.has(name) || movable.has(name);
-    const others = staying.filter((member) => !canLeave(member));
+    const canLeave = ({ name }: ManagedWorker) => !known.has(name) || movable.has(name);
+    const others = staying.filter((worker) => !canLeave(worker));
     if (others.length > 1) {
       const withActors = await this.#control.workersWithActors(signal);
       others.sort((left, right) => Number(withActors.has(right.name)) - Number(withActors.has(left.name)));
@@ -291,7 +295,7 @@ export class ClusterRoles {
       ({ name }) => known.has(name) && !idleNames.has(name) ? "busy" : "idle",
     );
     const leaving = [...others, ...busy, ...idle].slice(-count);
-    const lossy = leaving.filter((member) => !canLeave(member)).map(({ name }) => `"${name}"`);
+    const lossy = leaving.filter((worker) => !canLeave(worker)).map(({ name }) => `"${name}"`);
     if (lossy.length > 0) {
       logger.warning(
         `Closing workers that have actors or seceded tasks, because no other worker is left to close: ` +
@@ -311,17 +315,17 @@ export class ClusterRoles {
     });
   }
 
-  #begin(name: string, start: StartWorker, signal: AbortSignal): Member {
-    const member = new Member({
+  #begin(name: string, start: StartWorker, signal: AbortSignal): ManagedWorker {
+    const worker = new ManagedWorker({
       name,
       start,
       registered: this.#plan.isNameAsked === true ? this.#registered : undefined,
       scheduler: this.schedulerAddress,
       signal,
-      onEnd: () => this.#members.delete(name),
+      onEnd: () => this.#managed.delete(name),
     });
-    this.#members.set(name, member);
-    return member;
+    this.#managed.set(name, worker);
+    return worker;
   }
 
   readonly #registered = async (name: string, signal: AbortSignal): Promise<Address> => {
@@ -342,8 +346,8 @@ export class ClusterRoles {
    * workers keep running.
    */
   async #add(workers: readonly (readonly [string, StartWorker])[], signal: AbortSignal): Promise<void> {
-    const members = workers.map(([name, start]) => this.#begin(name, start, signal));
-    const started = await Promise.allSettled(members.map((member) => member.started));
+    const managed = workers.map(([name, start]) => this.#begin(name, start, signal));
+    const started = await Promise.allSettled(managed.map((worker) => worker.started));
     const failed = started.find((result) => result.status === "rejected");
     if (failed !== undefined) throw failed.reason;
   }
@@ -352,8 +356,8 @@ export class ClusterRoles {
    * Retires workers. Their results are moved to the other workers first. A result that no other worker can
    * hold is lost, and computed again when workers join. Retirement continues if the caller stops waiting.
    */
-  async #leave(leaving: readonly Member[], signal: AbortSignal): Promise<void> {
-    for (const member of leaving) member.isLeaving = true;
+  async #leave(leaving: readonly ManagedWorker[], signal: AbortSignal): Promise<void> {
+    for (const worker of leaving) worker.isLeaving = true;
     await orAborted(this.#depart(() => this.#empty(leaving)), signal);
   }
 
@@ -366,21 +370,21 @@ export class ClusterRoles {
     return departure;
   }
 
-  async #empty(leaving: readonly Member[]): Promise<void> {
+  async #empty(leaving: readonly ManagedWorker[]): Promise<void> {
     try {
       // Include starting workers, which may have registered. The scheduler ignores unknown names.
       await this.#control.retire(leaving.map(({ name }) => name), true);
     } finally {
-      await Promise.all(leaving.map((member) => member.close()));
+      await Promise.all(leaving.map((worker) => worker.close()));
     }
   }
 
   /** Closes workers for adaptive scaling. A worker whose results can't be moved keeps running. */
-  async #closeSpared(members: readonly Member[]): Promise<void> {
-    const safe = await this.#control.retire(members.map(({ name }) => name));
-    const emptied = members.filter(({ name }) => safe.has(name));
+  async #closeSpared(managed: readonly ManagedWorker[]): Promise<void> {
+    const safe = await this.#control.retire(managed.map(({ name }) => name));
+    const emptied = managed.filter(({ name }) => safe.has(name));
     // Aborting a start can be slow, and the next poll must not wait for it.
-    await Promise.all(emptied.map((member) => member.isStarting ? void member.close() : member.close()));
+    await Promise.all(emptied.map((worker) => worker.isStarting ? void worker.close() : worker.close()));
   }
 
   async #close(): Promise<void> {
@@ -388,7 +392,7 @@ export class ClusterRoles {
     this.#adaptive?.stop();
     await this.#scaling.catch(() => {}); // the caller of that operation gets its error
     // A worker that fails to close must not keep the other workers and the scheduler running.
-    const ends = await Promise.allSettled(Array.from(this.#members.values(), (member) => member.close()));
+    const ends = await Promise.allSettled(Array.from(this.#managed.values(), (worker) => worker.close()));
     await this.#dashboard?.close();
     await this.#credentials?.close();
     await this.#control[Symbol.asyncDispose]();

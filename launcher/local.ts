@@ -13,7 +13,7 @@ import { Security } from "../security/security.ts";
 import type { RemoteWorkerOptions } from "./remote_messages.ts";
 import { processLimitsOf } from "../worker/driver/executor_selection.ts";
 import { Worker } from "../worker/worker.ts";
-import { ClusterRoles } from "./cluster_lifecycle.ts";
+import { ClusterLifecycle } from "./cluster_lifecycle.ts";
 import { type LocalClusterOptions, type LocalPlan, planOf } from "./options.ts";
 import { isLogged, quietConfig } from "./silence_logs.ts";
 import type { StartWorker } from "./spec.ts";
@@ -31,25 +31,25 @@ const MEASURES = [
 ];
 
 /** Starts a scheduler in this program, and workers in threads or processes. */
-export async function startLocal(options: LocalClusterOptions): Promise<ClusterRoles> {
+export async function startLocal(options: LocalClusterOptions): Promise<ClusterLifecycle> {
   const cores = coreCount();
   const { nWorkers = cores } = options;
-  const wished = planOf(options);
-  const { protocol, config, nthreads, processes } = wished;
+  const requested = planOf(options);
+  const { protocol, config, nthreads, processes } = requested;
   const { silenceLogs: silence = "warning" } = options;
   const quiet = quietConfig(config, silence);
   options.signal?.throwIfAborted();
-  processLimitsOf(wished.executor, config); // Validate now, not only when `adapt` starts a worker.
+  processLimitsOf(requested.executor, config); // Validate now, not only when `adapt` starts a worker.
   await using unused = new AsyncDisposableStack();
-  const waiting = processes ? await startAhead(wished, quiet, nWorkers, unused) : undefined;
+  const waiting = processes ? await startAhead(requested, quiet, nWorkers, unused) : undefined;
   const [security] = await Promise.all([
-    wished.security ?? (protocol === "tls" ? Security.temporary() : undefined),
+    requested.security ?? (protocol === "tls" ? Security.temporary() : undefined),
     import("../scheduler/scheduler_server.ts"), // load while another thread generates the first key (40 ms)
   ]);
-  const plan = { ...wished, security };
+  const plan = { ...requested, security };
   // The scheduler's HTTP port, which also has the metrics, is of no use with temporary certificates.
-  const hasHttpPort = plan.dashboard && security === wished.security;
-  return await ClusterRoles.start({
+  const hasHttpPort = plan.dashboard && security === requested.security;
+  return await ClusterLifecycle.start({
     name: "LocalCluster",
     servesDashboard: plan.dashboard && protocol === "tls",
     scheduler: ({ signal }) =>

@@ -6,11 +6,11 @@
 import { availableParallelism } from "node:os";
 import { needsPackageFiles, PACKAGE } from "../runtime/modules/package_files.ts";
 import { Security } from "../security/security.ts";
-import { ClusterRoles } from "./cluster_lifecycle.ts";
+import { ClusterLifecycle } from "./cluster_lifecycle.ts";
 import { npmDeno } from "./npm_deno.ts";
 import { type LocalClusterOptions, planOf } from "./options.ts";
 import type { RemoteRoleSpec } from "./remote_messages.ts";
-import { RemoteRole } from "./remote_process.ts";
+import { RemoteProcess } from "./remote_process.ts";
 
 const WHAT = "Client.connect without an address";
 
@@ -24,7 +24,7 @@ const LOOPBACK = "127.0.0.1";
  * @throws {DistributedError} With code `"NEEDS_DENO"` if npm's `deno` package is missing, and `"BUNDLED"` in
  * a bundle.
  */
-export async function startLocalFromNode(options: LocalClusterOptions): Promise<ClusterRoles> {
+export async function startLocalFromNode(options: LocalClusterOptions): Promise<ClusterLifecycle> {
   needsPackageFiles(WHAT);
   const deno = npmDeno(WHAT);
   const plan = planOf({ ...options, processes: true });
@@ -43,7 +43,7 @@ export async function startLocalFromNode(options: LocalClusterOptions): Promise<
   const config = plan.config.without("distributed.scheduler.contact-address");
   const security = plan.security ?? (protocol === "tls" ? await Security.temporary() : undefined);
   const start = (role: RemoteRoleSpec, signal: AbortSignal) =>
-    RemoteRole.start({
+    RemoteProcess.start({
       what: `The local ${role.role}`,
       role,
       security,
@@ -54,7 +54,7 @@ export async function startLocalFromNode(options: LocalClusterOptions): Promise<
       flags: ["--allow-all"],
       through: (args) => [deno, ...args],
     });
-  return await ClusterRoles.start({
+  return await ClusterLifecycle.start({
     name: "local cluster",
     scheduler: ({ signal }) =>
       start({ role: "scheduler", options: { host: LOOPBACK, port: 0, protocol } }, signal),

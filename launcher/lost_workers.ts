@@ -11,8 +11,8 @@ import type { Config } from "../runtime/config/config.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";
-import type { Member } from "./managed_worker.ts";
-import type { SchedulerControl } from "./scheduler_requests.ts";
+import type { ManagedWorker } from "./managed_worker.ts";
+import type { SchedulerRequests } from "./scheduler_requests.ts";
 
 const logger = getLogger("distributed.deploy");
 
@@ -26,11 +26,11 @@ export interface WatchedCluster {
   /** Measures time. */
   readonly clock: Clock;
   /** Queries the scheduler for its workers. */
-  readonly control: Pick<SchedulerControl, "workers">;
+  readonly control: Pick<SchedulerRequests, "workers">;
   /** Returns the workers of the cluster. */
-  readonly members: () => Iterable<
+  readonly managed: () => Iterable<
     Pick<
-      Member,
+      ManagedWorker,
       "name" | "isStarting" | "isLeaving" | "isRestarting" | "isFoundByName" | "noteListed" | "close"
     >
   >;
@@ -47,7 +47,7 @@ export function lostWorkerTimeout(config: Config): number {
 
 /** Polls the scheduler and closes lost workers until `signal` is aborted. Never rejects. */
 export async function endLostWorkers(
-  { clock, control, members }: WatchedCluster,
+  { clock, control, managed }: WatchedCluster,
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<void> {
@@ -57,7 +57,7 @@ export async function endLostWorkers(
   for (;;) {
     try {
       await clock.sleep(pauseMs, signal);
-      const running = [...members()].filter(({ isStarting, isLeaving, isRestarting, isFoundByName }) =>
+      const running = [...managed()].filter(({ isStarting, isLeaving, isRestarting, isFoundByName }) =>
         !isStarting && !isLeaving && !isRestarting && (timeoutMs < Infinity || isFoundByName)
       );
       if (running.length === 0) continue;
@@ -65,18 +65,18 @@ export async function endLostWorkers(
       const now = clock.now();
       const before = missing;
       missing = new Map();
-      for (const member of running) {
-        member.noteListed(known.get(member.name)?.address);
-        if (known.has(member.name)) continue;
-        const since = before.get(member.name) ?? now;
-        missing.set(member.name, since);
+      for (const worker of running) {
+        worker.noteListed(known.get(worker.name)?.address);
+        if (known.has(worker.name)) continue;
+        const since = before.get(worker.name) ?? now;
+        missing.set(worker.name, since);
         if (now - since < timeoutMs) continue;
-        missing.delete(member.name);
+        missing.delete(worker.name);
         logger.warning(
-          `Ending worker "${member.name}": the scheduler has not listed it for ${timeoutMs / 1000} s`,
+          `Ending worker "${worker.name}": the scheduler has not listed it for ${timeoutMs / 1000} s`,
         );
-        member.close().catch((error) => {
-          logger.warning(`Cannot close the lost worker "${member.name}": ${messageOf(error)}`);
+        worker.close().catch((error) => {
+          logger.warning(`Cannot close the lost worker "${worker.name}": ${messageOf(error)}`);
         });
       }
     } catch (error) {

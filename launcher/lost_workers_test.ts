@@ -6,7 +6,7 @@ import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
 
 Deno.test("endLostWorkers ends workers that the scheduler has not known for a while", async () => {
   const ended: string[] = [];
-  const memberOf = (name: string, fields = {}) => ({
+  const workerOf = (name: string, fields = {}) => ({
     name,
     isStarting: false,
     isLeaving: false,
@@ -16,13 +16,13 @@ Deno.test("endLostWorkers ends workers that the scheduler has not known for a wh
     close: () => Promise.resolve(void ended.push(`${name} at ${now}`)),
     ...fields,
   });
-  const members = [
-    memberOf("known"),
-    memberOf("back"),
-    memberOf("lost"),
-    memberOf("starting", { isStarting: true }),
-    memberOf("leaving", { isLeaving: true }),
-    memberOf("replaced", { isRestarting: true }),
+  const managed = [
+    workerOf("known"),
+    workerOf("back"),
+    workerOf("lost"),
+    workerOf("starting", { isStarting: true }),
+    workerOf("leaving", { isLeaving: true }),
+    workerOf("replaced", { isRestarting: true }),
   ];
   let end = new AbortController();
   let now = 0;
@@ -37,14 +37,14 @@ Deno.test("endLostWorkers ends workers that the scheduler has not known for a wh
   };
   const workers = () => {
     if (now === 10_000) return Promise.reject(new Error("busy"));
-    if (ended.length > 0) members.splice(2, 1);
+    if (ended.length > 0) managed.splice(2, 1);
     const names = now < 15_000 ? ["known"] : ["known", "back"];
     return Promise.resolve(
       new Map(names.map((name) => [name, { address: "tcp://w:1" as Address, status: "running" as const }])),
     );
   };
   await endLostWorkers(
-    { clock, control: { workers }, members: () => members },
+    { clock, control: { workers }, managed: () => managed },
     lostWorkerTimeout(new Config()),
     end.signal,
   );
@@ -53,7 +53,7 @@ Deno.test("endLostWorkers ends workers that the scheduler has not known for a wh
   end = new AbortController();
   const never = new Config().with({ "distributed.deploy.lost-worker-timeout": null });
   await endLostWorkers(
-    { clock, control: { workers }, members: () => members },
+    { clock, control: { workers }, managed: () => managed },
     lostWorkerTimeout(never),
     end.signal,
   );

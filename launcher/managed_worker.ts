@@ -9,7 +9,7 @@ import type { ClusterWorker, StartWorker } from "./spec.ts";
 const logger = getLogger("distributed.deploy");
 
 /** Options for starting a cluster's worker. */
-export interface MemberOptions {
+export interface ManagedWorkerOptions {
   /** The worker's name, unique in the cluster. */
   readonly name: string;
   /** Starts the worker. */
@@ -24,11 +24,11 @@ export interface MemberOptions {
   /** Aborts start-up. */
   readonly signal: AbortSignal;
   /** Called once, when the worker has ended or could not be started. */
-  readonly onEnd: (member: Member) => void;
+  readonly onEnd: (worker: ManagedWorker) => void;
 }
 
 /** A worker that is starting, running or leaving. */
-export class Member {
+export class ManagedWorker {
   /** The worker's name, unique in the cluster. */
   readonly name: string;
   /** Resolves when the worker has registered; rejects if it could not be started. */
@@ -45,7 +45,7 @@ export class Member {
   #closing: Promise<void> | undefined;
 
   /** Starts the worker. */
-  constructor(options: MemberOptions) {
+  constructor(options: ManagedWorkerOptions) {
     this.name = options.name;
     this.started = this.#start(options);
     this.started.catch(() => options.onEnd(this));
@@ -78,7 +78,7 @@ export class Member {
     return address === "" ? undefined : address as Address;
   }
 
-  async #start({ name, start, registered, scheduler, signal, onEnd }: MemberOptions): Promise<void> {
+  async #start({ name, start, registered, scheduler, signal, onEnd }: ManagedWorkerOptions): Promise<void> {
     const given = AbortSignal.any([signal, this.#giveUp.signal]);
     given.throwIfAborted();
     const role = checkedRole(`worker "${name}"`, await start(scheduler, { name, signal: given }));

@@ -38,7 +38,7 @@ export interface RemoteRoleOptions extends RemoteTaskOptions {
 }
 
 /** A scheduler or worker that runs on another machine. */
-export class RemoteRole implements ClusterRole {
+export class RemoteProcess implements ClusterRole {
   /** The role's contact address. A worker's address changes when its nanny restarts it. */
   address: string;
   /** Resolves when the role has ended; rejects if it failed. */
@@ -60,13 +60,13 @@ export class RemoteRole implements ClusterRole {
    * @throws {DistributedError} If this program lacks permission to run the command, or if the scheduler or
    * worker fails to start.
    */
-  static async start(options: RemoteRoleOptions): Promise<RemoteRole> {
+  static async start(options: RemoteRoleOptions): Promise<RemoteProcess> {
     const { what, signal, folder, flags, through } = options;
     if (runtime.name === "Deno") checkMayRun(through([])[0]);
     const task = await remoteTask(options);
     signal.throwIfAborted();
     const started = Promise.withResolvers<string>();
-    let running: RemoteRole | undefined;
+    let running: RemoteProcess | undefined;
     const lines: string[] = [];
     const child = Child.start({
       module: packageModule(ENTRY, folder),
@@ -94,7 +94,7 @@ export class RemoteRole implements ClusterRole {
       );
     });
     try {
-      return running = new RemoteRole(child, what, await orAborted(started.promise, signal));
+      return running = new RemoteProcess(child, what, await orAborted(started.promise, signal));
     } catch (error) {
       started.promise.catch(() => {}); // it may reject later, when nobody waits for it
       await child[Symbol.asyncDispose]();

@@ -37,7 +37,7 @@ export interface ListedWorker {
 }
 
 /** A cluster's connection to its scheduler, opened on the first request. */
-export class SchedulerControl implements AsyncDisposable {
+export class SchedulerRequests implements AsyncDisposable {
   readonly #options: ControlOptions;
   readonly #open = new AsyncDisposableStack();
   #pool: Promise<ConnectionPool> | undefined;

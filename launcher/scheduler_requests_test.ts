@@ -3,9 +3,9 @@ import type { Comm } from "../comm/core/comm.ts";
 import { listen } from "../comm/core/listen.ts";
 import { systemPlatform } from "../comm/core/injected_dependencies.ts";
 import { Config } from "../runtime/config/config.ts";
-import { SchedulerControl } from "./scheduler_requests.ts";
+import { SchedulerRequests } from "./scheduler_requests.ts";
 
-Deno.test("SchedulerControl.addressOf shares one poll of Python's scheduler among all waiters", async () => {
+Deno.test("SchedulerRequests.addressOf shares one poll of Python's scheduler among all waiters", async () => {
   const names = Array.from({ length: 20 }, (_, i) => String(i));
   const workers = Object.fromEntries(names.map((name) => [`tcp://w:${name}`, { name, status: "running" }]));
   const identity = { type: "Scheduler", id: "s", address: "tcp://s:1", n_workers: names.length, workers };
@@ -24,7 +24,7 @@ Deno.test("SchedulerControl.addressOf shares one poll of Python's scheduler amon
     }
   };
   await using listener = await listen("inproc://", { onComm: (comm) => void serve(comm).catch(() => {}) });
-  await using control = new SchedulerControl({
+  await using control = new SchedulerRequests({
     address: listener.contactAddress,
     security: undefined,
     config: new Config(),

@@ -31,7 +31,7 @@ import { withoutFrames } from "../runtime/modules/stack_filter.ts";
 import type { PluginScheduler } from "../runtime/plugins/plugins.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { encodeError } from "../protocol/values/errors/remote_error.ts";
-import { Backlogs } from "../comm/rpc/fairness/send_queue_limits.ts";
+import { SendQueueLimits } from "../comm/rpc/fairness/send_queue_limits.ts";
 import { accessGuard } from "../comm/rpc/access_guard.ts";
 import { serve } from "../comm/rpc/handlers.ts";
 import { describeConnections } from "../comm/rpc/connection_info.ts";
@@ -228,7 +228,7 @@ export class SchedulerServer {
     const streams = new Streams({
       ...shared,
       machines: this.#machines,
-      backlogs: new Backlogs(settings.limits),
+      backlogs: new SendQueueLimits(settings.limits),
       platform,
       commOptions,
       log,

@@ -1,7 +1,7 @@
 /** Injects planned faults into a test cluster, and undoes them after their duration. */
 
 import type { Way } from "./network_conditions.ts";
-import type { Engine } from "./test_cluster_internals.ts";
+import type { TestClusterEngine } from "./test_cluster_internals.ts";
 import { type Fault, FAULT_WORDS } from "./faults.ts";
 
 /** Factor by which a `"slow"` fault raises latency and lowers bandwidth. */
@@ -11,13 +11,13 @@ const SLOWNESS = 1000;
 export class FaultInjector {
   /** Faults that have happened. */
   readonly happened: Fault[] = [];
-  readonly #engine: Engine;
+  readonly #engine: TestClusterEngine;
   readonly #faults: Iterator<Fault>;
   readonly #way: Way;
   readonly #start: number;
 
   /** Schedules the first fault. Fault times count from now. */
-  constructor(engine: Engine, faults: Iterator<Fault>, way: Way) {
+  constructor(engine: TestClusterEngine, faults: Iterator<Fault>, way: Way) {
     this.#engine = engine;
     this.#faults = faults;
     this.#way = way;

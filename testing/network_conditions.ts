@@ -2,7 +2,7 @@
 
 import { isRecord } from "../protocol/messages/types/field_validators.ts";
 import { briefly, isBatch } from "./world/trace_format.ts";
-import type { Role } from "./world/simulated_process.ts";
+import type { SimulatedProcess } from "./world/simulated_process.ts";
 import type { VirtualComm } from "./world/virtual_comm.ts";
 import type { Faults } from "./world/virtual_network.ts";
 import type { World } from "./world/simulation_loop.ts";
@@ -50,16 +50,16 @@ export class NetworkConditions implements Faults {
     this.#slow.clear();
   }
 
-  delay(from: Role, to: Role | undefined, bytes: number): number {
+  delay(from: SimulatedProcess, to: SimulatedProcess | undefined, bytes: number): number {
     const way = to === undefined ? this.#normal : this.#slow.get(pair(from.name, to.name)) ?? this.#normal;
     return this.world.delay(way.latency) + bytes / way.bandwidth;
   }
 
-  isCut(from: Role, to: Role): boolean {
+  isCut(from: SimulatedProcess, to: SimulatedProcess): boolean {
     return this.#cut.size > 0 && this.#cut.has(pair(from.name, to.name));
   }
 
-  dial(from: Role, to: Role): "works" | "is not answered" {
+  dial(from: SimulatedProcess, to: SimulatedProcess): "works" | "is not answered" {
     return this.isCut(from, to) ? "is not answered" : "works";
   }
 

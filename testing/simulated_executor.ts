@@ -35,7 +35,7 @@ import { isReschedule, skippedInputsOf } from "../worker/executor/reschedule.ts"
 import { cancelledError, timeoutError } from "../worker/executor/stopped_task_errors.ts";
 import { runIn } from "./virtual_timers.ts";
 import { currentRun, type RunSetting, TaskRun } from "./task_run.ts";
-import type { Role } from "./world/simulated_process.ts";
+import type { SimulatedProcess } from "./world/simulated_process.ts";
 
 interface Loaded {
   readonly body: Uint8Array;
@@ -43,10 +43,10 @@ interface Loaded {
 }
 
 /** Simulates the threads of one worker, or of one actor. */
-export class TaskRunner implements Executor {
+export class SimulatedExecutor implements Executor {
   readonly nthreads: number;
   readonly #options: ExecutorOptions;
-  readonly #role: Role;
+  readonly #role: SimulatedProcess;
   readonly #setting: RunSetting;
   readonly #onClosed: () => void;
   readonly #actor = new ActorHost();
@@ -69,7 +69,7 @@ export class TaskRunner implements Executor {
   readonly #running = new Map<Key, TaskRun>();
 
   /** Creates an idle executor for the worker `role`. */
-  constructor(role: Role, setting: RunSetting, options: ExecutorOptions, onClosed: () => void) {
+  constructor(role: SimulatedProcess, setting: RunSetting, options: ExecutorOptions, onClosed: () => void) {
     this.#onClosed = onClosed;
     this.nthreads = options.nthreads;
     this.#options = options;

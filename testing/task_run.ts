@@ -16,8 +16,8 @@ import { announceTasks, type CurrentTask } from "../worker/executor/current_task
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";
 import type { ActorHost } from "../worker/executor/guest/actors/actor_host.ts";
 import type { ExternalIo, Waiting } from "./external_io.ts";
-import { runIn, type Surroundings, surroundings, Timers } from "./virtual_timers.ts";
-import type { Role } from "./world/simulated_process.ts";
+import { runIn, type Surroundings, surroundings, VirtualTimers } from "./virtual_timers.ts";
+import type { SimulatedProcess } from "./world/simulated_process.ts";
 
 /** Cluster-wide settings for task runs. */
 export interface RunSetting {
@@ -55,7 +55,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
   /** The task to run. */
   readonly request: ExecutionRequest;
   /** The task's timers, which are cancelled when it ends. */
-  readonly timers: Timers;
+  readonly timers: VirtualTimers;
   /** Start time, in seconds since the epoch. */
   readonly start: number;
   /** Why the task is being stopped, if it is. */
@@ -64,7 +64,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
   isAwaiting = false;
   /** Whether the task has seceded, freeing its thread for other tasks. */
   hasSeceded = false;
-  readonly #role: Role;
+  readonly #role: SimulatedProcess;
   readonly #setting: RunSetting;
   readonly #place: RunPlace;
   readonly #stopped = Promise.withResolvers<void>();
@@ -77,9 +77,9 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
   #isEnded = false;
 
   /** Starts the run at the current virtual time. */
-  constructor(request: ExecutionRequest, role: Role, setting: RunSetting, place: RunPlace) {
+  constructor(request: ExecutionRequest, role: SimulatedProcess, setting: RunSetting, place: RunPlace) {
     this.request = request;
-    this.timers = new Timers(role.platform.clock, setting.onStep);
+    this.timers = new VirtualTimers(role.platform.clock, setting.onStep);
     this.start = role.platform.clock.time();
     this.#role = role;
     this.#setting = setting;

@@ -17,7 +17,7 @@ import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { NAME, RESOURCES } from "../protocol/messages/types/name_validators.ts";
 import { THREADS } from "../worker/driver/options.ts";
 import type { Way } from "./network_conditions.ts";
-import { Engine, SCHEDULER_ADDRESS } from "./test_cluster_internals.ts";
+import { SCHEDULER_ADDRESS, TestClusterEngine } from "./test_cluster_internals.ts";
 import { type Fault, FAULTS, faultsOf, type RandomFaults } from "./faults.ts";
 import { watchGlobals } from "./virtual_timers.ts";
 import { announceRuns } from "./task_run.ts";
@@ -136,7 +136,7 @@ const BANDWIDTH_NORMAL = 1e9;
 
 interface Made {
   readonly seed: number;
-  readonly engine: Engine;
+  readonly engine: TestClusterEngine;
   readonly injector: FaultInjector;
   readonly way: Way;
   readonly nthreads: number;
@@ -167,7 +167,7 @@ interface Made {
 export class TestCluster implements AsyncDisposable {
   /** Seed of all randomness in this cluster. */
   readonly seed: number;
-  readonly #engine: Engine;
+  readonly #engine: TestClusterEngine;
   readonly #injector: FaultInjector;
   readonly #way: Way;
   readonly #threadsPerWorker: number;
@@ -204,7 +204,7 @@ export class TestCluster implements AsyncDisposable {
     if (level !== false) stack.use(silenceLogs(level));
     stack.use(watchGlobals());
     announceRuns();
-    const engine = new Engine({
+    const engine = new TestClusterEngine({
       seed,
       config: configOf(options.config, new Config()),
       way,

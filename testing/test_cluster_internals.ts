@@ -6,7 +6,7 @@
 import { type Client, clientOf, onceClosed } from "../client/client.ts";
 import type { SessionOptions } from "../client/session/connect.ts";
 import { OwnCluster } from "../client/session/own_cluster.ts";
-import { SchedulerControl } from "../launcher/scheduler_requests.ts";
+import { SchedulerRequests } from "../launcher/scheduler_requests.ts";
 import { Session } from "../client/session/session.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { DistributedError } from "../internal/errors.ts";
@@ -18,10 +18,10 @@ import { MemoryStore } from "../worker/memory/memory_store.ts";
 import { ReconnectingWorker } from "../worker/reconnect.ts";
 import { NetworkConditions, type Way } from "./network_conditions.ts";
 import { ExternalIo } from "./external_io.ts";
-import { runIn, type Surroundings, Timers } from "./virtual_timers.ts";
+import { runIn, type Surroundings, VirtualTimers } from "./virtual_timers.ts";
 import { TimeDriver } from "./advance_virtual_time.ts";
-import { TaskRunner } from "./simulated_executor.ts";
-import { Role, type RoleKind } from "./world/simulated_process.ts";
+import { SimulatedExecutor } from "./simulated_executor.ts";
+import { type RoleKind, SimulatedProcess } from "./world/simulated_process.ts";
 import { VirtualNetwork } from "./world/virtual_network.ts";
 import { World } from "./world/simulation_loop.ts";
 
@@ -44,7 +44,7 @@ const PAUSE_MS = 5000;
 /** Maximum number of tasks listed in the error when the cluster stalls. */
 const NAMED_MAX = 5;
 
-/** Options of an {@linkcode Engine}. */
+/** Options of an {@linkcode TestClusterEngine}. */
 export interface EngineOptions {
   /** Seed of all random choices. */
   readonly seed: number;
@@ -71,20 +71,20 @@ export interface WorkerSpec {
 }
 
 interface RunningScheduler {
-  readonly role: Role;
+  readonly role: SimulatedProcess;
   state: SchedulerState | undefined;
 }
 
 /** A simulated worker of the cluster, from its start until it stops or is killed. */
 interface Member {
   readonly spec: WorkerSpec;
-  readonly role: Role;
-  readonly runners: Set<TaskRunner>;
+  readonly role: SimulatedProcess;
+  readonly runners: Set<SimulatedExecutor>;
   worker: ReconnectingWorker | undefined;
 }
 
 /** Creates and controls the scheduler, workers, clients and network of one test cluster. */
-export class Engine {
+export class TestClusterEngine {
   /** Virtual time and the event trace. */
   readonly world: World;
   /** Slow and partitioned routes. */
@@ -97,7 +97,7 @@ export class Engine {
   readonly #network: VirtualNetwork;
   readonly #outside: ExternalIo;
   readonly #members = new Map<string, Member>();
-  readonly #clients = new Map<Client, { readonly session: Session; readonly role: Role }>();
+  readonly #clients = new Map<Client, { readonly session: Session; readonly role: SimulatedProcess }>();
   readonly #programs = new Set<Surroundings>();
   /** Rejects when the cluster stalls. */
   readonly #stalled = Promise.withResolvers<never>();
@@ -206,7 +206,7 @@ export class Engine {
       platform: role.platform,
       makeStore: () => new MemoryStore(),
       startExecutor: (given) => {
-        const runner = new TaskRunner(role, setting, given, () => member.runners.delete(runner));
+        const runner = new SimulatedExecutor(role, setting, given, () => member.runners.delete(runner));
         member.runners.add(runner);
         return Promise.resolve(runner);
       },
@@ -267,7 +267,7 @@ export class Engine {
   /** Calls `program` with virtual timers, clocks and randomness. */
   async run<T>(program: () => T | Promise<T>): Promise<T> {
     const role = this.#makeRole("client", "program", "10.0.3.1");
-    const timers = new Timers(
+    const timers = new VirtualTimers(
       role.platform.clock,
       () => this.timeDriver.step(),
       () => this.timeDriver.wake(),
@@ -294,7 +294,7 @@ export class Engine {
   async close(cancel: AbortSignal): Promise<void> {
     const { platform } = this.#makeRole("client", "cluster", "10.0.3.2");
     const { config } = this.#options;
-    const control = new SchedulerControl({
+    const control = new SchedulerRequests({
       address: SCHEDULER_ADDRESS,
       security: undefined,
       config,
@@ -322,11 +322,17 @@ export class Engine {
     }
   }
 
-  #makeRole(kind: RoleKind, name: string, host: string): Role {
-    return new Role(this.world, this.#network, { kind, number: ++this.#roles, name, host, epoch: EPOCH });
+  #makeRole(kind: RoleKind, name: string, host: string): SimulatedProcess {
+    return new SimulatedProcess(this.world, this.#network, {
+      kind,
+      number: ++this.#roles,
+      name,
+      host,
+      epoch: EPOCH,
+    });
   }
 
-  #kill(role: Role, isMachineGone: boolean): void {
+  #kill(role: SimulatedProcess, isMachineGone: boolean): void {
     this.#network.drop(role, isMachineGone);
     role.kill(isMachineGone);
   }

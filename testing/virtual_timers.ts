@@ -9,7 +9,7 @@ import type { Clock } from "../internal/async/clock.ts";
 /** The virtual timers and randomness that simulated code uses. */
 export interface Surroundings {
   /** The code's timers. */
-  readonly timers: Timers;
+  readonly timers: VirtualTimers;
   /** Replacement for `Math.random`. */
   random(): number;
 }
@@ -27,7 +27,7 @@ export function surroundings(): Surroundings | undefined {
 }
 
 /** The timers of one program or task. */
-export class Timers {
+export class VirtualTimers {
   /** The clock that drives the timers. */
   readonly clock: Clock;
   readonly #onFired: () => void;

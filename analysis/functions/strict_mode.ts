@@ -24,7 +24,8 @@ const MOVING = /^(copyWithin|fill|reverse|shift|sort|splice|unshift)$/;
 export function findStrictDifference(fn: FunctionNode): string | undefined {
   /** @param owner The function that gives `this` and `arguments` to `node`. */
   function visit(node: AnyNode, owner: FunctionNode, isMethod: boolean): string | undefined {
-    if (node.type === "ClassBody" || (isFunctionNode(node) && saysStrict(node))) return undefined; // always strict
+    // Classes are always strict.
+    if (node.type === "ClassBody" || (isFunctionNode(node) && saysStrict(node))) return undefined;
     if (node.type === "ThisExpression" && !isMethod) return '"this" in a function that is not a method';
     if (identifierOf(node) === "arguments" && changesParameters(owner)) {
       return '"arguments" together with reassigned parameters';

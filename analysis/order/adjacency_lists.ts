@@ -6,7 +6,7 @@
 import { assert } from "../../internal/assert.ts";
 
 /** A list of neighbours for each task, such as its inputs. A list may have duplicates. */
-export class Edges {
+export class AdjacencyLists {
   /** All lists, concatenated. */
   readonly #targets: Uint32Array;
   /** Start offset of each list, followed by the end offset of the last list. */
@@ -42,8 +42,8 @@ export class Edges {
   }
 
   /** Returns the graph with all edges reversed. Each list is sorted by `order`. */
-  reversed(order: Uint32Array): Edges {
-    const reversed = new Edges(order.length, this.#size);
+  reversed(order: Uint32Array): AdjacencyLists {
+    const reversed = new AdjacencyLists(order.length, this.#size);
     const starts = reversed.#starts;
     for (let i = 0; i < this.#size; i++) (starts[this.#targets[i] as number] as number)++;
     for (let i = 0; i < order.length; i++) (starts[i + 1] as number) += starts[i] as number;

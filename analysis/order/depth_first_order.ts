@@ -7,7 +7,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { Edges } from "./adjacency_lists.ts";
+import type { AdjacencyLists } from "./adjacency_lists.ts";
 
 /**
  * Limit for detours, in which the walk computes all dependents of a result early so that the result can be
@@ -19,11 +19,11 @@ const NEAR = 8;
 const NONE = -1;
 
 /** One depth-first walk through an acyclic graph. */
-export class Walk {
+export class DepthFirstOrder {
   /** Whether the walk took a detour; see the constructor's `takesDetours`. */
   tookDetour = false;
-  readonly #inputs: Edges;
-  readonly #dependents: Edges;
+  readonly #inputs: AdjacencyLists;
+  readonly #dependents: AdjacencyLists;
   readonly #submitted: Uint32Array;
   readonly #takesDetours: boolean;
   /** The tasks ordered so far. */
@@ -62,7 +62,12 @@ export class Walk {
    * @param takesDetours Whether to run all nearby dependents of a shared result before continuing to the
    * goal. Otherwise the result is held all the way to a distant goal.
    */
-  constructor(inputs: Edges, dependents: Edges, submitted: Uint32Array, takesDetours: boolean) {
+  constructor(
+    inputs: AdjacencyLists,
+    dependents: AdjacencyLists,
+    submitted: Uint32Array,
+    takesDetours: boolean,
+  ) {
     const { length } = submitted;
     this.#inputs = inputs;
     this.#dependents = dependents;
@@ -123,7 +128,7 @@ export class Walk {
   }
 
   /** Returns the first neighbour of a task that is not ordered yet, or `NONE`. */
-  #next(edges: Edges, positions: Uint32Array, task: number): number { // hot: per task
+  #next(edges: AdjacencyLists, positions: Uint32Array, task: number): number { // hot: per task
     const count = edges.count(task);
     let i = positions[task] as number;
     while (i < count && this.#isDone[edges.at(task, i)] === 1) i++;

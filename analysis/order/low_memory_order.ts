@@ -4,8 +4,8 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { Edges } from "./adjacency_lists.ts";
-import { Walk } from "./depth_first_order.ts";
+import type { AdjacencyLists } from "./adjacency_lists.ts";
+import { DepthFirstOrder } from "./depth_first_order.ts";
 
 /** Holding up to 10 results at a time is not worth reordering for. */
 const FEW = 10;
@@ -38,7 +38,7 @@ export interface HeldResults {
 }
 
 /** Counts the results that are held if tasks run in `order`. */
-export function heldResults(inputs: Edges, order: Uint32Array): HeldResults {
+export function heldResults(inputs: AdjacencyLists, order: Uint32Array): HeldResults {
   let needed = 0;
   for (let task = 0; task < order.length; task++) needed = Math.max(needed, inputs.count(task));
   const all = peakOf(inputs, order, needed);
@@ -52,7 +52,12 @@ export function heldResults(inputs: Edges, order: Uint32Array): HeldResults {
  * @param dependents Dependents of each task. If given, only results with more than `FEW_DEPENDENTS`
  * dependents count.
  */
-function peakOf(inputs: Edges, order: Uint32Array, widest: number, dependents?: Edges): number {
+function peakOf(
+  inputs: AdjacencyLists,
+  order: Uint32Array,
+  widest: number,
+  dependents?: AdjacencyLists,
+): number {
   const isUsed = new Uint8Array(order.length);
   let held = 0;
   let peak = 0;
@@ -82,7 +87,7 @@ function peakOf(inputs: Edges, order: Uint32Array, widest: number, dependents?: 
  * @param few Skip the search if `submitted` holds at most this many results.
  */
 export function* lowMemoryOrder(
-  inputs: Edges,
+  inputs: AdjacencyLists,
   submitted: Uint32Array,
   few: number = FEW,
 ): Generator<undefined, Uint32Array> {
@@ -111,25 +116,25 @@ interface Candidate extends HeldResults {
  * returns the better order. Neither way is better on all graphs.
  */
 function* bestWalk(
-  inputs: Edges,
-  dependents: Edges,
+  inputs: AdjacencyLists,
+  dependents: AdjacencyLists,
   submitted: Uint32Array,
 ): Generator<undefined, Candidate> {
-  const withDetours = new Walk(inputs, dependents, submitted, true);
+  const withDetours = new DepthFirstOrder(inputs, dependents, submitted, true);
   const first = yield* finish(withDetours, inputs);
   if (!withDetours.tookDetour) return first;
-  const second = yield* finish(new Walk(inputs, dependents, submitted, false), inputs);
+  const second = yield* finish(new DepthFirstOrder(inputs, dependents, submitted, false), inputs);
   return first.all + first.passing < second.all + second.passing ? first : second;
 }
 
-function* finish(walk: Walk, inputs: Edges): Generator<undefined, Candidate> {
+function* finish(walk: DepthFirstOrder, inputs: AdjacencyLists): Generator<undefined, Candidate> {
   do yield; while (walk.advance(TASKS_PER_STEP));
   const order = walk.order();
   return { order, ...heldResults(inputs, order) };
 }
 
 /** Like {@linkcode lowMemoryOrder}, but never yields. For small graphs. */
-export function lowMemoryOrderSync(inputs: Edges, submitted: Uint32Array): Uint32Array {
+export function lowMemoryOrderSync(inputs: AdjacencyLists, submitted: Uint32Array): Uint32Array {
   const search = lowMemoryOrder(inputs, submitted);
   for (let step = search.next();; step = search.next()) if (step.done) return step.value;
 }

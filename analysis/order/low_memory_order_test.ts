@@ -1,17 +1,17 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
 import fc from "fast-check";
 import { GRAPH_SHAPES, type GraphShape } from "../../tests/support/scheduler/graph_shapes.ts";
-import { Edges } from "./adjacency_lists.ts";
+import { AdjacencyLists } from "./adjacency_lists.ts";
 import { heldResults, lowMemoryOrder, lowMemoryOrderSync } from "./low_memory_order.ts";
-import { Walk } from "./depth_first_order.ts";
+import { DepthFirstOrder } from "./depth_first_order.ts";
 
 const range = (length: number, first = 0) => Array.from({ length }, (_, i) => first + i);
 const roots = (count: number): number[][] => range(count).map(() => []);
 /** Two maps, and a map over both. */
 const zip = (pairs: number) => [...roots(2 * pairs), ...range(pairs).map((i) => [i, pairs + i])];
 
-function submit(graph: GraphShape): [Edges, Uint32Array] {
-  const inputs = new Edges(graph.length, graph.flat().length);
+function submit(graph: GraphShape): [AdjacencyLists, Uint32Array] {
+  const inputs = new AdjacencyLists(graph.length, graph.flat().length);
   for (const list of graph) {
     for (const input of list) inputs.add(input);
     inputs.endList();
@@ -21,7 +21,7 @@ function submit(graph: GraphShape): [Edges, Uint32Array] {
 
 function walk(graph: GraphShape, takesDetours: boolean): number[] {
   const [inputs, submitted] = submit(graph);
-  const walk = new Walk(inputs, inputs.reversed(submitted), submitted, takesDetours);
+  const walk = new DepthFirstOrder(inputs, inputs.reversed(submitted), submitted, takesDetours);
   while (walk.advance(7));
   return [...walk.order()];
 }
@@ -31,7 +31,7 @@ function heldAfterOrdering(graph: GraphShape) {
   return heldResults(inputs, lowMemoryOrderSync(inputs, submitted));
 }
 
-Deno.test("Walk orders each task once, after its inputs", () => {
+Deno.test("DepthFirstOrder orders each task once, after its inputs", () => {
   fc.assert(fc.property(GRAPH_SHAPES, fc.boolean(), (graph, takesDetours) => {
     const order = walk(graph, takesDetours);
     assertEquals(order.toSorted((a, b) => a - b), range(graph.length));
@@ -39,7 +39,7 @@ Deno.test("Walk orders each task once, after its inputs", () => {
   }));
 });
 
-Deno.test("Walk runs the last dependent of a result at once, to free the result", () => {
+Deno.test("DepthFirstOrder runs the last dependent of a result at once, to free the result", () => {
   assertEquals(walk([[], [0], [], [1, 2], [0], [3, 4]], false), [0, 1, 4, 2, 3, 5]);
 });
 

@@ -190,10 +190,10 @@ export class Driver {
     return this.#confirmation;
   }
 
-  #resolveAcked(heard: number): void {
+  #resolveAcked(acked: number): void {
     for (
       let first = this.#awaitingAck.at(0);
-      first !== undefined && first.number <= heard;
+      first !== undefined && first.number <= acked;
       first = this.#awaitingAck.at(0)
     ) {
       this.#awaitingAck.drop();

@@ -48,7 +48,7 @@ async function start(together: number, options: Partial<ServerOptions> = {}, dis
     burst: async (op?: string) => assertEquals(await Promise.all(ask(op)), numbers),
     allHeld: () => new Promise<void>((resolve) => onHeld = () => held.length === BURST && resolve()),
     carriers: () => new Set(pool.openComms.flatMap(({ carrier }) => carrier ?? [])),
-    links: () => pool.openComms.filter(({ carrier }) => carrier === undefined).length,
+    connections: () => pool.openComms.filter(({ carrier }) => carrier === undefined).length,
     async [Symbol.asyncDispose]() {
       await pool.close();
       await server.close();
@@ -60,7 +60,7 @@ Deno.test("A high-latency client sends a whole burst at once, on a few connectio
   await using peer = await start(BURST);
   for (let round = 0; round < 2; round++) {
     await peer.burst();
-    assertEquals([peer.links(), peer.carriers().size, peer.pool.openComms.length], [8, 1, BURST]);
+    assertEquals([peer.connections(), peer.carriers().size, peer.pool.openComms.length], [8, 1, BURST]);
   }
 });
 

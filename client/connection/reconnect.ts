@@ -165,8 +165,8 @@ export class Reconnector {
       this.id = found.client;
       this.pending = undefined;
       logger[level](`Reconnected to the scheduler at "${address}"`);
-      driver.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
-      for (const [topic, heard] of driver.listeners.heard) {
+      driver.handleNow([{ op: "resume", acked: found.start.heard ?? 0 }, { op: "beat" }]);
+      for (const [topic, heard] of driver.listeners.received) {
         const message = { op: "subscribe-topic", topic, ...!isPython && { heard } } as const;
         if (!this.#lifecycle.hasEnded) driver.handleNow([{ op: "send", message }]);
       }

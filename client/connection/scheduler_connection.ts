@@ -46,7 +46,7 @@ export class SchedulerConnection {
   readonly #stream: BatchedSend<ClientStreamMessage>;
   readonly #dask: DaskMessages;
   #reading: Promise<unknown> = Promise.resolve();
-  #pulse: BackgroundHeartbeats | undefined;
+  #heartbeats: BackgroundHeartbeats | undefined;
 
   /** @param dask Translates messages for Dask's scheduler; shared by all connections of a client. */
   constructor(
@@ -96,7 +96,7 @@ export class SchedulerConnection {
     const intervalMs = this.#pool.liveness.beatMs(this.comm);
     if (intervalMs === Infinity) return;
     const task = { scheduler: this.address, ip: this.comm.peerIp, client, secret, intervalMs };
-    this.#pulse = new BackgroundHeartbeats(task, context, this.#pool, this.#clock);
+    this.#heartbeats = new BackgroundHeartbeats(task, context, this.#pool, this.#clock);
   }
 
   /**
@@ -161,7 +161,7 @@ export class SchedulerConnection {
 
   /** Stops the background heartbeats. Idempotent. */
   stopHeartbeats(): void {
-    this.#pulse?.stop();
+    this.#heartbeats?.stop();
   }
 
   /** Closes the connection immediately. Idempotent. */

@@ -17,11 +17,11 @@ export type TopicListener = (event: TopicEvent, isRefusal: boolean) => void;
 export class TopicListeners {
   readonly #byTopic = new Map<string, Set<TopicListener>>();
   /** Number of events received on each topic since its current subscription started. */
-  readonly #heard = new Map<string, number>();
+  readonly #received = new Map<string, number>();
 
   /** The subscribed topics, each with the number of events received. */
-  get heard(): ReadonlyMap<string, number> {
-    return this.#heard;
+  get received(): ReadonlyMap<string, number> {
+    return this.#received;
   }
 
   /**
@@ -43,7 +43,7 @@ export class TopicListeners {
     if (listeners !== undefined) listeners.add(listener);
     else {
       this.#byTopic.set(topic, new Set([listener]));
-      this.#heard.set(topic, 0);
+      this.#received.set(topic, 0);
     }
     return listeners === undefined;
   }
@@ -52,7 +52,7 @@ export class TopicListeners {
   remove(topic: string, listener: TopicListener): boolean {
     const listeners = this.#byTopic.get(topic);
     if (listeners?.delete(listener) !== true || listeners.size > 0) return false;
-    this.#heard.delete(topic);
+    this.#received.delete(topic);
     return this.#byTopic.delete(topic);
   }
 
@@ -60,8 +60,8 @@ export class TopicListeners {
   notify({ topic, event, refused }: TopicReport): void {
     const [, text] = event;
     if (topic === "warn" && !refused && typeof text === "string") logger.warning(text);
-    const heard = this.#heard.get(topic);
-    if (heard !== undefined) this.#heard.set(topic, heard + 1);
+    const received = this.#received.get(topic);
+    if (received !== undefined) this.#received.set(topic, received + 1);
     for (const listener of this.#byTopic.get(topic) ?? []) listener(event, refused === true);
   }
 }

@@ -42,8 +42,8 @@ interface Total {
 }
 
 /** Returns the report's HTML. */
-export function reportPage(facts: ReportData): string {
-  const totals = totalsOf(facts.runs);
+export function reportPage(data: ReportData): string {
+  const totals = totalsOf(data.runs);
   return markup`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -52,17 +52,17 @@ export function reportPage(facts: ReportData): string {
 <title>Dask performance report</title>
 <style>${new Markup(STYLE)}</style>
 <h1>Performance report</h1>
-${summary(facts, totals)}
+${summary(data, totals)}
 <h2>Task stream</h2>
-${facts.runs.length === 0 ? markup`<p>No task ended in this time.</p>` : taskStream(facts, totals)}
+${data.runs.length === 0 ? markup`<p>No task ended in this time.</p>` : taskStream(data, totals)}
 <h2>Tasks by prefix</h2>
 ${prefixTable(totals)}
 <h2>Memory</h2>
-${charts.memoryChart(facts.memory, facts)}
+${charts.memoryChart(data.memory, data)}
 <h2>Workers</h2>
-${workerTable(facts)}
-${longestTable(facts.runs)}
-${failedTable(facts.runs)}
+${workerTable(data)}
+${longestTable(data.runs)}
+${failedTable(data.runs)}
 </html>
 `.text;
 }
@@ -72,7 +72,7 @@ function summary({ cluster, runs, start, stop }: ReportData, totals: readonly To
   const compute = sum(totals, (total) => total.compute);
   const { totalThreads: threads, nWorkers: workers } = cluster;
   const share = threads * seconds === 0 ? 0 : Math.min(compute / threads / seconds, 1);
-  const facts = {
+  const rows = {
     "From": new Date(start).toISOString(),
     "Duration": formatSeconds(seconds),
     "Scheduler": cluster.address,
@@ -81,7 +81,7 @@ function summary({ cluster, runs, start, stop }: ReportData, totals: readonly To
     "Compute time": `${formatSeconds(compute)}, ${Math.round(share * 100)} % of the threads' capacity`,
     "Transfer time": formatSeconds(sum(totals, ({ transfer }) => transfer)),
   };
-  return markup`<dl>${Object.entries(facts).map(([name, fact]) => markup`<dt>${name}<dd>${fact}\n`)}</dl>`;
+  return markup`<dl>${Object.entries(rows).map(([name, value]) => markup`<dt>${name}<dd>${value}\n`)}</dl>`;
 }
 
 function taskStream({ cluster, runs, start, stop }: ReportData, totals: readonly Total[]): Markup {

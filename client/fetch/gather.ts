@@ -14,7 +14,7 @@ import {
   ownerOf,
   stateOf,
 } from "../futures/future.ts";
-import { Source } from "../streams/iterable_reader.ts";
+import { IterableReader } from "../streams/iterable_reader.ts";
 import { replaceFutures, WITHOUT_PATHS } from "../submit/nested_futures.ts";
 import { logFirstFailure, onFirstFailure } from "./first_failure.ts";
 
@@ -121,7 +121,7 @@ async function listed(value: unknown, signal: AbortSignal | undefined): Promise<
   if (value instanceof Iterator) return [...value];
   if (typeof value !== "object" || value === null || !(Symbol.asyncIterator in value)) return value;
   signal?.throwIfAborted();
-  const source = new Source(value as AsyncIterable<unknown>);
+  const source = new IterableReader(value as AsyncIterable<unknown>);
   const items: unknown[] = [];
   let reading: Promise<IteratorResult<unknown>> | undefined;
   try {

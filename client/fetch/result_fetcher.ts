@@ -21,7 +21,7 @@ import type { GetDataReply } from "../../protocol/messages/requests/data_transfe
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { deserializeInline, deserializeValue } from "../../protocol/values/serialize.ts";
 import { sharesMemory } from "../connection/inproc_payload_copies.ts";
-import type { FetchWindow } from "../futures/prefetch_window.ts";
+import type { PrefetchWindow } from "../futures/prefetch_window.ts";
 import { FetchBatcher, type Fetched } from "./fetch_batching.ts";
 import { whileWorkerAlive } from "./worker_liveness.ts";
 import { SHORT_DIAL, WorkerRoutes } from "./worker_reachability.ts";
@@ -87,7 +87,7 @@ export class ResultFetcher {
     states: readonly KeyState[],
     fetched: Fetched,
     signal: AbortSignal | undefined,
-    ahead?: FetchWindow,
+    ahead?: PrefetchWindow,
   ): Promise<KeyState[]> {
     const missing = await this.#batcher.fetch(states, fetched, signal, ahead?.areSmall);
     if (ahead !== undefined) fetched.forEach((result) => ahead.note(result));

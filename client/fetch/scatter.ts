@@ -41,10 +41,10 @@ import { isSchedulerFull } from "../../protocol/messages/types/scheduler_full.ts
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, valueToken, valueTokenYielding } from "../submit/tokenize.ts";
 import { ScatterBatcher } from "./scatter_batching.ts";
-import { SharedUploads } from "./scatter_deduplication.ts";
+import { ScatterDeduplication } from "./scatter_deduplication.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
 import { ReusableBuffer } from "./buffer_reuse.ts";
-import { Uploads } from "./upload_limit.ts";
+import { UploadLimit } from "./upload_limit.ts";
 import type { WorkerRoutes } from "./worker_reachability.ts";
 import type { Lifecycle } from "../connection/lifecycle.ts";
 import type { SchedulerClient } from "../connection/scheduler_client.ts";
@@ -146,8 +146,8 @@ export class Scatterer {
     (broadcast: boolean | number, data) => this.#relay(data, { broadcast }),
     BATCH_BYTES,
   );
-  readonly #sharedUploads: SharedUploads<Future<unknown>>;
-  readonly #uploads = new Uploads();
+  readonly #sharedUploads: ScatterDeduplication<Future<unknown>>;
+  readonly #uploads = new UploadLimit();
   /**
    * Position in the round-robin over workers. It starts at a random value, so that different clients (such as
    * the clients inside tasks) do not all fill the same workers.
@@ -166,7 +166,7 @@ export class Scatterer {
     this.#turn = Math.floor(host.platform.ids.random() * 2 ** 30);
     this.#memory = new ReusableBuffer(host.sharesMemory);
     this.#onDask = new ScatteredKeys(host);
-    this.#sharedUploads = new SharedUploads(({ key }) => host.tasks.future(host.tasks.desire(key)));
+    this.#sharedUploads = new ScatterDeduplication(({ key }) => host.tasks.future(host.tasks.desire(key)));
   }
 
   /**

@@ -13,7 +13,7 @@ type Follower<Hold> = (hold: Hold | undefined) => void;
 type Store<Hold> = () => Promise<Hold>;
 
 /** The uploads in flight. Each call resolves to a `Hold`: a reference to the value, such as a Future. */
-export class SharedUploads<Hold> {
+export class ScatterDeduplication<Hold> {
   readonly #followers = new StringMap<string, Set<Follower<Hold>>>();
   readonly #hold: (first: Hold) => Hold;
 

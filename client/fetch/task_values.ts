@@ -6,7 +6,7 @@
 import { CommClosed } from "../../comm/core/errors.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { DeadlineOptions } from "../../internal/async/deadline.ts";
-import type { FetchWindow } from "../futures/prefetch_window.ts";
+import type { PrefetchWindow } from "../futures/prefetch_window.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";
 import type { ClientStimulus } from "../state/stimulus.ts";
 import type { Fetched } from "./fetch_batching.ts";
@@ -44,7 +44,11 @@ export class TaskValues {
     this.#fetcher = fetcher;
   }
 
-  async fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
+  async fetch(
+    states: readonly KeyState[],
+    wait?: DeadlineOptions,
+    ahead?: PrefetchWindow,
+  ): Promise<unknown[]> {
     using deadline = this.#host.lifecycle.deadline(wait, describeTasks(states));
     const fetched: Fetched = new Map();
     const retries = new FetchRetries();
@@ -94,7 +98,7 @@ export class TaskValues {
     fetched: Fetched,
     retries: FetchRetries,
     signal: AbortSignal | undefined,
-    ahead: FetchWindow | undefined,
+    ahead: PrefetchWindow | undefined,
   ): Promise<KeyState[]> {
     try {
       return await this.#fetcher.fetch(states, fetched, signal, ahead);

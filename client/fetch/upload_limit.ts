@@ -22,7 +22,7 @@ const UPLOAD_BYTES = 8 * 2 ** 20;
 const WEIGHT_MAX = UPLOADS_MAX / 2;
 
 /** The uploads of one client. */
-export class Uploads {
+export class UploadLimit {
   /** The upload queue of each worker; `taken` counts its successful uploads. */
   readonly #queues = new Map<Address, { readonly gate: ConcurrencyLimiter; taken: number }>();
 

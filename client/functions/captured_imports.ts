@@ -12,7 +12,13 @@ import { isOwnEntry } from "./program/call_sites.ts";
 import { referenceTo } from "./exported_functions.ts";
 import { refuse } from "./function_refusals.ts";
 import { graphOfImport, type ModuleBody, moduleBody } from "./module_body.ts";
-import { isVariable, type Outline, outlineOf, type Place, type Variable } from "./program/module_outline.ts";
+import {
+  isVariable,
+  type ModuleOutline,
+  outlineOf,
+  type Place,
+  type Variable,
+} from "./program/module_outline.ts";
 import { findConfiguration } from "./program/package_configuration.ts";
 import { adviceFor } from "./modules/package_versions.ts";
 import { programFiles } from "./program/program_files.ts";
@@ -77,7 +83,7 @@ export function originOf(fn: User, outer: OuterName, value: unknown): Origin {
 function placesOf(
   text: string,
   { name, start, member, neighbours }: OuterName,
-): [Outline, Place | undefined][] {
+): [ModuleOutline, Place | undefined][] {
   let homes = programFiles().filter((file) => file.offsetsOf(text).length > 0);
   if (homes.length > 1) {
     homes = homes.filter(({ source }) => (neighbours ?? []).every((one) => source.includes(one)));
@@ -91,14 +97,14 @@ function placesOf(
         nodesIn(file.program).find((node) => identifierOf(node) === name && node.start === at + start),
       )
     );
-    return places.map((place): [Outline, Place | undefined] => [
+    return places.map((place): [ModuleOutline, Place | undefined] => [
       file,
       member === undefined ? place : place && inside(place, member),
     ]);
   });
 }
 
-function originAt(fn: User, outer: OuterName, file: Outline, place: Place, isCode: boolean): Origin {
+function originAt(fn: User, outer: OuterName, file: ModuleOutline, place: Place, isCode: boolean): Origin {
   const variable = isVariable(place.root) && place.path.length === 0 ? place.root : undefined;
   const promisified = variable && promisifiedBy(variable);
   const external = promisified ?? externalPlaceOf(place);

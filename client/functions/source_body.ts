@@ -11,13 +11,13 @@ import { bodyHash, withFields } from "./body_hash.ts";
 import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { refuse } from "./function_refusals.ts";
-import { type SourceFacts, standaloneSource, type Surroundings } from "./standalone_source.ts";
+import { type SourceAnalysis, standaloneSource, type Surroundings } from "./standalone_source.ts";
 
 /** Any function. */
 export type AnyFunction = (...args: never[]) => unknown;
 
 /** A serialized function, with the name that prefixes its tasks' keys. */
-export interface NamedFunctionBody extends FunctionBody, SourceFacts {
+export interface NamedFunctionBody extends FunctionBody, SourceAnalysis {
   /** The function's name; Dask's `lambda` if it has none. */
   readonly name: string;
   /** The Futures and actors among the values of a closure, if it has any. */
@@ -132,9 +132,9 @@ function makeBody(name: string, text: string, options: SourceOptions): NamedFunc
   const { asClass } = options;
   const [open, close] = asClass === undefined ? ["", ""] : CLASS_WRAPPERS[asClass];
   const whole = open + (asClass === "bare" ? bareClass(name, text) : text) + close;
-  const { source, stops, imports: found, ...facts } = standaloneSource(name, whole, options, open.length);
-  const isScope = facts.captured.length > 0 || asClass === "bare";
-  const [before, after] = isScope ? scopeOf(facts.captured) : ["", ""];
+  const { source, stops, imports: found, ...analysis } = standaloneSource(name, whole, options, open.length);
+  const isScope = analysis.captured.length > 0 || asClass === "bare";
+  const [before, after] = isScope ? scopeOf(analysis.captured) : ["", ""];
   const body = encodeMsgpack({ // undefined fields are omitted
     kind: "source",
     name,
@@ -142,7 +142,7 @@ function makeBody(name: string, text: string, options: SourceOptions): NamedFunc
     stops: stops.length > 0
       ? stops.map((value, i) => i % 2 === 0 ? value + before.length : value)
       : undefined,
-    shares: facts.sharing === "none" || isScope ? undefined : facts.sharing,
+    shares: analysis.sharing === "none" || isScope ? undefined : analysis.sharing,
     returns: asClass === "bare"
       ? "bare class"
       : isScope
@@ -156,7 +156,7 @@ function makeBody(name: string, text: string, options: SourceOptions): NamedFunc
     [start + before.length, end + before.length, name] as const
   );
   return {
-    ...facts,
+    ...analysis,
     hash: bodyHash(body),
     body,
     name,

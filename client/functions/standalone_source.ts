@@ -24,7 +24,7 @@ import type { FunctionNode } from "../../analysis/functions/ast_helpers.ts";
 const CONSTANTS: ReadonlySet<string> = new Set(["undefined", "NaN", "Infinity", "globalThis"]);
 
 /** What the client must know about a function's source, beyond what it sends. */
-export interface SourceFacts {
+export interface SourceAnalysis {
   /** Tests whether the function reads a given property of itself; absent if it reads none. */
   readonly usesProperty?: PropertyTest | undefined;
   /** A description of code in the function that behaves differently in strict mode, if there is any. */
@@ -52,7 +52,7 @@ export interface Surroundings {
 }
 
 /** The analysis of a function that can be sent. */
-export interface Standalone extends SourceFacts {
+export interface Standalone extends SourceAnalysis {
   /** An expression that evaluates to the function in any module that declares the `captured` variables. */
   readonly source: string;
   readonly captured: readonly string[];

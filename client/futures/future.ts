@@ -19,7 +19,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_opti
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { REASON } from "../../protocol/messages/types/name_validators.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
-import type { FetchWindow } from "./prefetch_window.ts";
+import type { PrefetchWindow } from "./prefetch_window.ts";
 import { describeTasks, type FutureStatus, type KeyState } from "../state/key_state.ts";
 import type { ProgressReport } from "./progress_report.ts";
 import type { UnawaitedTasks } from "./unawaited_tasks.ts";
@@ -61,7 +61,7 @@ export interface FutureOwner {
    * Waits until all tasks have ended, and returns their values in order. A result stream passes its prefetch
    * window as `ahead`.
    */
-  fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]>;
+  fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: PrefetchWindow): Promise<unknown[]>;
   /** Calls `listener` with each task that fails or is cancelled, until the result is disposed of. */
   onFailure(listener: (state: KeyState) => void): Disposable;
   /** Cancels the tasks; see {@linkcode Future.cancel}. */

@@ -13,7 +13,7 @@ const AHEAD_MAX = 64;
 const SMALL_BYTES = 64 * 1024;
 
 /** The prefetch window of one stream. */
-export class FetchWindow {
+export class PrefetchWindow {
   #fetched = 0;
   #largest = 0;
 

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { FetchWindow } from "./prefetch_window.ts";
+import { PrefetchWindow } from "./prefetch_window.ts";
 
-Deno.test("FetchWindow grows with each small result up to a limit, and stays narrow after a large one", () => {
-  const ahead = new FetchWindow();
+Deno.test("PrefetchWindow grows with each small result up to a limit, and stays narrow after a large one", () => {
+  const ahead = new PrefetchWindow();
   const rooms = () => [0, 7, 32, 33].map((count) => ahead.room(count));
   assertEquals(rooms(), [8, 1, 0, 0]);
   ahead.note({ header: {}, nbytes: 4000 });
@@ -14,8 +14,8 @@ Deno.test("FetchWindow grows with each small result up to a limit, and stays nar
   assertEquals(rooms(), [8, 1, 0, 0]);
 });
 
-Deno.test("FetchWindow treats a compressed result as large", () => {
-  const ahead = new FetchWindow();
+Deno.test("PrefetchWindow treats a compressed result as large", () => {
+  const ahead = new PrefetchWindow();
   ahead.note({ header: { compression: [null] }, nbytes: 4000 });
   assertEquals(ahead.areSmall, true);
   ahead.note({ header: { compression: [null, "lz4"] }, nbytes: 4000 });

@@ -34,9 +34,9 @@ Deno.test("HeartbeatThread serves all clients with one thread, also after one ha
   const [failed, reason] = await once(events, "failure");
   assertEquals(failed, "c");
   assertStringIncludes(reason, "missing.pem");
-  const [link] = await once(events, "a") as [Comm];
+  const [connection] = await once(events, "a") as [Comm];
   endA();
-  do await once(events, "b"); while (!link.closed);
+  do await once(events, "b"); while (!connection.closed);
   assertEquals(threads, 1);
   endB();
   join("d");

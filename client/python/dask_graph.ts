@@ -28,7 +28,7 @@ import { EVAL } from "../../protocol/pickle/function_from_source.ts";
 import { pythonKey } from "../../protocol/values/python/convert.ts";
 import { Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
 import { aliasOf, pickleOf, TASK } from "./python_task.ts";
-import { SentTasks } from "./python_scheduler_mirror.ts";
+import { PythonSchedulerMirror } from "./python_scheduler_mirror.ts";
 
 const LOADS = new PyGlobal("pickle", "loads");
 const EXPRESSION = new PyGlobal("dask._expr", "LLGExpr");
@@ -57,7 +57,7 @@ function pickled(value: unknown): Pickled {
 export class DaskMessages {
   /** The client's serialized functions. Dask's scheduler stores none, so each task carries its own copy. */
   readonly #bodies = new Map<FunctionHash, Uint8Array>();
-  #sent = new SentTasks();
+  #sent = new PythonSchedulerMirror();
   readonly #ids: Ids;
   readonly #task: Key | undefined;
 
@@ -69,7 +69,7 @@ export class DaskMessages {
 
   /** Resets the state for a new connection, on which the scheduler has no tasks of this client. */
   begin(): void {
-    this.#sent = new SentTasks();
+    this.#sent = new PythonSchedulerMirror();
   }
 
   /** Returns the messages, possibly none, to send to Dask's scheduler in place of `message`. */

@@ -15,7 +15,7 @@ interface SentTask {
 }
 
 /** Tracks the messages of one connection. It stores only tasks that have inputs, and those inputs. */
-export class SentTasks {
+export class PythonSchedulerMirror {
   readonly #tasks = new StringMap<Key, SentTask>();
 
   /** Number of tasks. */

@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import { SentTasks } from "./python_scheduler_mirror.ts";
+import { PythonSchedulerMirror } from "./python_scheduler_mirror.ts";
 
 const [A, B, C, D] = ["a", "b", "c", "d"] as unknown as [Key, Key, Key, Key];
 
-Deno.test("SentTasks knows released tasks as long as a wanted one needs them", () => {
-  const tasks = new SentTasks();
+Deno.test("PythonSchedulerMirror knows released tasks as long as a wanted one needs them", () => {
+  const tasks = new PythonSchedulerMirror();
   tasks.add(A, []);
   tasks.add(B, [[A, 0]]);
   tasks.add(C, [[B, 0], [A, 1], [B, 2]]);

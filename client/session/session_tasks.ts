@@ -28,7 +28,7 @@ import {
   markObserved,
   noteRun,
 } from "../futures/future.ts";
-import type { FetchWindow } from "../futures/prefetch_window.ts";
+import type { PrefetchWindow } from "../futures/prefetch_window.ts";
 import type { ProgressReport } from "../futures/progress_report.ts";
 import type { Watchers } from "../futures/task_callbacks.ts";
 import { taskError } from "../futures/task_error.ts";
@@ -231,7 +231,7 @@ export class SessionTasks implements TaskRegistry {
     }
   }
 
-  fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
+  fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: PrefetchWindow): Promise<unknown[]> {
     return this.#values.fetch(states, wait, ahead);
   }
 

@@ -63,15 +63,15 @@ export class Cancellations {
    * Returns the tasks that depend on a cancelled key.
    *
    * @param keys Cancelled keys.
-   * @param heard Sequence number of the last message that the scheduler had handled. Later references to the
+   * @param acked Sequence number of the last message that the scheduler had handled. Later references to the
    * keys are not affected.
    */
-  reached(keys: readonly Key[], heard: number): readonly KeyRef[] {
+  reached(keys: readonly Key[], acked: number): readonly KeyRef[] {
     if (this.#suspects.size === 0) return NONE;
     const found = new Set<KeyRef>();
     for (const key of keys) {
       for (const { keyRef, input } of this.#suspects.get(key) ?? NONE) {
-        if (input.since <= heard) found.add(keyRef);
+        if (input.since <= acked) found.add(keyRef);
       }
     }
     for (const taken of found) { // also visits the entries that the loop adds
@@ -82,11 +82,11 @@ export class Cancellations {
     return [...found];
   }
 
-  /** Confirms the cancellations up to sequence number `heard`. Returns the key references that they ended. */
-  confirm(heard: number): readonly KeyRef[] {
+  /** Confirms the cancellations up to sequence number `acked`. Returns the key references that they ended. */
+  confirm(acked: number): readonly KeyRef[] {
     if (this.#open.size === 0) return NONE;
     const over: Cancellation[] = [];
-    for (let one = this.#open.at(0); one !== undefined && one.number <= heard; one = this.#open.at(0)) {
+    for (let one = this.#open.at(0); one !== undefined && one.number <= acked; one = this.#open.at(0)) {
       this.#open.drop();
       over.push(one);
       for (const suspect of one.suspects) this.#forget(suspect);

@@ -22,10 +22,10 @@ import type { ClientId, FunctionHash, Key } from "../../protocol/messages/types/
 import { isKeyInUse } from "../../protocol/messages/types/keys.ts";
 import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { ClientEffects } from "./effects.ts";
-import { FunctionUses } from "./function_refcounts.ts";
+import { FunctionRefcounts } from "./function_refcounts.ts";
 import { type FutureStatus, KeyRecord, KeyRef, type KeyRefId, type KeyState } from "./key_state.ts";
 import { Outbox } from "./outbox.ts";
-import { isHeartbeat, SentLog } from "./resend_buffer.ts";
+import { isHeartbeat, ResendBuffer } from "./resend_buffer.ts";
 import type {
   Abort,
   Announce,
@@ -101,10 +101,10 @@ export class ClientState {
   #nextHeartbeat: number;
   #keyRefs = 0;
   readonly #keys = new KeyTable<Key, KeyRecord>();
-  readonly #functions = new FunctionUses();
+  readonly #functions = new FunctionRefcounts();
   readonly #outbox: Outbox;
   /** Sequence number of the last message that the scheduler has acknowledged. */
-  #heard: number;
+  #acked: number;
   readonly #cancellations = new Cancellations();
   /**
    * The sequence number up to which key references can't be shared: a new Future reuses an existing reference
@@ -121,7 +121,7 @@ export class ClientState {
   /** Why the scheduler's last commit failed, if it did. */
   #commitFailure: string | undefined = undefined;
   /** Unacknowledged messages, which are sent again after a reconnect. */
-  readonly #sent = new SentLog();
+  readonly #sent = new ResendBuffer();
   /** Whether the connection broke, and the client has not reconnected yet. */
   #isReconnecting = false;
   /**
@@ -148,7 +148,7 @@ export class ClientState {
     this.#client = options.client;
     this.#heartbeat = options.heartbeat;
     this.#outbox = new Outbox(sendsAcks);
-    this.#heard = sendsAcks ? 0 : Infinity;
+    this.#acked = sendsAcks ? 0 : Infinity;
     this.#validates = options.validate ?? false;
     this.#now = options.now;
     this.#nextHeartbeat = options.now + options.heartbeat;
@@ -218,8 +218,8 @@ export class ClientState {
       changed: this.#changed ?? NONE,
       retrying: this.#retrying,
       last: this.#outbox.last,
-      heard: this.#heard,
-      answered: this.#isJournaled ? this.#durable : this.#outbox.answered ?? this.#heard,
+      acked: this.#acked,
+      answered: this.#isJournaled ? this.#durable : this.#outbox.answered ?? this.#acked,
       nextDeadline: this.#nextHeartbeat,
     };
     this.#wanted = undefined;
@@ -266,7 +266,7 @@ export class ClientState {
       case "task-retried":
         return this.#changing(this.#reported(stimulus.key))?.restart();
       case "cancelled-keys":
-        return this.#cancelledKeys(this.#heard === Infinity ? this.#withGuessedCause(stimulus) : stimulus);
+        return this.#cancelledKeys(this.#acked === Infinity ? this.#withGuessedCause(stimulus) : stimulus);
       case "desire":
         return this.#desire(stimulus);
       case "announce":
@@ -295,7 +295,7 @@ export class ClientState {
       case "interrupt":
         return this.#interrupt(stimulus);
       case "resume":
-        return this.#resume(stimulus.heard);
+        return this.#resume(stimulus.acked);
       case "still-wanted":
         return this.#stillWanted(stimulus);
       case "resumed":
@@ -307,7 +307,7 @@ export class ClientState {
         return this.#isJournaled ? undefined : this.#sent.answered();
       // Cancel all keys, but only with Dask's scheduler: ours has already reported them as cancelled.
       case "restart":
-        if (this.#heard !== Infinity) return;
+        if (this.#acked !== Infinity) return;
         return this.#cancelledKeys({ op: "cancelled-keys", keys: [...this.#keys.keys()], reason: RESTARTED });
       case "event":
       case "stream-closed":
@@ -320,22 +320,22 @@ export class ClientState {
 
   /** Whether a cancellation by this client is still unconfirmed. */
   get #isCancelling(): boolean {
-    return this.#cancellations.last > this.#heard;
+    return this.#cancellations.last > this.#acked;
   }
 
   #acknowledge(number: number): void {
     // Ignore an older acknowledgement. It can arrive late, because a refused message is acknowledged ahead of
     // earlier ones.
-    if (number < this.#heard) return;
-    this.#heard = number;
-    if (!this.#isJournaled) this.#sent.heard(number);
+    if (number < this.#acked) return;
+    this.#acked = number;
+    if (!this.#isJournaled) this.#sent.acknowledge(number);
     this.#notify(this.#cancellations.confirm(number));
   }
 
   #noteDurable({ number, failure }: Durable): void {
     this.#durable = Math.max(this.#durable, number);
     this.#commitFailure = failure;
-    if (failure === undefined) this.#sent.heard(number + 1);
+    if (failure === undefined) this.#sent.acknowledge(number + 1);
   }
 
   #flush(): void {
@@ -497,7 +497,7 @@ export class ClientState {
     this.#outbox.cancel({ op: "cancel-keys", keys, force, reason, msg: null }, records.map(({ key }) => key));
     this.#fence = this.#outbox.last;
     this.#cancellations.add(this.#outbox.last, ended);
-    this.#notify(this.#cancellations.confirm(this.#heard)); // immediate if the scheduler sends no acks
+    this.#notify(this.#cancellations.confirm(this.#acked)); // immediate if the scheduler sends no acks
   }
 
   #abort({ keyRefs }: Abort): void {
@@ -580,20 +580,20 @@ export class ClientState {
    * Resends unacknowledged messages after a reconnect. Reports may have been lost too, so the scheduler lists
    * all keys that it has for this client.
    */
-  #resume(heard: number): void {
+  #resume(acked: number): void {
     assert(this.#isReconnecting, 'Received "resume" without an earlier "interrupt"');
     assert(this.#unlisted === undefined, "The key list of an earlier reconnect was not cleared");
     this.#isReconnecting = false;
     this.#nextHeartbeat = this.#now + this.#heartbeat;
     if (!this.#mayResume) return;
-    this.#heard = heard;
-    this.#unlisted = new Set(this.#keys.values().filter(({ since }) => since <= heard));
-    const again = this.#isJournaled ? this.#sent.peekAfter(heard) : this.#sent.after(heard);
+    this.#acked = acked;
+    this.#unlisted = new Set(this.#keys.values().filter(({ since }) => since <= acked));
+    const again = this.#isJournaled ? this.#sent.peekAfter(acked) : this.#sent.after(acked);
     this.#outgoing = [...this.#outgoing, ...again];
     if (!this.#isJournaled) return;
     // A restarted scheduler may have lost tasks that it had reported. They run again, like a lost result.
     for (const record of this.#keys.values()) {
-      if (record.since > heard && record.ended) this.#changing(record)?.restart();
+      if (record.since > acked && record.ended) this.#changing(record)?.restart();
     }
   }
 
@@ -620,7 +620,7 @@ export class ClientState {
     if (keys.length > 0) {
       this.#cancelledKeys(this.#withGuessedCause({ op: "cancelled-keys", keys, reason: MISSED }));
     }
-    this.#notify(this.#cancellations.confirm(this.#heard));
+    this.#notify(this.#cancellations.confirm(this.#acked));
   }
 
   #disconnect(reason: string): void {
@@ -728,8 +728,8 @@ export class ClientState {
    */
   #cancelledKeys({ keys, reason, msg, own = false }: CancelledKeys): void {
     const why = [reason, msg].filter(Boolean).join(": ") || undefined;
-    const reached = this.#cancellations.reached(keys, this.#heard);
-    const needsRelease = this.#heard === Infinity || this.#isJournaled || isKeyInUse(why);
+    const reached = this.#cancellations.reached(keys, this.#acked);
+    const needsRelease = this.#acked === Infinity || this.#isJournaled || isKeyInUse(why);
     for (const key of keys) {
       const record = this.#reported(key);
       if (record === undefined) continue;
@@ -737,11 +737,11 @@ export class ClientState {
       // handled a submit that was sent after the oldest unanswered heartbeat. This bound does not hold for
       // scattered values: they arrive by separate requests, which can overtake a heartbeat.
       const bound = record.newest?.functionHash === undefined ? Infinity : this.#outbox.handledAtMost;
-      const newer = record.keyRefs.filter(({ since }) => since > Math.min(this.#heard, bound));
+      const newer = record.keyRefs.filter(({ since }) => since > Math.min(this.#acked, bound));
       if (newer.length > 0) record.keyRefs = record.keyRefs.slice(0, -newer.length);
       this.#notify(this.#drop(record, why, own));
       if (newer.length > 0) this.#startOver(newer, record.last);
-      else if (needsRelease || record.last > this.#heard) this.#outbox.releaseKey(key);
+      else if (needsRelease || record.last > this.#acked) this.#outbox.releaseKey(key);
     }
     for (const keyRef of reached) {
       if (!this.has(keyRef)) continue;
@@ -777,7 +777,7 @@ export class ClientState {
    */
   #reported(key: Key): KeyRecord | undefined { // hot: per task
     const record = this.#keys.get(key);
-    return record !== undefined && record.since <= this.#heard ? record : undefined;
+    return record !== undefined && record.since <= this.#acked ? record : undefined;
   }
 
   /** Cancels all references of a record, and deletes it. Returns the references that had not ended. */

@@ -461,7 +461,7 @@ Deno.test("ClientState ends the waits for a cancelled task when the scheduler co
   client.flush();
   const first = client.cancel(a);
   const second = client.cancel(b);
-  assertEquals([a.status, first.ended, first.heard < first.last], ["cancelled", [], true]);
+  assertEquals([a.status, first.ended, first.acked < first.last], ["cancelled", [], true]);
   assertEquals(client.do({ op: "heard", number: first.last }).ended, [a]);
   assertEquals(client.do({ op: "heard", number: second.last }).ended, [b]);
 });

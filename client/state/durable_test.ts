@@ -31,11 +31,11 @@ class JournaledClient {
   }
 
   /**
-   * Reconnects to a scheduler that knows the messages up to `heard`. Returns the numbers of the resent ones.
+   * Reconnects to a scheduler that knows the messages up to `acked`. Returns the numbers of the resent ones.
    */
-  reconnect(heard: number): unknown[] {
+  reconnect(acked: number): unknown[] {
     this.do({ op: "interrupt", keeps: true, reason: "it broke" });
-    const { messages } = this.do({ op: "resume", heard }, { op: "flush" });
+    const { messages } = this.do({ op: "resume", acked }, { op: "flush" });
     return messages.map((message) => "number" in message ? message.number : message.op);
   }
 }

@@ -24,9 +24,9 @@ export interface ClientEffects {
   /**
    * Sequence number of the last acknowledged message; `Infinity` if the scheduler sends no acknowledgements.
    */
-  readonly heard: number;
+  readonly acked: number;
   /**
-   * Sequence number of the last message that the scheduler is known to have handled. It equals `heard`,
+   * Sequence number of the last message that the scheduler is known to have handled. It equals `acked`,
    * except with Dask's scheduler, where it is the last message sent before a heartbeat that was answered, and
    * with a journal, where it is the last message whose commit has ended.
    */

@@ -4,7 +4,7 @@ import { assert } from "../../internal/assert.ts";
 import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";
 
 /** Counts key references by function. */
-export class FunctionUses {
+export class FunctionRefcounts {
   readonly #keys = new Map<FunctionHash, number>();
 
   /** Whether the scheduler has the function. */

@@ -39,8 +39,8 @@ class LastingClient {
     return this.do({ op: "interrupt", keeps, reason: "it broke" });
   }
 
-  resume(heard: number): string[] {
-    return this.do({ op: "resume", heard }, { op: "flush" }).messages.map(({ op }) => op);
+  resume(acked: number): string[] {
+    return this.do({ op: "resume", acked }, { op: "flush" }).messages.map(({ op }) => op);
   }
 }
 
@@ -63,8 +63,8 @@ Deno.test("ClientState sends nothing while disconnected, then resends unacknowle
 
 Deno.test("ClientState learns the status of its tasks from the scheduler after a reconnect", () => {
   const client = new LastingClient();
-  const names = ["finished", "running", "lost", "failed", "cancelled", "released", "unheard"] as const;
-  const [finished, running, lost, failed, cancelled, released, unheard] = names.map((key) => {
+  const names = ["finished", "running", "lost", "failed", "cancelled", "released", "unacked"] as const;
+  const [finished, running, lost, failed, cancelled, released, unacked] = names.map((key) => {
     const state = client.submit(INC, key);
     client.flush();
     return state;
@@ -85,7 +85,7 @@ Deno.test("ClientState learns the status of its tasks from the scheduler after a
     { op: "resumed" },
   );
   assertEquals(
-    [finished, running, lost, failed, cancelled, unheard].map((state) => state?.status),
+    [finished, running, lost, failed, cancelled, unacked].map((state) => state?.status),
     ["finished", "pending", "pending", "pending", "cancelled", "pending"],
   );
   assertEquals(finished?.result, result, "what is known stays known");
@@ -101,7 +101,7 @@ Deno.test("ClientState cancels its keys when the connection to Dask's scheduler 
   assertEquals(client.do({ op: "interrupt", keeps: false, reason: "it broke" }).ended, [state]);
   assertEquals([state.status, state.reason], ["cancelled", "it broke"]);
   const again = client.submit(INC, "a");
-  const { messages: [graph] } = client.do({ op: "resume", heard: 0 }, { op: "flush" });
+  const { messages: [graph] } = client.do({ op: "resume", acked: 0 }, { op: "flush" });
   assertEquals(graph?.op === "update-graph" && graph.functions, [[INC.hash, INC.body]]);
   assertEquals(again.status, "pending");
 });
@@ -133,7 +133,7 @@ Deno.test("ClientState trusts the reports of a scheduler without acknowledgement
     sendsAcks: false,
   });
   const key = "theirs" as Key;
-  state.handle([{ op: "interrupt", keeps: false, reason: "it broke" }, { op: "resume", heard: 0 }], 0);
+  state.handle([{ op: "interrupt", keeps: false, reason: "it broke" }, { op: "resume", acked: 0 }], 0);
   const { wanted } = state.handle([{ op: "desire", key }, { op: "flush" }], 0);
   state.handle([{ op: "key-in-memory", key }], 0);
   assertEquals(wanted?.status, "finished");

@@ -10,7 +10,7 @@ import { Fifo } from "../../internal/collections/fifo.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 
 /** Sent messages, the oldest first. */
-export class SentLog {
+export class ResendBuffer {
   #messages = new Fifo<ClientStreamMessage>();
 
   /** Number of messages. */
@@ -27,7 +27,7 @@ export class SentLog {
    * Drops the messages that were sent before the one with sequence number `number`. That message itself is
    * kept, because the scheduler may have received only a part of it.
    */
-  heard(number: number): void { // hot: per batch
+  acknowledge(number: number): void { // hot: per batch
     let count = 0;
     for (let i = 0; i < this.#messages.size; i++) {
       const own = numberOf(this.#messages.at(i));
@@ -47,7 +47,7 @@ export class SentLog {
 
   /** Returns the messages to send again, given the last message that the scheduler handled completely. */
   after(handled: number): readonly ClientStreamMessage[] {
-    this.heard(handled + 1);
+    this.acknowledge(handled + 1);
     const again = [...this.#messages].filter((message) => !isHeartbeat(message));
     this.clear();
     this.add(again);
@@ -57,7 +57,7 @@ export class SentLog {
   }
 
   /**
-   * Like {@linkcode SentLog.after}, but keeps all messages: a scheduler with a journal loses the handled ones
+   * Like {@linkcode ResendBuffer.after}, but keeps all messages: a scheduler with a journal loses the handled ones
    * if it restarts before their commit.
    */
   peekAfter(handled: number): readonly ClientStreamMessage[] {

@@ -203,7 +203,7 @@ export interface Resume {
    * Sequence number of the last message that the scheduler handled completely; 0 if it does not know this
    * client.
    */
-  readonly heard: number;
+  readonly acked: number;
 }
 
 /** The connection to the scheduler closed for good: all keys are cancelled, and nothing more is sent. */

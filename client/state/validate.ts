@@ -2,11 +2,11 @@
 
 import { assert } from "../../internal/assert.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { FunctionUses } from "./function_refcounts.ts";
+import type { FunctionRefcounts } from "./function_refcounts.ts";
 import type { KeyRecord } from "./key_state.ts";
 
 /** Checks the invariants that hold between two calls of `handle`. */
-export function validate(keys: ReadonlyMap<Key, KeyRecord>, functions: FunctionUses): void {
+export function validate(keys: ReadonlyMap<Key, KeyRecord>, functions: FunctionRefcounts): void {
   const uses = new Map<FunctionHash, number>();
   for (const [key, record] of keys) {
     const { keyRefs, since, result, status } = record;

@@ -21,7 +21,7 @@ interface Reader<E> {
 }
 
 /** Reads an iterable, and can be stopped at any time. */
-export class Source<E> {
+export class IterableReader<E> {
   readonly #reader: Reader<E>;
   #isReading = false;
   #isStopped = false;
@@ -98,7 +98,7 @@ export interface StreamHost {
 }
 
 /** A condition variable: lets a loop wait until something has changed. */
-export class Change {
+export class Condition {
   #next: PromiseWithResolvers<void> = Promise.withResolvers();
 
   /** Resolves with the next change. */

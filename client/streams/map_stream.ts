@@ -3,7 +3,7 @@
 import { onAbort } from "../../internal/async/abort.ts";
 import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
 import type { Future } from "../futures/future.ts";
-import { Change, Source, type StreamHost } from "./iterable_reader.ts";
+import { Condition, IterableReader, type StreamHost } from "./iterable_reader.ts";
 import type { UploadBackpressure } from "./upload_backpressure.ts";
 import { checkUsedUp } from "./zip.ts";
 
@@ -20,10 +20,10 @@ interface End {
 /** Futures of tasks, in the order of their arguments. */
 export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined> {
   readonly #host: StreamHost;
-  readonly #sources: Source<unknown>[] = [];
+  readonly #sources: IterableReader<unknown>[] = [];
   readonly #submit: (row: readonly unknown[]) => Future<T>;
-  readonly #pace: UploadBackpressure;
-  readonly #change = new Change();
+  readonly #backpressure: UploadBackpressure;
+  readonly #change = new Condition();
   /** Lets only one `next` call wait at a time. Otherwise each new element would wake all waiting calls. */
   readonly #readers = new ConcurrencyLimiter(1);
   #ready: Future<T>[] = [];
@@ -39,12 +39,12 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     host: StreamHost,
     iterables: Iterables,
     submit: (row: readonly unknown[]) => Future<T>,
-    pace: UploadBackpressure,
+    backpressure: UploadBackpressure,
     signal: AbortSignal | undefined,
   ) {
     this.#host = host;
     this.#submit = submit;
-    this.#pace = pace;
+    this.#backpressure = backpressure;
     void this.#run(iterables, signal);
   }
 
@@ -83,7 +83,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     try {
       signal?.throwIfAborted();
       this.#stopListening = signal && onAbort(signal, () => this.#fail(signal.reason));
-      for (const iterable of iterables) this.#sources.push(new Source(iterable));
+      for (const iterable of iterables) this.#sources.push(new IterableReader(iterable));
       let rows = 0;
       while (this.#end === undefined) {
         if (this.#ready.length >= AHEAD) {
@@ -100,7 +100,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
         rows++;
         this.#ready.push(this.#submit(steps.map((step) => step.value)));
         this.#change.notify();
-        if (this.#pace.isAhead) await this.#pace.wait();
+        if (this.#backpressure.isAhead) await this.#backpressure.wait();
       }
       await this.#stopSources(undefined);
       this.#finish({});

@@ -8,9 +8,9 @@ import { orAborted } from "../../internal/async/deadline.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import { BOOLEAN, SIGNAL, whole } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
-import { FetchWindow } from "../futures/prefetch_window.ts";
+import { PrefetchWindow } from "../futures/prefetch_window.ts";
 import { type Future, ownerOf, stateOf } from "../futures/future.ts";
-import { Change, Source, type StreamHost } from "./iterable_reader.ts";
+import { Condition, IterableReader, type StreamHost } from "./iterable_reader.ts";
 import type { UploadBackpressure } from "./upload_backpressure.ts";
 
 /** Default maximum number of elements in flight. */
@@ -50,11 +50,11 @@ interface Unread<T> {
 }
 
 /** The implementation of {@linkcode ResultStream}. */
-export class Results<E, T> implements ResultStream<T> {
+export class BoundedResultStream<E, T> implements ResultStream<T> {
   readonly #host: StreamHost;
-  readonly #source: Source<E>;
+  readonly #source: IterableReader<E>;
   readonly #submit: (element: E) => Future<T>;
-  readonly #pace: UploadBackpressure;
+  readonly #backpressure: UploadBackpressure;
   readonly #options: MapStreamOptions;
   /** All tasks, in the order of their elements. */
   readonly #unread = new Set<Unread<T>>();
@@ -62,7 +62,7 @@ export class Results<E, T> implements ResultStream<T> {
   readonly #next = new Fifo<Unread<T>>();
   /** Number of tasks in `#next` whose fetch has started. The other results stay on their workers. */
   #asked = 0;
-  readonly #window = new FetchWindow();
+  readonly #window = new PrefetchWindow();
   /** Set when no more tasks will be submitted. Its `error`, if present, is thrown after the last result. */
   #end: { readonly error?: unknown } | undefined;
   /** Whether an element could not be submitted. Then `#end` is set, but the source is still open. */
@@ -71,7 +71,7 @@ export class Results<E, T> implements ResultStream<T> {
   #reason: { readonly error: unknown } | undefined;
   /** Whether the stream has stopped. */
   #isOver = false;
-  readonly #change = new Change();
+  readonly #change = new Condition();
   /** The last call of `next`. Calls run one at a time. */
   #last: Promise<unknown> | undefined;
   #stopListening: (() => void) | undefined;
@@ -81,13 +81,13 @@ export class Results<E, T> implements ResultStream<T> {
     host: StreamHost,
     source: Iterable<E> | AsyncIterable<E>,
     submit: (element: E) => Future<T>,
-    pace: UploadBackpressure,
+    backpressure: UploadBackpressure,
     options: MapStreamOptions,
   ) {
     this.#host = host;
-    this.#source = new Source(source);
+    this.#source = new IterableReader(source);
     this.#submit = submit;
-    this.#pace = pace;
+    this.#backpressure = backpressure;
     this.#options = options;
   }
 
@@ -186,7 +186,7 @@ export class Results<E, T> implements ResultStream<T> {
         if (this.#isOver) return;
         if (step.done === true) break;
         this.#add(step.value);
-        if (this.#pace.isAhead) await this.#pace.wait();
+        if (this.#backpressure.isAhead) await this.#backpressure.wait();
       }
       this.#end = {};
     } catch (error) {

@@ -26,9 +26,9 @@ import { MapStream } from "../streams/map_stream.ts";
 import { pack, type PackedArguments, repack, sizeOf } from "./packed_arguments.ts";
 import { pickleCall, pickleOf, pythonTask, resultAt } from "../python/python_task.ts";
 import {
+  BoundedResultStream,
   MAP_STREAM_OPTIONS,
   type MapStreamOptions,
-  Results,
   type ResultStream,
 } from "../streams/result_stream.ts";
 import { checkTaskSize } from "./task_size.ts";
@@ -217,10 +217,10 @@ export class TaskSubmitter {
     const siblings: Siblings = { isLeft: false };
     if (checkIterables("Client.map", iterables)) {
       const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
-      const pace = new UploadBackpressure(this.#host.scheduler);
-      const prepare = this.#elementsOf(body, pace);
+      const backpressure = new UploadBackpressure(this.#host.scheduler);
+      const prepare = this.#elementsOf(body, backpressure);
       const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), siblings);
-      return new MapStream(this.#host, sources, submit, pace, this.#cancellation?.signal);
+      return new MapStream(this.#host, sources, submit, backpressure, this.#cancellation?.signal);
     }
     // Serialize all rows before sending the first, so that no task runs if one of them fails.
     return zip(iterables as readonly Iterable<unknown>[], this.#elementsOf(body))
@@ -234,12 +234,18 @@ export class TaskSubmitter {
     checkOptions("Client.mapStream", options, MAP_STREAM_OPTIONS);
     checkIterables("Client.mapStream", [source]);
     const body = this.#bodyOf(fn);
-    const pace = new UploadBackpressure(this.#host.scheduler);
-    const prepare = this.#elementsOf(body, pace);
+    const backpressure = new UploadBackpressure(this.#host.scheduler);
+    const prepare = this.#elementsOf(body, backpressure);
     // The stream owns its tasks, and cancels them when the loop is left.
     const submit = (element: unknown) => this.#send(body, prepare([element]), undefined);
     const all = withSignal({ ...options }, this.#cancellation?.signal);
-    return new Results(this.#host, source as Iterable<unknown> | AsyncIterable<unknown>, submit, pace, all);
+    return new BoundedResultStream(
+      this.#host,
+      source as Iterable<unknown> | AsyncIterable<unknown>,
+      submit,
+      backpressure,
+      all,
+    );
   }
 
   #checkOpen(): void { // hot: per task
@@ -260,13 +266,13 @@ export class TaskSubmitter {
    */
   #elementsOf(
     body: NamedFunctionBody,
-    pace?: UploadBackpressure,
+    backpressure?: UploadBackpressure,
   ): (args: readonly unknown[]) => PreparedTask {
     let index = 0;
     return (args) => { // hot: per task
       try {
         const prepared = this.#prepare(body, this.#linked(argumentsFor(body, args)), true);
-        pace?.note(prepared.nbytes);
+        backpressure?.note(prepared.nbytes);
         index++;
         return prepared;
       } catch (error) {

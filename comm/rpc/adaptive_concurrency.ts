@@ -10,7 +10,7 @@
 import type { Clock } from "../../internal/async/clock.ts";
 import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import type { Dials } from "./pending_dials.ts";
+import type { PendingDials } from "./pending_dials.ts";
 import type { Latency } from "./latency.ts";
 
 /** Number of concurrent requests that a new throttle allows. */
@@ -42,10 +42,10 @@ export const DIAL_CHECKS = 5;
  */
 const LATE_CHECK = 1 / 4;
 /**
- * After slow dials, a throttle does not raise its concurrency limit for `CALM` times as long as the dials
- * took, up to `CALM_MAX_MS` milliseconds.
+ * After slow dials, a throttle does not raise its concurrency limit for `COOLDOWN` times as long as the dials
+ * took, up to `COOLDOWN_MAX_MS` milliseconds.
  */
-const [CALM, CALM_MAX_MS] = [3, 2000];
+const [COOLDOWN, COOLDOWN_MAX_MS] = [3, 2000];
 /** Cost of a new connection: milliseconds of CPU time, and round trips until its first reply arrives. */
 const CONNECT_MS = 2;
 const CONNECT_TRIPS = 4;
@@ -66,7 +66,7 @@ export interface ThrottleParts {
   /** Latency to the peers; undefined if it is low. */
   readonly distance: Latency | undefined;
   /** The pool's dials in progress. */
-  readonly dials: Pick<Dials, "beside">;
+  readonly dials: Pick<PendingDials, "beside">;
 }
 
 /** The throttles that are in use. */
@@ -119,7 +119,7 @@ export class Throttle {
   #skipped = 0;
   #checkedAt = 0;
   /** Milliseconds for which `#check` is still skipped after slow dials have finished. */
-  #calmMs = 0;
+  #cooldownMs = 0;
   #stopChecks: (() => void) | undefined = undefined;
 
   /** @param home The map from which the throttle removes itself when its last request finishes. */
@@ -200,15 +200,15 @@ export class Throttle {
     this.#checkedAt = now;
     if (this.#parts.dials.beside(this.#address, 1) > 0) {
       const isLate = ms > 2 * (CHECK_MS + this.#roundTripMs);
-      const needsCalm = !this.#isWait && this.#roundTripMs === 0 && (isLate || this.#skipped > 0);
-      if (needsCalm) this.#calmMs = Math.min(this.#calmMs + CALM * ms, CALM_MAX_MS);
+      const needsCooldown = !this.#isWait && this.#roundTripMs === 0 && (isLate || this.#skipped > 0);
+      if (needsCooldown) this.#cooldownMs = Math.min(this.#cooldownMs + COOLDOWN * ms, COOLDOWN_MAX_MS);
       this.#skipped += isLate ? LATE_CHECK : 1;
       if (this.#skipped <= DIAL_CHECKS) return true;
-    } else if (this.#calmMs > 0) {
-      this.#calmMs -= ms;
+    } else if (this.#cooldownMs > 0) {
+      this.#cooldownMs -= ms;
       return true;
     }
-    this.#skipped = this.#calmMs = 0;
+    this.#skipped = this.#cooldownMs = 0;
     return false;
   }
 
@@ -237,6 +237,6 @@ export class Throttle {
   #stopChecking(): void {
     this.#stopChecks?.();
     this.#stopChecks = undefined;
-    this.#skipped = this.#calmMs = 0;
+    this.#skipped = this.#cooldownMs = 0;
   }
 }

@@ -12,7 +12,7 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import { addressHost } from "../core/address.ts";
 import { hostGroup } from "../core/limits/admission.ts";
-import type { Backlogs } from "./fairness/send_queue_limits.ts";
+import type { SendQueueLimits } from "./fairness/send_queue_limits.ts";
 import type { Comm } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
 import type { Clock } from "../../internal/async/clock.ts";
@@ -60,7 +60,7 @@ export interface BatchedSendOptions<Message = unknown> {
    * Tracks the queued bytes of several streams, and drops this stream if a limit is exceeded. Replaces
    * `maxQueuedBytes`.
    */
-  readonly backlogs?: Backlogs | undefined;
+  readonly backlogs?: SendQueueLimits | undefined;
   /**
    * Returns replacements for a message that is too large or cannot be encoded: smaller messages, or none. The
    * rest of the batch is still sent. Default: the comm is aborted.
@@ -82,7 +82,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   readonly comm: Comm;
   readonly #maxQueued: number;
   readonly #maxQueuedBytes: number;
-  readonly #backlogs: Backlogs | undefined;
+  readonly #backlogs: SendQueueLimits | undefined;
   readonly #host: string;
   readonly #replace: ((message: Message, error: Error) => readonly Message[]) | undefined;
   readonly #partsOf: BatchedSendOptions<Message>["partsOf"];

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { CommPair } from "../../tests/support/network/comm_pair.ts";
-import { Backlogs } from "./fairness/send_queue_limits.ts";
+import { SendQueueLimits } from "./fairness/send_queue_limits.ts";
 import { BatchedSend } from "./batched.ts";
 import type { Comm } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
@@ -283,10 +283,10 @@ for (const scheme of ["tcp", "tls"] as const) {
 
 const bounds = [
   ["tcp", "counts with others", {
-    backlogs: new Backlogs({ queuedBytes: 1_000_000, queuedBytesPerHost: 2 ** 30 }),
+    backlogs: new SendQueueLimits({ queuedBytes: 1_000_000, queuedBytesPerHost: 2 ** 30 }),
   }],
   ["tls", "counts with others", {
-    backlogs: new Backlogs({ queuedBytes: 1_000_000, queuedBytesPerHost: 2 ** 30 }),
+    backlogs: new SendQueueLimits({ queuedBytes: 1_000_000, queuedBytesPerHost: 2 ** 30 }),
   }],
   ["tcp", "counts alone", { maxQueuedBytes: 1_000_000 }],
   ["tls", "counts alone", { maxQueuedBytes: 1_000_000 }],
@@ -317,7 +317,7 @@ for (const [scheme, counts, bound] of bounds) {
 Deno.test("BatchedSend reports a lagging peer before it drops it, until the peer has caught up", async () => {
   await using pair = await CommPair.make("tcp");
   const stream = new BatchedSend(pair.client, {
-    backlogs: new Backlogs({ queuedBytes: 4_000_000, queuedBytesPerHost: 2 ** 30 }),
+    backlogs: new SendQueueLimits({ queuedBytes: 4_000_000, queuedBytesPerHost: 2 ** 30 }),
   });
   stream.send({ op: "big", data: new Uint8Array(32 * 2 ** 20) });
   let sent = 1;
@@ -335,7 +335,7 @@ Deno.test("BatchedSend counts what its peer has read also while more is being wr
   await using slow = await CommPair.make("tcp");
   await using other = await CommPair.make("tcp");
   const mib = 2 ** 20;
-  const backlogs = new Backlogs({ queuedBytes: 2 ** 30, queuedBytesPerHost: 70 * mib });
+  const backlogs = new SendQueueLimits({ queuedBytes: 2 ** 30, queuedBytesPerHost: 70 * mib });
   const batches = countBatches(slow.client);
   const stream = new BatchedSend(slow.client, { backlogs });
   for (const size of [mib / 16, mib / 8]) { // 16 and 32 MiB

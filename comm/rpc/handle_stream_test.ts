@@ -5,11 +5,11 @@ import { handleStream } from "./handle_stream.ts";
 
 /** One end writes a lot, while the other sends a last message and closes. */
 async function partWhileWriting(writer: Comm, reader: Comm): Promise<void> {
-  const heard = Promise.withResolvers<void>();
-  const handling = handleStream(reader, () => heard.resolve());
+  const received = Promise.withResolvers<void>();
+  const handling = handleStream(reader, () => received.resolve());
   const writing: Promise<unknown>[] = [];
   for (let i = 0; i < 5; i++) writing.push(writer.write([{ op: "words", bytes: new Uint8Array(3_000_000) }]));
-  await heard.promise;
+  await received.promise;
   const closing = reader.write([{ op: "bye" }]).then(() => reader.close());
   await handling;
   await Promise.all(writing);

@@ -83,7 +83,7 @@ class Fixture {
     return this.#step !== undefined;
   }
 
-  watch(comm: FakeComm, link: Partial<WatchedConnection> = {}): () => void {
+  watch(comm: FakeComm, connection: Partial<WatchedConnection> = {}): () => void {
     return this.monitor.watch({
       comm: comm.as(),
       address: PEER,
@@ -92,7 +92,7 @@ class Fixture {
         this.gone.push(reason.message);
         comm.abort();
       },
-      ...link,
+      ...connection,
     });
   }
 
@@ -164,10 +164,10 @@ Deno.test("LivenessMonitor tolerates a busy peer for a multiple of the timeout",
 Deno.test("LivenessMonitor gives no extra time to a peer that shares its event loop", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";
-  const link = { address: undefined, timeoutFactor: () => Infinity };
-  fixture.watch(new FakeComm({ protocol: 1, version: VERSION, loop: EVENT_LOOP }), link);
-  fixture.watch(new FakeComm(OTHER_LOOP), link);
-  fixture.watch(new FakeComm(undefined), link);
+  const connection = { address: undefined, timeoutFactor: () => Infinity };
+  fixture.watch(new FakeComm({ protocol: 1, version: VERSION, loop: EVENT_LOOP }), connection);
+  fixture.watch(new FakeComm(OTHER_LOOP), connection);
+  fixture.watch(new FakeComm(undefined), connection);
   await fixture.pass(50);
   assertEquals(fixture.gone.length, 1);
   assertEquals(fixture.asked, 0);
@@ -225,15 +225,15 @@ Deno.test("LivenessMonitor tolerates a machine that never answered probes, becau
 Deno.test("LivenessMonitor stops probing a machine after a while, and when the connection closes", async () => {
   const fixture = new Fixture();
   const comm = new FakeComm(undefined);
-  const link = { address: undefined, timeoutFactor: () => Infinity };
-  fixture.watch(comm, link);
+  const connection = { address: undefined, timeoutFactor: () => Infinity };
+  fixture.watch(comm, connection);
   for (let i = 0; i < 9; i++) {
     assertEquals(fixture.machineWaits, 1);
     comm.receivedBytes++;
     await fixture.pass(1);
   }
   assertEquals(fixture.machineWaits, 0);
-  const unwatch = fixture.watch(new FakeComm(undefined), link);
+  const unwatch = fixture.watch(new FakeComm(undefined), connection);
   assertEquals(fixture.machineWaits, 1);
   unwatch();
   await fixture.pass(1);

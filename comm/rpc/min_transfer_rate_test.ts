@@ -15,10 +15,10 @@ Deno.test("MinRateMonitor distinguishes a silent connection from a live peer tha
       },
     };
     const comm = { peerAddress: "tcp://10.0.0.1:1" as Address, sentBytes: 100, receivedBytes: 100 };
-    using pace = new MinRateMonitor(comm as Partial<Comm> as Comm, 1000, clock, new Set());
+    using monitor = new MinRateMonitor(comm as Partial<Comm> as Comm, 1000, clock, new Set());
     comm.receivedBytes += signs;
     for (let i = 0; i < 8; i++) check();
-    const { reason } = pace.signal;
+    const { reason } = monitor.signal;
     assert(reason instanceof UnansweredError, String(reason));
     assertEquals(reason.isConnectionSilent, signs === 0);
   }
@@ -31,13 +31,13 @@ function givenUpAt(requests: number, bytesAt: (check: number) => number): number
   const comm = { peerAddress: "tcp://10.0.0.1:1" as Address, sentBytes: 0, receivedBytes: 0 };
   const open = new Set<MinRateMonitor>();
   const watch = () => new MinRateMonitor(comm as Partial<Comm> as Comm, 10, { ...systemClock, every }, open);
-  using pace = watch();
+  using monitor = watch();
   for (let i = 1; i < requests; i++) watch();
   watch()[Symbol.dispose](); // a finished request takes no share of the bandwidth
   for (let check = 1; check <= 1000; check++) {
     comm.receivedBytes += bytesAt(check);
     checks[0]?.();
-    if (pace.signal.aborted) return check;
+    if (monitor.signal.aborted) return check;
   }
   return Infinity;
 }

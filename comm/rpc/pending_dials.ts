@@ -11,7 +11,7 @@ export const HANGS_MS = 1000;
 
 /** A dial in progress. */
 export interface Dial {
-  /** Aborted by {@linkcode Dials.abort}. */
+  /** Aborted by {@linkcode PendingDials.abort}. */
   readonly signal: AbortSignal;
   /** Records that the dial produced a connection. */
   succeeded(): void;
@@ -26,7 +26,7 @@ interface ToPeer {
 }
 
 /** The dials in progress of one pool. */
-export class Dials {
+export class PendingDials {
   readonly #clock: Pick<Clock, "now">;
   readonly #peers = new Map<Address, ToPeer>();
   /** One promise per dial, which resolves when the dial finishes. */

@@ -14,7 +14,7 @@ import { wasIgnored } from "../core/retry.ts";
 import { Throttles } from "./adaptive_concurrency.ts";
 import { LivenessMonitor, SCHEDULER_TIMEOUT_FACTOR } from "./liveness.ts";
 import type { OnPart } from "./send_recv.ts";
-import { Dials } from "./pending_dials.ts";
+import { PendingDials } from "./pending_dials.ts";
 import { PooledConnection } from "./pooled_connection.ts";
 import { type DialLimits, PooledRequests, type RequestOptions } from "./pooled_requests.ts";
 
@@ -60,7 +60,7 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #connections = new Set<PooledConnection>();
   readonly #idle = new Map<Address, PooledConnection[]>();
   readonly #requests: PooledRequests;
-  readonly #dials: Dials;
+  readonly #dials: PendingDials;
   /**
    * Requests that wait because the pool is full, in FIFO order. A request that is woken but finds no free
    * connection keeps its place.
@@ -77,7 +77,7 @@ export class ConnectionPool implements AsyncDisposable {
     this.#options = options;
     this.#platform = options.platform ?? systemPlatform;
     this.#limit = options.limit ?? CONNECTIONS_MAX;
-    this.#dials = new Dials(this.#platform.clock);
+    this.#dials = new PendingDials(this.#platform.clock);
     const throttles = new Throttles({
       clock: this.#platform.clock,
       limit: this.#limit,

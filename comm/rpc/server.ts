@@ -27,7 +27,7 @@ import type { Comm, Listener } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
 import { isPython } from "../core/handshake.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { PeerSlots } from "./fairness/concurrency_limit.ts";
+import { PeerConcurrencyLimit } from "./fairness/concurrency_limit.ts";
 import { accountOf, charged, turnOf } from "./fairness/cpu_accounting.ts";
 import { Quotas } from "./fairness/quotas.ts";
 import { isCancelRequest } from "./cancel_request.ts";
@@ -36,7 +36,7 @@ import { beatMs } from "./liveness.ts";
 import type { ListenOptions } from "../core/listen.ts";
 import { type Platform, systemPlatform } from "../core/injected_dependencies.ts";
 import { RateLimitedLog } from "../core/rate_limited_log.ts";
-import { StallWatch } from "./fairness/stalled_readers.ts";
+import { StalledReaders } from "./fairness/stalled_readers.ts";
 
 /**
  * Minimum size in bytes of a reply that counts against the limit `answersPerPeer`. The memory of smaller
@@ -104,8 +104,8 @@ export class Server implements AsyncDisposable {
   readonly #blocked: ReadonlySet<string>;
   readonly #access: AccessGuard | undefined;
   readonly #quotas: Quotas;
-  readonly #stalls: StallWatch;
-  readonly #slots: PeerSlots;
+  readonly #stalls: StalledReaders;
+  readonly #slots: PeerConcurrencyLimit;
   readonly #keepAlive: KeepAlive;
   readonly #platform: Platform;
   readonly #logger: Logger;
@@ -127,9 +127,9 @@ export class Server implements AsyncDisposable {
     this.#blocked = new Set(options.blockedHandlers);
     this.#access = options.access;
     const limits = { ...DEFAULT_CONNECTION_LIMITS, ...options.limits };
-    this.#slots = new PeerSlots(limits.answersPerPeer);
+    this.#slots = new PeerConcurrencyLimit(limits.answersPerPeer);
     this.#quotas = new Quotas(limits);
-    this.#stalls = new StallWatch(limits.stallTimeout, (comm, bytes) => {
+    this.#stalls = new StalledReaders(limits.stallTimeout, (comm, bytes) => {
       this.#peers.about(
         comm.peerAddress,
         `${this.#name} dropped the connection from ${comm.peerAddress}: ${bytes} bytes are queued, and it read nothing for ` +

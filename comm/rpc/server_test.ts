@@ -437,34 +437,34 @@ Deno.test("Server blocks only the peer that does not read its large replies", as
   });
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
   await using stack = new AsyncDisposableStack();
-  const links = await Promise.all(
+  const connections = await Promise.all(
     Array.from({ length: 5 }, async () => stack.use(await connect(contactAddress))),
   );
-  for (const link of links) await link.write({ op: "much" });
+  for (const connection of connections) await connection.write({ op: "much" });
   await using other = await connect(contactAddress);
   while (begun < 2) await call(other, untyped("little"), {});
   for (let i = 0; i < 5; i++) assertEquals(await call(other, untyped("little"), {}), 2);
-  const [first] = links;
+  const [first] = connections;
   assertEquals((await first?.read() as Uint8Array).length, 32 * 2 ** 20);
   await all.promise;
-  for (const link of links) link.abort();
+  for (const connection of connections) connection.abort();
 });
 
 Deno.test("Server limits read-only clients to 256 connections per host, without affecting other peers", async () => {
   using log = new LogWatch();
   await using server = new Server({ name: "Peer", operations: [] });
-  const links: Comm[] = [];
+  const connections: Comm[] = [];
   const open = async (access: "observe" | "submit") => {
     const pair = await CommPair.make("inproc");
     const grant = { role: "client", access };
     server.serve(Object.defineProperty(pair.server, "tls", { value: { peer: { grant } } }));
-    links.push(pair.client);
+    connections.push(pair.client);
   };
   for (let i = 0; i < 257; i++) await open("observe");
   await log.line(/dropped a connection from inproc:.*: 256 are open, 256 of them from its host/);
   await open("submit");
   assertEquals(server.comms().size, 257);
-  for (const link of links) link.abort();
+  for (const connection of connections) connection.abort();
 });
 
 /** A server whose query returns a requested number of bytes, with large replies pending that nobody reads. */
@@ -485,14 +485,14 @@ async function withFullLanes() {
     limits: { links: 100, linksPerHost: 100, answersPerPeer: 2, stallTimeout: 300_000 },
   });
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
-  const links: Comm[] = [];
+  const connections: Comm[] = [];
   return {
     server,
-    links,
+    connections,
     /** Sends a request without reading the reply. */
     async ask(op: string, size: number): Promise<void> {
       const comm = await connect(contactAddress);
-      links.push(comm);
+      connections.push(comm);
       await comm.write({ op, size });
     },
     async askedFor(count: number): Promise<void> {
@@ -508,7 +508,7 @@ async function withFullLanes() {
         return length;
       }),
     async [Symbol.asyncDispose](): Promise<void> {
-      for (const comm of links) comm.abort();
+      for (const comm of connections) comm.abort();
       await server.close();
     },
   };
@@ -529,8 +529,8 @@ for (const op of ["look", "gather"]) {
     await busy.askedFor(8); // the request now waits for a slot
     assertEquals(await busy.call("look", 1000), 1000);
     assertEquals(busy.asked(), 9);
-    await busy.links[0]?.read(); // frees a slot
-    const { length } = await busy.links[2]?.read() as Uint8Array;
+    await busy.connections[0]?.read(); // frees a slot
+    const { length } = await busy.connections[2]?.read() as Uint8Array;
     assertEquals([length, busy.asked()], [LARGE, 10]);
   });
 }
@@ -543,7 +543,7 @@ Deno.test("Server passes the slot of a disconnected peer on, even if the next on
   }
   const last = busy.call("look", LARGE);
   await busy.askedFor(5);
-  for (const comm of busy.links) comm.abort();
+  for (const comm of busy.connections) comm.abort();
   assertEquals(await last, LARGE);
 });
 
@@ -555,7 +555,7 @@ Deno.test("Server closes although requests are waiting for a slot", async () => 
   }
   await busy.askedFor(2);
   await busy.server.close();
-  for (const comm of busy.links.slice(2)) await assertRejects(() => comm.read(), CommClosed);
+  for (const comm of busy.connections.slice(2)) await assertRejects(() => comm.read(), CommClosed);
 });
 
 for (const scheme of ["tcp", "inproc"] as const) {

@@ -28,15 +28,15 @@ Deno.test("handleStream delivers large batches and messages in slices, in order"
   await pair.client.write([...small, { op: "client-releases-keys", keys }, { op: "close-client" }]);
   await pair.client.write([{ op: "close-stream" }]);
   const sizes: number[] = [];
-  const heard: RawMessage[] = [];
+  const received: RawMessage[] = [];
   await handleStream(pair.server, (messages) => {
     sizes.push(messages.length);
-    heard.push(...messages);
+    received.push(...messages);
   }, clientStreamParts);
   assertEquals(sizes, [500, 200, 1, 2]);
-  assertEquals(heard.slice(0, 700).map(({ n }) => n), small.map(({ n }) => n));
-  assertEquals(heard.slice(700, 702).flatMap((message) => message["keys"]), keys);
-  assertEquals(heard[702], { op: "close-client" });
+  assertEquals(received.slice(0, 700).map(({ n }) => n), small.map(({ n }) => n));
+  assertEquals(received.slice(700, 702).flatMap((message) => message["keys"]), keys);
+  assertEquals(received[702], { op: "close-client" });
 });
 
 Deno.test("handleStream yields to the event loop in the middle of a large message", async () => {
@@ -108,7 +108,7 @@ Deno.test("Server skips queued requests whose connections have closed", async ()
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
   await using one = await connect(contactAddress);
   await using two = await connect(contactAddress);
-  for (const link of [one, two]) await link.write({ op: "much" });
+  for (const connection of [one, two]) await connection.write({ op: "much" });
   await using other = await connect(contactAddress);
   while (begun < 1) await call(other, untyped("little"), {});
   for (let i = 0; i < 5; i++) assertEquals(await call(other, untyped("little"), {}), 1); // the second waits

@@ -19,7 +19,7 @@ import {
   WORKER_COMMANDS,
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { BatchedSend, type LingerPolicy } from "../../comm/rpc/batched.ts";
-import type { Backlogs } from "../../comm/rpc/fairness/send_queue_limits.ts";
+import type { SendQueueLimits } from "../../comm/rpc/fairness/send_queue_limits.ts";
 import { lingerPolicyFor } from "../../comm/rpc/batch_delay_policy.ts";
 import { splitting } from "../../comm/rpc/split_messages.ts";
 import { reportForPython, runtimeOfPeer } from "../python/peer_adapter.ts";
@@ -65,7 +65,7 @@ export interface ClientPeer extends Peer<ClientReport | StreamStart> {
 export function clientPeer(
   comm: Comm,
   clock: Clock,
-  backlogs: Backlogs,
+  backlogs: SendQueueLimits,
   secret: string,
   mayReconnect: boolean,
   isJournaled = false,

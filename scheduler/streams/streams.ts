@@ -21,7 +21,7 @@ import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { workerStreamParts } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
-import type { Backlogs } from "../../comm/rpc/fairness/send_queue_limits.ts";
+import type { SendQueueLimits } from "../../comm/rpc/fairness/send_queue_limits.ts";
 import { handleStream } from "../../comm/rpc/handle_stream.ts";
 import { contactRefusal } from "./authorization.ts";
 import { contactFailure } from "../driver/reachability_check.ts";
@@ -46,7 +46,7 @@ export interface StreamsHost extends InboxHost {
   /** The machines that the workers run on. */
   readonly machines: WorkerMachines;
   /** Tracks the bytes that are queued for slow clients. */
-  readonly backlogs: Backlogs;
+  readonly backlogs: SendQueueLimits;
   /** Clock, id source and network. */
   readonly platform: Platform;
   /** Options for connections to workers. */

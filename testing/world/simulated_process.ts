@@ -35,7 +35,7 @@ export interface RoleOptions {
 }
 
 /** One process of the cluster. */
-export class Role {
+export class SimulatedProcess {
   /** Name in the event trace, such as `"w3"`. */
   readonly name: string;
   /** Scheduler, worker or client. */

@@ -12,7 +12,7 @@ import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts"
 import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { isBatch } from "./trace_format.ts";
-import type { Role } from "./simulated_process.ts";
+import type { SimulatedProcess } from "./simulated_process.ts";
 import type { World } from "./simulation_loop.ts";
 
 /** Bytes that a dead connection buffers before writes block. */
@@ -37,9 +37,9 @@ export interface Traffic {
   /** Virtual time and randomness. */
   readonly world: World;
   /** Returns the seconds that a message of `bytes` bytes takes to arrive. */
-  delay(from: Role, to: Role | undefined, bytes: number): number;
+  delay(from: SimulatedProcess, to: SimulatedProcess | undefined, bytes: number): number;
   /** Whether two roles are partitioned. Messages are held back meanwhile, as TCP would retransmit them. */
-  isCut(from: Role, to: Role): boolean;
+  isCut(from: SimulatedProcess, to: SimulatedProcess): boolean;
   /** Returns the message to deliver in place of `message`; undefined drops it. */
   alter(from: VirtualComm, message: unknown): unknown;
   /** Called when a message has arrived. */
@@ -62,7 +62,7 @@ export class VirtualComm implements Comm {
   readonly peerInfo: HandshakeInfo;
   readonly peerLimits = UNLIMITED;
   /** The role that owns this end. */
-  readonly role: Role;
+  readonly role: SimulatedProcess;
   readonly #traffic: Traffic;
   /** Whether writes wait until their message has arrived. */
   readonly #isSlow: boolean;
@@ -92,8 +92,8 @@ export class VirtualComm implements Comm {
 
   private constructor(
     traffic: Traffic,
-    role: Role,
-    peer: Role,
+    role: SimulatedProcess,
+    peer: SimulatedProcess,
     localAddress: Address,
     peerAddress: Address,
     isSlow: boolean,
@@ -119,9 +119,9 @@ export class VirtualComm implements Comm {
   /** Creates both ends of a connection: the dialling end, and the end listening at `address`. */
   static pair(
     traffic: Traffic,
-    dialler: Role,
+    dialler: SimulatedProcess,
     from: Address,
-    listener: Role,
+    listener: SimulatedProcess,
     address: Address,
     isSlow: boolean,
     silence: number | undefined,
@@ -165,7 +165,7 @@ export class VirtualComm implements Comm {
   }
 
   /** The role that owns the other end. */
-  get peerRole(): Role {
+  get peerRole(): SimulatedProcess {
     return this.#peer.role;
   }
 
@@ -195,8 +195,8 @@ export class VirtualComm implements Comm {
 
   prepare(message: unknown): () => Promise<void> {
     if (this.role.isDead) return () => new Promise(() => {});
-    const said = this.role.emulation === undefined ? message : this.role.emulation.onSend(this, message);
-    const altered = said === undefined ? undefined : this.#traffic.alter(this, said);
+    const sent = this.role.emulation === undefined ? message : this.role.emulation.onSend(this, message);
+    const altered = sent === undefined ? undefined : this.#traffic.alter(this, sent);
     if (altered === undefined) return () => Promise.resolve();
     const isOurs = this.role.emulation === undefined && this.peerRole.emulation === undefined;
     const forms = isOurs && this.#writesStream ? COMPACT_FORMS : undefined;
@@ -354,15 +354,15 @@ export class VirtualComm implements Comm {
     if (isBatch(message)) this.#isStream = true;
     this.#traffic.arrived(this, message);
     const { emulation } = this.role;
-    const heard = emulation === undefined || message instanceof Error
+    const received = emulation === undefined || message instanceof Error
       ? message
       : emulation.onReceive(this, message);
-    if (heard === undefined) return;
+    if (received === undefined) return;
     const reader = this.#reader;
     this.#reader = undefined;
-    if (reader === undefined) this.#inbox.push(heard);
-    else if (heard instanceof Error) reader.reject(heard);
-    else reader.resolve(heard);
+    if (reader === undefined) this.#inbox.push(received);
+    else if (received instanceof Error) reader.reject(received);
+    else reader.resolve(received);
   }
 
   /** Closes this end. The peer sees the close after the first `count` messages in flight. */
@@ -406,7 +406,7 @@ function decoded(frames: readonly Uint8Array[]): unknown {
  * Returns the handshake info that `role` receives from `peer`, without this package's extensions if either
  * emulates Python.
  */
-function infoOf(role: Role, peer: Role, ours: HandshakeInfo): HandshakeInfo {
+function infoOf(role: SimulatedProcess, peer: SimulatedProcess, ours: HandshakeInfo): HandshakeInfo {
   if (role.emulation === undefined && peer.emulation === undefined) return ours;
   const { javascript: _, ...info } = ours;
   // Pretend to a worker that its scheduler runs this package, because the worker would not register

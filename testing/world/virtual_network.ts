@@ -8,19 +8,19 @@ import type { Network } from "../../comm/core/injected_dependencies.ts";
 import { withRetries } from "../../comm/core/retry.ts";
 import { parseTimedelta } from "../../internal/units.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import type { Role } from "./simulated_process.ts";
+import type { SimulatedProcess } from "./simulated_process.ts";
 import { type Traffic, VirtualComm } from "./virtual_comm.ts";
 
 /** The first ephemeral port. */
 const FIRST_PORT = 30_000;
 
 /** Milliseconds until a machine answers a TCP probe. */
-const KNOCK_MS = 10;
+const RETRY_FIRST_MS = 10;
 /**
  * Maximum milliseconds between TCP probes. The interval doubles up to this limit, which saves simulation
  * events. Real TCP waits at least as long.
  */
-const KNOCK_AGAIN_MS = 1000;
+const RETRY_MAX_MS = 1000;
 
 /** Seconds until TCP repeats an unanswered connection request. The interval doubles each time. */
 const SYN_AGAIN_SECONDS = 1;
@@ -28,13 +28,13 @@ const SYN_AGAIN_SECONDS = 1;
 /** Decides which network faults occur. */
 export interface Faults extends Traffic {
   /** Returns the outcome of a connection attempt. */
-  dial(from: Role, to: Role): "works" | "is refused" | "is not answered";
+  dial(from: SimulatedProcess, to: SimulatedProcess): "works" | "is refused" | "is not answered";
   /** Whether a new connection is slow. */
   isSlow(): boolean;
 }
 
 interface Listening {
-  readonly role: Role;
+  readonly role: SimulatedProcess;
   readonly onComm: (comm: Comm) => void;
 }
 
@@ -43,9 +43,9 @@ export class VirtualNetwork {
   readonly #faults: Faults;
   readonly #listeners: Map<Address, Listening> = new Map();
   /** Addresses on machines that are gone, where connection attempts get no answer, with their last role. */
-  readonly #gone: Map<Address, Role> = new Map();
+  readonly #gone: Map<Address, SimulatedProcess> = new Map();
   /** The role on each live machine, by host. */
-  readonly #machines = new Map<string, Role>();
+  readonly #machines = new Map<string, SimulatedProcess>();
   #port = FIRST_PORT;
 
   /** Creates an empty network. */
@@ -54,7 +54,7 @@ export class VirtualNetwork {
   }
 
   /** Returns the `Network` that `role` uses. */
-  of(role: Role): Network {
+  of(role: SimulatedProcess): Network {
     this.#machines.set(role.host, role);
     return {
       connect: (address, options) => this.#connect(role, address, options),
@@ -66,7 +66,7 @@ export class VirtualNetwork {
   }
 
   /** Removes the listeners of a dead role, and its machine too if `isMachineGone`. */
-  drop(role: Role, isMachineGone: boolean): void {
+  drop(role: SimulatedProcess, isMachineGone: boolean): void {
     if (isMachineGone) this.#machines.delete(role.host);
     for (const [address, listening] of this.#listeners) {
       if (listening.role !== role) continue;
@@ -75,7 +75,7 @@ export class VirtualNetwork {
     }
   }
 
-  #connect(role: Role, address: string, options: ConnectOptions = {}): Promise<Comm> {
+  #connect(role: SimulatedProcess, address: string, options: ConnectOptions = {}): Promise<Comm> {
     const peer = normalizeAddress(address);
     const { signal, tries, timeout = CONNECT_TIMEOUT, silenceTimeout } = options;
     const { clock, ids } = role.platform;
@@ -89,9 +89,13 @@ export class VirtualNetwork {
   }
 
   /** Probes until `find` returns a role that is reachable from `role`. */
-  async #askUntil(role: Role, signal: AbortSignal, find: () => Role | undefined): Promise<void> {
+  async #askUntil(
+    role: SimulatedProcess,
+    signal: AbortSignal,
+    find: () => SimulatedProcess | undefined,
+  ): Promise<void> {
     const { clock } = role.platform;
-    for (let ms = KNOCK_MS;; ms = Math.min(2 * ms, KNOCK_AGAIN_MS)) {
+    for (let ms = RETRY_FIRST_MS;; ms = Math.min(2 * ms, RETRY_MAX_MS)) {
       await clock.sleep(ms, signal);
       const there = find();
       if (there !== undefined && !this.#faults.isCut(role, there)) return;
@@ -99,7 +103,7 @@ export class VirtualNetwork {
   }
 
   #dial(
-    role: Role,
+    role: SimulatedProcess,
     address: Address,
     signal: AbortSignal,
     silence: number | undefined,
@@ -143,7 +147,12 @@ export class VirtualNetwork {
     return promise.finally(() => signal.removeEventListener("abort", onAbort));
   }
 
-  #open(role: Role, address: Address, { role: other, onComm }: Listening, silence: number | undefined): Comm {
+  #open(
+    role: SimulatedProcess,
+    address: Address,
+    { role: other, onComm }: Listening,
+    silence: number | undefined,
+  ): Comm {
     const from = formatAddress("tcp", role.host, this.#port++);
     const isSlow = this.#faults.isSlow();
     const [ours, theirs] = VirtualComm.pair(this.#faults, role, from, other, address, isSlow, silence);
@@ -151,7 +160,7 @@ export class VirtualNetwork {
     return ours;
   }
 
-  #listen(role: Role, address: string, { onComm, signal }: ListenOptions): Promise<Listener> {
+  #listen(role: SimulatedProcess, address: string, { onComm, signal }: ListenOptions): Promise<Listener> {
     const { scheme, host, port = 0 } = parseAddress(address);
     const at = formatAddress(scheme, host === "" ? role.host : host, port === 0 ? this.#port++ : port);
     if (this.#listeners.has(at)) {

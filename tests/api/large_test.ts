@@ -238,7 +238,7 @@ Deno.test("Client.story includes the last task of a large map that was just subm
   await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
   await using client = await Client.connect(scheduler.address);
   await client.submit(inc, 0).result(); // so the first part is answered at once
-  await client.nthreads(); // opens the link for requests
+  await client.nthreads(); // opens the connection for requests
   const last = client.map(inc, Array.from({ length: 20_000 }, (_, i) => i)).at(-1) as Future<number>;
   assert((await client.story(last)).length > 0);
 });

@@ -117,8 +117,8 @@ Deno.test("An element of a map over a stream wakes one of many readers, not all"
   const numbers = Array.from({ length: 200 }, (_, i) => i);
   const futures = cluster.client.map(inc, numbers);
   const submit = ([i]: readonly unknown[]) => futures[i as number] as Future<number>;
-  const pace = new UploadBackpressure({ isPython: false, acknowledged: () => Promise.resolve() });
-  const stream = new MapStream(host, [ReadableStream.from(numbers)], submit, pace, undefined);
+  const backpressure = new UploadBackpressure({ isPython: false, acknowledged: () => Promise.resolve() });
+  const stream = new MapStream(host, [ReadableStream.from(numbers)], submit, backpressure, undefined);
   const steps = await Promise.all(numbers.map(() => stream.next()));
   assertEquals(steps.map(({ value }) => value?.key), futures.map(({ key }) => key));
   assertLess(waits, 3 * numbers.length);

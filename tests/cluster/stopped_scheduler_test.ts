@@ -4,19 +4,26 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, DistributedError, SchedulerClosed } from "../../mod.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { silenceLogs } from "../../runtime/config/logging.ts";
-import { Engine } from "../../testing/test_cluster_internals.ts";
+import { TestClusterEngine } from "../../testing/test_cluster_internals.ts";
 import { watchGlobals } from "../../testing/virtual_timers.ts";
 
 const sleep = (seconds: number) => new Promise((resolve) => setTimeout(resolve, 1000 * seconds));
 
 /** Runs `act` with a client of a cluster that has one worker. `stop` stops the scheduler for some seconds. */
 async function withCluster(
-  act: (client: Client, stop: (seconds: number) => Promise<void>, engine: Engine) => Promise<void>,
+  act: (client: Client, stop: (seconds: number) => Promise<void>, engine: TestClusterEngine) => Promise<void>,
 ): Promise<void> {
   using _quiet = silenceLogs("critical");
   using _timers = watchGlobals();
   const way = { latency: 0.001, bandwidth: 1e9 };
-  const engine = new Engine({ seed: 1, config: new Config(), way, taskMs: 100, outsideMs: 0, limit: 3600 });
+  const engine = new TestClusterEngine({
+    seed: 1,
+    config: new Config(),
+    way,
+    taskMs: 100,
+    outsideMs: 0,
+    limit: 3600,
+  });
   const stop = async (seconds: number) => {
     engine.setSchedulerHalted(true);
     await sleep(seconds);

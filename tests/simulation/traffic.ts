@@ -2,9 +2,9 @@
 
 import { sum } from "../../internal/sum.ts";
 import { NetworkConditions } from "../../testing/network_conditions.ts";
-import type { Role } from "../../testing/world/simulated_process.ts";
+import type { SimulatedProcess } from "../../testing/world/simulated_process.ts";
 
-type Kind = Role["kind"];
+type Kind = SimulatedProcess["kind"];
 
 /** Watches the links of all test clusters while it exists. */
 export class Traffic implements Disposable {
@@ -12,7 +12,7 @@ export class Traffic implements Disposable {
   readonly #sent: { readonly from: Kind; readonly to: Kind | undefined; readonly nbytes: number }[] = [];
 
   /** @param seconds Time that a message takes. Default: what the cluster's own conditions say. */
-  constructor(seconds?: (from: Role, to: Role | undefined) => number) {
+  constructor(seconds?: (from: SimulatedProcess, to: SimulatedProcess | undefined) => number) {
     const [original, sent] = [this.#original, this.#sent];
     NetworkConditions.prototype.delay = function (from, to, nbytes) {
       sent.push({ from: from.kind, to: to?.kind, nbytes });

@@ -21,7 +21,7 @@ import {
 
 /** A top-level variable of one of the program's files. */
 export interface Variable {
-  readonly file: Outline;
+  readonly file: ModuleOutline;
   /** Its name; `default` for the expression after `export default`. */
   readonly name: string;
   /** The part of a statement that declares it. */
@@ -34,7 +34,7 @@ export interface Variable {
  * What a chain of property names starts from: a variable, the namespace of one of the program's files, the
  * name of a global, or the URL of another module, such as `node:process`.
  */
-export type Root = Variable | Outline | string;
+export type Root = Variable | ModuleOutline | string;
 
 /** A root, or a property of it at any depth. An empty name in `path` is one that the source does not show. */
 export interface Place {
@@ -60,18 +60,18 @@ export function isProgramFile(url: string): boolean {
   return url.startsWith("file:") && !/\/node_modules\/|\.(?:json|wasm|node)$/.test(url) && !isOwnEntry(url);
 }
 
-const outlines = new WeakMap<ProgramFile, Outline>();
+const outlines = new WeakMap<ProgramFile, ModuleOutline>();
 
 /** Returns the outline of a file of the program; undefined if it can't be read or parsed. */
-export function outlineOf(url: string): Outline | undefined {
+export function outlineOf(url: string): ModuleOutline | undefined {
   const file = isProgramFile(url) ? programFile(url) : undefined;
   if (file?.syntax === undefined) return undefined;
-  if (!outlines.has(file)) outlines.set(file, new Outline(url, file.code, file.syntax));
+  if (!outlines.has(file)) outlines.set(file, new ModuleOutline(url, file.code, file.syntax));
   return outlines.get(file);
 }
 
 /** The top level of a file. */
-export class Outline {
+export class ModuleOutline {
   readonly url: string;
   /** The JavaScript that `program` was parsed from. */
   readonly code: string;
@@ -166,7 +166,7 @@ export class Outline {
   }
 
   /** Returns the names of the exports. */
-  exportNames(seen: Set<Outline> = new Set()): string[] {
+  exportNames(seen: Set<ModuleOutline> = new Set()): string[] {
     if (seen.has(this)) return [];
     seen.add(this);
     const others = this.#stars.flatMap((from) => this.#outlineOf(from)?.exportNames(seen) ?? []);
@@ -182,7 +182,7 @@ export class Outline {
     return name === undefined ? { root: file, path: [] } : file.exported(name, seen);
   }
 
-  #outlineOf(specifier: string): Outline | undefined {
+  #outlineOf(specifier: string): ModuleOutline | undefined {
     const url = resolvedIn(this.url, specifier);
     return url === undefined ? undefined : outlineOf(url);
   }

@@ -2,7 +2,7 @@
 
 import { packageName } from "../../../runtime/modules/package_versions.ts";
 import { isOwnEntry } from "./call_sites.ts";
-import { type Outline, outlineOf, type Place, resolvedIn } from "./module_outline.ts";
+import { type ModuleOutline, outlineOf, type Place, resolvedIn } from "./module_outline.ts";
 import { programFiles } from "./program_files.ts";
 import { allUses, externalPlaceOf, type Use } from "./variable_uses.ts";
 
@@ -53,7 +53,7 @@ function packageOf(url: Place["root"]): string {
 }
 
 /** Returns the modules that a file imports only for their effects. */
-function pluginsOf(file: Outline): string[] {
+function pluginsOf(file: ModuleOutline): string[] {
   return file.program.body.filter((statement) => statement.type === "ImportDeclaration")
     .filter(({ specifiers }) => specifiers.length === 0)
     .flatMap(({ source }) => resolvedIn(file.url, String(source.value)) ?? []);

@@ -4,7 +4,7 @@ import type { AnyNode, CallExpression, Identifier, NewExpression, Pattern } from
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { writesOf } from "../../../analysis/functions/assignment_targets.ts";
 import { type ModuleVariables, resolveModuleVariables } from "../../../analysis/functions/free_variables.ts";
-import { isCode, isVariable, Outline, type Place, type Variable } from "./module_outline.ts";
+import { isCode, isVariable, ModuleOutline, type Place, type Variable } from "./module_outline.ts";
 import {
   childrenOf,
   hasInterpolatedKey,
@@ -59,16 +59,16 @@ const SURE_EFFECT = /^(?:config(?:ure)?|extend|set|setOptions|use)$/;
 /** Tests for whether a module is the main one. */
 const IS_MAIN = /^import\.meta\.main$|(?=.*import\.meta\.(?:url|filename)).*(?:argv|mainModule)/s;
 
-const finders = new WeakMap<Outline, UseFinder>();
+const finders = new WeakMap<ModuleOutline, UseFinder>();
 
-function finderOf(file: Outline): UseFinder {
+function finderOf(file: ModuleOutline): UseFinder {
   let finder = finders.get(file);
   if (finder === undefined) finders.set(file, finder = new UseFinder(file));
   return finder;
 }
 
 /** Returns the uses in a top-level statement or declaration. The same use is always the same object. */
-export function usesIn(file: Outline, node: AnyNode): readonly Use[] {
+export function usesIn(file: ModuleOutline, node: AnyNode): readonly Use[] {
   return finderOf(file).usesIn(node);
 }
 
@@ -78,7 +78,7 @@ export function usesOf({ file, declaration }: Variable): readonly Use[] {
 }
 
 /** Returns all uses in a file. */
-export function allUses(file: Outline): Use[] {
+export function allUses(file: ModuleOutline): Use[] {
   return [
     ...file.statements.flatMap((node) => usesIn(file, node)),
     ...file.variables.values().flatMap(usesOf),
@@ -86,7 +86,7 @@ export function allUses(file: Outline): Use[] {
 }
 
 /** Returns the place that an expression of a file is, if it is one. */
-export function placeAt(file: Outline, node: AnyNode | undefined): Place | undefined {
+export function placeAt(file: ModuleOutline, node: AnyNode | undefined): Place | undefined {
   return finderOf(file).placeOf(node);
 }
 
@@ -116,11 +116,11 @@ function unwrapped(node: AnyNode): AnyNode {
 
 /** Returns a property of a place. */
 export function inside({ root, path }: Place, name: string): Place | undefined {
-  return root instanceof Outline && name !== "" ? root.exported(name) : { root, path: [...path, name] };
+  return root instanceof ModuleOutline && name !== "" ? root.exported(name) : { root, path: [...path, name] };
 }
 
 class UseFinder {
-  readonly #file: Outline;
+  readonly #file: ModuleOutline;
   readonly #variables: ModuleVariables;
   /** The variables that are declared as a place, as in `const { limits } = settings`. */
   readonly aliases = new Map<string, Place>();
@@ -129,7 +129,7 @@ class UseFinder {
   readonly #known = new Map<AnyNode, readonly Use[]>();
   #uses: Use[] = [];
 
-  constructor(file: Outline) {
+  constructor(file: ModuleOutline) {
     this.#file = file;
     this.#variables = resolveModuleVariables(file.program);
     const declarators = nodesIn(file.program)
@@ -183,7 +183,9 @@ class UseFinder {
       case "Identifier": {
         const [name, isLocal] = [node.name, this.#variables.locals.has(node)];
         const alias = this.aliases.get(this.#idOf(node));
-        if (isLocal || (alias !== undefined && (seesThrough || alias.root instanceof Outline))) return alias;
+        if (isLocal || (alias !== undefined && (seesThrough || alias.root instanceof ModuleOutline))) {
+          return alias;
+        }
         return this.#file.named(name) ?? { root: name, path: [] };
       }
       default:

@@ -9,7 +9,7 @@ interface Slots {
 }
 
 /** One semaphore per peer. */
-export class PeerSlots {
+export class PeerConcurrencyLimit {
   readonly #width: number;
   readonly #slots = new Map<string, Slots>();
 

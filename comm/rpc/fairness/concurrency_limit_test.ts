@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { PeerSlots } from "./concurrency_limit.ts";
+import { PeerConcurrencyLimit } from "./concurrency_limit.ts";
 
-Deno.test("PeerSlots limit the concurrent requests of a peer, in FIFO order, without affecting other peers", async () => {
-  const slots = new PeerSlots(2);
+Deno.test("PeerConcurrencyLimit limit the concurrent requests of a peer, in FIFO order, without affecting other peers", async () => {
+  const slots = new PeerConcurrencyLimit(2);
   const order: string[] = [];
   const enter = async (peer: string, name: string) => {
     const turn = await slots.enter(peer);
@@ -25,8 +25,8 @@ Deno.test("PeerSlots limit the concurrent requests of a peer, in FIFO order, wit
   for (const turn of [again, more]) turn[Symbol.dispose]();
 });
 
-Deno.test("PeerSlots give no slot to a cancelled request, and release none twice", async () => {
-  const slots = new PeerSlots(1);
+Deno.test("PeerConcurrencyLimit give no slot to a cancelled request, and release none twice", async () => {
+  const slots = new PeerConcurrencyLimit(1);
   const controller = new AbortController();
   const first = slots.tryEnter("x");
   const [gone, next] = [slots.enter("x", controller.signal), slots.enter("x")];

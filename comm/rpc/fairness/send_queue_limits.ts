@@ -14,7 +14,7 @@ const COUNTED_BYTES = 64 * 1024;
 export interface BackloggedStream {
   /**
    * Aborts the stream because its peer is not reading, and sets its backlog to 0
-   * ({@linkcode Backlogs.update}).
+   * ({@linkcode SendQueueLimits.update}).
    */
   drop(reason: string): unknown;
 }
@@ -26,7 +26,7 @@ interface Host {
 }
 
 /** The backlogs of all streams. */
-export class Backlogs {
+export class SendQueueLimits {
   readonly #limits: Pick<FullConnectionLimits, "queuedBytes" | "queuedBytesPerHost">;
   readonly #hosts = new Map<string, Host>();
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Backlogs } from "./send_queue_limits.ts";
+import { SendQueueLimits } from "./send_queue_limits.ts";
 
 const KIB = 1024;
 const limits = { queuedBytes: 1000 * KIB, queuedBytesPerHost: 3000 * KIB };
@@ -7,10 +7,10 @@ const limits = { queuedBytes: 1000 * KIB, queuedBytesPerHost: 3000 * KIB };
 /** A stream that notes why it was dropped. */
 class Stream {
   readonly reasons: string[] = [];
-  readonly #backlogs: Backlogs;
+  readonly #backlogs: SendQueueLimits;
   readonly #host: string;
 
-  constructor(backlogs: Backlogs, host: string) {
+  constructor(backlogs: SendQueueLimits, host: string) {
     this.#backlogs = backlogs;
     this.#host = host;
   }
@@ -25,8 +25,8 @@ class Stream {
   }
 }
 
-Deno.test("Backlogs drops a stream when too many bytes are queued behind the current batch", () => {
-  const stream = new Stream(new Backlogs(limits), "a");
+Deno.test("SendQueueLimits drops a stream when too many bytes are queued behind the current batch", () => {
+  const stream = new Stream(new SendQueueLimits(limits), "a");
   stream.holds(2000 * KIB, 0); // one large batch, which the peer may be reading
   stream.holds(2000 * KIB, 1000 * KIB);
   assertEquals(stream.reasons, []);
@@ -34,8 +34,8 @@ Deno.test("Backlogs drops a stream when too many bytes are queued behind the cur
   assertEquals(stream.reasons, [`the peer is not reading fast enough, and ${1001 * KIB} bytes are queued`]);
 });
 
-Deno.test("Backlogs drops a host's largest backlogs when the host exceeds its limit", () => {
-  const backlogs = new Backlogs(limits);
+Deno.test("SendQueueLimits drops a host's largest backlogs when the host exceeds its limit", () => {
+  const backlogs = new SendQueueLimits(limits);
   const streams = Array.from({ length: 40 }, () => new Stream(backlogs, "a"));
   const elsewhere = new Stream(backlogs, "b");
   elsewhere.holds(2900 * KIB);
@@ -53,8 +53,8 @@ Deno.test("Backlogs drops a host's largest backlogs when the host exceeds its li
   assertEquals([streams[1]?.reasons, elsewhere.reasons], [[], []]);
 });
 
-Deno.test("Backlogs drops the updated stream itself if it has the largest backlog", () => {
-  const stream = new Stream(new Backlogs(limits), "a");
+Deno.test("SendQueueLimits drops the updated stream itself if it has the largest backlog", () => {
+  const stream = new Stream(new SendQueueLimits(limits), "a");
   stream.holds(3001 * KIB);
   assertEquals(stream.reasons, [
     `peers on a are not reading fast enough, and ${3001 * KIB} bytes are queued for them`,

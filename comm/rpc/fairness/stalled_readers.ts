@@ -19,7 +19,7 @@ interface Progress {
 }
 
 /** Watches comms for peers that do not read. It has a timer only while there are comms. */
-export class StallWatch {
+export class StalledReaders {
   readonly #timeoutMs: number;
   readonly #onStalled: (comm: Comm, queuedBytes: number) => void;
   readonly #comms = new Map<Comm, Progress | undefined>();

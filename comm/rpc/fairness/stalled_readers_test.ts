@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
 import type { Comm } from "../../core/comm.ts";
 import { systemClock } from "../../../internal/async/clock.ts";
-import { StallWatch } from "./stalled_readers.ts";
+import { StalledReaders } from "./stalled_readers.ts";
 
-/** A fake comm with the fields that `StallWatch` reads. */
+/** A fake comm with the fields that `StalledReaders` reads. */
 function comm(
   queuedBytes: number | undefined,
   sentBytes: number,
@@ -11,9 +11,9 @@ function comm(
   return { queuedBytes, sentBytes } as Comm & { queuedBytes: number; sentBytes: number };
 }
 
-Deno.test("StallWatch reports a comm once that makes no progress within the timeout", () => {
+Deno.test("StalledReaders reports a comm once that makes no progress within the timeout", () => {
   const stalled: [Comm, number][] = [];
-  const watch = new StallWatch(60_000, (one, bytes) => stalled.push([one, bytes]), systemClock);
+  const watch = new StalledReaders(60_000, (one, bytes) => stalled.push([one, bytes]), systemClock);
   const stuck = comm(500, 100);
   const [quiet, slow] = [comm(0, 100), comm(500, 0)];
   for (const one of [stuck, quiet, slow]) watch.add(one);
@@ -31,9 +31,9 @@ Deno.test("StallWatch reports a comm once that makes no progress within the time
   watch.delete(quiet);
 });
 
-Deno.test("StallWatch resets when the queue has drained", () => {
+Deno.test("StalledReaders resets when the queue has drained", () => {
   let count = 0;
-  const watch = new StallWatch(60_000, () => count++, systemClock);
+  const watch = new StalledReaders(60_000, () => count++, systemClock);
   const peer = comm(500, 100);
   watch.add(peer);
   watch.check(0);
@@ -48,8 +48,8 @@ Deno.test("StallWatch resets when the queue has drained", () => {
   assertEquals(count, 1);
 });
 
-Deno.test("StallWatch has a timer only while there is a comm between processes", () => {
-  const watch = new StallWatch(60_000, () => {}, systemClock);
+Deno.test("StalledReaders has a timer only while there is a comm between processes", () => {
+  const watch = new StalledReaders(60_000, () => {}, systemClock);
   watch.add(comm(undefined, 0)); // with a timer this test would leak one
   const peer = comm(0, 0);
   watch.add(peer);

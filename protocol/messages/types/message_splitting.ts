@@ -5,7 +5,7 @@
  */
 
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
-import { Edges } from "../../../analysis/order/adjacency_lists.ts";
+import { AdjacencyLists } from "../../../analysis/order/adjacency_lists.ts";
 import { lowMemoryOrder } from "../../../analysis/order/low_memory_order.ts";
 import { isRecord, type RawMessage } from "./field_validators.ts";
 
@@ -227,7 +227,7 @@ function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, 
   /** Row indexes by task key. The table is filled lazily, and so far holds only the first `known` rows. */
   const indices = new KeyTable<string, number>();
   let known = 0;
-  const inputs = new Edges(rows.length, edges);
+  const inputs = new AdjacencyLists(rows.length, edges);
   for (let i = 0; i < rows.length; i++) {
     const row = rows[i] as RawRow;
     const references: readonly unknown[] = Array.isArray(row[2]) ? row[2] : [];

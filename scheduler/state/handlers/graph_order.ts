@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { Edges } from "../../../analysis/order/adjacency_lists.ts";
+import { AdjacencyLists } from "../../../analysis/order/adjacency_lists.ts";
 import { lowMemoryOrderSync } from "../../../analysis/order/low_memory_order.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskGroupRows, TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
@@ -93,7 +93,7 @@ function saveMemory(rows: readonly GraphRow[]): void {
     submitted[row.order] = row.order;
     edges += row.dependencies.length;
   }
-  const inputs = new Edges(rows.length, edges);
+  const inputs = new AdjacencyLists(rows.length, edges);
   for (const { dependencies } of byOrder) {
     for (const { order } of dependencies) inputs.add(order);
     inputs.endList();

@@ -5,14 +5,14 @@
 
 import { silenceLogs } from "../../../runtime/config/logging.ts";
 import type { AdaptOptions } from "../../../launcher/adaptive.ts";
-import { ClusterRoles } from "../../../launcher/cluster_lifecycle.ts";
+import { ClusterLifecycle } from "../../../launcher/cluster_lifecycle.ts";
 import type { ClusterRole, StartWorker } from "../../../launcher/spec.ts";
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import { Commons } from "./shared_primitives.ts";
 import { RandomFaults } from "./faults.ts";
 import { configOf, makeProfile, type Profile } from "./profile.ts";
 import { Program } from "./program.ts";
-import { Role } from "../../../testing/world/simulated_process.ts";
+import { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS, SchedulerMember } from "./scheduler_member.ts";
 import { epochOf, Parts, type Setting } from "./setting.ts";
 import { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
@@ -47,12 +47,12 @@ export class AdaptiveCluster implements AsyncDisposable {
   lag = 0;
   readonly #setting: Setting;
   readonly #scheduler: SchedulerMember;
-  readonly #role: Role;
+  readonly #role: SimulatedProcess;
   readonly #running: Set<WorkerMember> = new Set();
   readonly #dead: Set<Address> = new Set();
   readonly #quiet: Disposable = silenceLogs("critical");
   #program: Program | undefined;
-  #cluster: ClusterRoles | undefined;
+  #cluster: ClusterLifecycle | undefined;
 
   private constructor(seed: number) {
     const world = new World(seed);
@@ -74,7 +74,7 @@ export class AdaptiveCluster implements AsyncDisposable {
       makeRole: (kind, host) => {
         const number = ++roles;
         const epoch = epochOf(world, kind);
-        return new Role(world, network, { kind, number, name: `${kind}-${number}`, host, epoch });
+        return new SimulatedProcess(world, network, { kind, number, name: `${kind}-${number}`, host, epoch });
       },
       forced: new Map(),
       scattered: new Map(),
@@ -103,7 +103,7 @@ export class AdaptiveCluster implements AsyncDisposable {
       finished: new Promise(() => {}),
       close: () => this.#scheduler.close(),
     };
-    this.#cluster = await this.#during(ClusterRoles.start({
+    this.#cluster = await this.#during(ClusterLifecycle.start({
       name: "AdaptiveCluster",
       scheduler: () => Promise.resolve(scheduler),
       worker: this.#startWorker,

@@ -7,7 +7,7 @@ import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Profile } from "./profile.ts";
 import { briefly, isBatch } from "../../../testing/world/trace_format.ts";
-import type { Role } from "../../../testing/world/simulated_process.ts";
+import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import type { Parts } from "./setting.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
 import type { Faults } from "../../../testing/world/virtual_network.ts";
@@ -16,9 +16,9 @@ import type { World } from "../../../testing/world/simulation_loop.ts";
 /** Sees what passes the network. */
 export interface Observer {
   /** A batch of a stream was sent. */
-  sent(from: Role, to: Role, batch: readonly unknown[]): void;
+  sent(from: SimulatedProcess, to: SimulatedProcess, batch: readonly unknown[]): void;
   /** A batch of a stream arrived. */
-  arrived(from: Role, to: Role, batch: readonly unknown[]): void;
+  arrived(from: SimulatedProcess, to: SimulatedProcess, batch: readonly unknown[]): void;
   /** A request or an answer arrived. */
   asked(at: VirtualComm, message: unknown): void;
 }
@@ -37,7 +37,7 @@ export class RandomFaults implements Faults {
   isPeaceful = false;
   readonly #profile: Profile;
   readonly #parts: Parts;
-  readonly #troubles: Map<Role, Trouble> = new Map();
+  readonly #troubles: Map<SimulatedProcess, Trouble> = new Map();
 
   /** Faults as `profile` says, and those of `parts`. */
   constructor(world: World, profile: Profile, parts: Parts) {
@@ -87,7 +87,7 @@ export class RandomFaults implements Faults {
     return this.#happens(this.#profile.lostEnds);
   }
 
-  dial(from: Role, to: Role): "works" | "is refused" | "is not answered" {
+  dial(from: SimulatedProcess, to: SimulatedProcess): "works" | "is refused" | "is not answered" {
     if (to.kind !== "worker" || from.kind === "scheduler") return "works";
     if (this.#troubleOf(to) === "lonely") return "is refused";
     if (!this.#happens(this.#profile.gatherFailures * 0.5)) return "works";
@@ -95,7 +95,7 @@ export class RandomFaults implements Faults {
   }
 
   /** What is wrong with a worker from its beginning to its end, and the scheduler can't see. */
-  #troubleOf(worker: Role): Trouble {
+  #troubleOf(worker: SimulatedProcess): Trouble {
     const known = this.#troubles.get(worker);
     if (known !== undefined) return known;
     const { random } = this.world;
@@ -106,7 +106,7 @@ export class RandomFaults implements Faults {
   }
 
   /** Whether workers can fetch from some worker. If not, a task has to run where its inputs are. */
-  canShare(workers: Iterable<Role>): boolean {
+  canShare(workers: Iterable<SimulatedProcess>): boolean {
     for (const worker of workers) if (this.#troubleOf(worker) === "none") return true;
     return false;
   }
@@ -119,7 +119,7 @@ export class RandomFaults implements Faults {
     return !this.isPeaceful && this.world.random.chance(share);
   }
 
-  #alterOne(from: Role, to: Role, message: unknown): readonly unknown[] {
+  #alterOne(from: SimulatedProcess, to: SimulatedProcess, message: unknown): readonly unknown[] {
     const { random } = this.world;
     if (to.kind === "worker") return this.#parts.toWorker(message as WorkerCommand, random);
     if (to.kind === "client") return this.#parts.toClient(message as ClientReport, random);

@@ -1,6 +1,6 @@
 /** Planted bugs in the reconnection of clients; see `planted_bugs.ts`. */
 
-import { SentLog } from "../../../client/state/resend_buffer.ts";
+import { ResendBuffer } from "../../../client/state/resend_buffer.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { PlantedBug } from "./planted_bugs.ts";
 import { Parts } from "./setting.ts";
@@ -8,9 +8,9 @@ import { Parts } from "./setting.ts";
 /** Clients do not say again what was lost. */
 class Forgetful extends Parts {
   override plant(): Disposable {
-    const { after } = SentLog.prototype;
-    SentLog.prototype.after = () => [];
-    return { [Symbol.dispose]: () => void (SentLog.prototype.after = after) };
+    const { after } = ResendBuffer.prototype;
+    ResendBuffer.prototype.after = () => [];
+    return { [Symbol.dispose]: () => void (ResendBuffer.prototype.after = after) };
   }
 }
 

@@ -26,7 +26,7 @@ import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { deserializeInline } from "../../../protocol/values/serialize.ts";
 import { Member } from "./shared_primitives.ts";
 import { PythonClientSpeech } from "./python_client.ts";
-import type { Role } from "../../../testing/world/simulated_process.ts";
+import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS, type SchedulerMember } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";
 import {
@@ -65,7 +65,7 @@ export interface Handle {
 /** One client, and what it is used for. */
 export class Program {
   /** What it runs on. */
-  readonly role: Role;
+  readonly role: SimulatedProcess;
   /** Futures that the program holds. */
   handles: Handle[] = [];
   /** Answers to its heartbeats. */

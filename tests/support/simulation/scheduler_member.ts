@@ -3,7 +3,7 @@
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Random } from "../../../internal/random.ts";
-import type { Role } from "../../../testing/world/simulated_process.ts";
+import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { check } from "../../../testing/world/simulation_loop.ts";
 import { standardArguments } from "../../../scheduler/driver/create_state_machine.ts";
 import { FunctionBodies } from "../../../scheduler/extensions/functions/function_bodies.ts";
@@ -31,7 +31,7 @@ export const SCHEDULER_ADDRESS: Address = `tcp://${HOST}:${PORT}` as Address;
 /** The scheduler. */
 export class SchedulerMember {
   /** What it runs on. A restart replaces it. */
-  role: Role;
+  role: SimulatedProcess;
   /** The bodies that it keeps. */
   functions: FunctionBodies = new FunctionBodies();
   /** When it was told of a copy of each result. */

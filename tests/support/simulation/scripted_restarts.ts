@@ -2,7 +2,7 @@
 
 import { Session } from "../../../client/session/session.ts";
 import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
-import { Role } from "../../../testing/world/simulated_process.ts";
+import { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { World } from "../../../testing/world/simulation_loop.ts";
 import { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import { silenceLogs } from "../../../runtime/config/logging.ts";
@@ -32,7 +32,7 @@ export class ScriptedRestarts implements Disposable {
   readonly #setting: Setting;
   readonly #quiet: Disposable = silenceLogs("critical");
   readonly #triggers = new Map<unknown, () => void>();
-  readonly #roles = new Map<Session, Role>();
+  readonly #roles = new Map<Session, SimulatedProcess>();
 
   private constructor() {
     const { world } = this;
@@ -57,7 +57,7 @@ export class ScriptedRestarts implements Disposable {
       makeRole: (kind, host) => {
         const number = ++roles;
         const epoch = epochOf(world, kind);
-        return new Role(world, network, { kind, number, name: `${kind}-${number}`, host, epoch });
+        return new SimulatedProcess(world, network, { kind, number, name: `${kind}-${number}`, host, epoch });
       },
     };
     this.scheduler = new SchedulerMember(this.#setting, () => {});

@@ -16,7 +16,7 @@ import { WorkerState, type WorkerStateOptions } from "../../../worker/state/work
 import type { Random } from "../../../internal/random.ts";
 import type { Commons } from "./shared_primitives.ts";
 import type { Profile } from "./profile.ts";
-import type { Role } from "../../../testing/world/simulated_process.ts";
+import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
 import type { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import type { Catalogue } from "./workload.ts";
@@ -29,7 +29,7 @@ const EPOCH = 1000;
 const SKEW_MAX = 30;
 
 /** What a new role's clock shows when virtual time begins: some are wrong. */
-export function epochOf({ random }: World, kind: Role["kind"]): number {
+export function epochOf({ random }: World, kind: SimulatedProcess["kind"]): number {
   const isWrong = kind !== "scheduler" && random.chance(0.3);
   return isWrong ? EPOCH + SKEW_MAX * (random.next() - 0.5) : EPOCH;
 }
@@ -116,7 +116,7 @@ export interface Setting {
   /** The scheduler's journal, and what it promises; undefined if the scheduler has none. */
   readonly journal?: JournalPromises | undefined;
   /** Makes somebody new, with an emulation if it is one of Python's roles. */
-  makeRole(kind: Role["kind"], host: string, emulation?: PeerEmulation): Role;
+  makeRole(kind: SimulatedProcess["kind"], host: string, emulation?: PeerEmulation): SimulatedProcess;
   /** When the scheduler was last told to cancel a key for everybody, in virtual seconds. */
   readonly forced: Map<Key, number>;
   /** Values that clients put on workers, and who did. */

@@ -21,7 +21,7 @@ import { type Observer, RandomFaults } from "./faults.ts";
 import { Gifts } from "./scattered_values.ts";
 import { absenceOf, configOf, makeProfile, type Profile, profileFor, pythonConfigOf } from "./profile.ts";
 import { type Handle, Program } from "./program.ts";
-import { Role } from "../../../testing/world/simulated_process.ts";
+import { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { SchedulerMember } from "./scheduler_member.ts";
 import { epochOf, Parts, type Setting } from "./setting.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
@@ -131,10 +131,10 @@ export class Simulation {
   #programs: Program[] = [];
   /** Programs that close. */
   #leaving: Program[] = [];
-  readonly #members: Map<Role, WorkerMember | Program> = new Map();
+  readonly #members: Map<SimulatedProcess, WorkerMember | Program> = new Map();
   /** Values that workers were given. */
   readonly #gifts: Gifts = new Gifts();
-  readonly #roles: Role[] = [];
+  readonly #roles: SimulatedProcess[] = [];
   readonly #waits: Waits;
   /** Undefined without a journal. */
   readonly #outages: Outages | undefined;
@@ -170,7 +170,7 @@ export class Simulation {
         const name = kind === "scheduler"
           ? "S"
           : `${emulation === undefined ? "" : "py-"}${kind[0]}${number}`;
-        const role = new Role(world, network, {
+        const role = new SimulatedProcess(world, network, {
           kind,
           number,
           name,

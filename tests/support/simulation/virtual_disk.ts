@@ -5,7 +5,7 @@
 import { decodeRows } from "../../../scheduler/journal/rows.ts";
 import type { JournalRow, JournalStore, RowChange } from "../../../scheduler/journal/store.ts";
 import type { Fact } from "../../../scheduler/state/model/journal_facts.ts";
-import type { Role } from "../../../testing/world/simulated_process.ts";
+import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { check, type World } from "../../../testing/world/simulation_loop.ts";
 
 /** Name of the journal in options and messages. */
@@ -24,7 +24,7 @@ export class VirtualDisk {
   readonly #commitSeconds: number;
   readonly #rows = new Map<string, JournalRow>();
   /** The process that has the journal open. */
-  #owner: Role | undefined;
+  #owner: SimulatedProcess | undefined;
   #fullUntil = -Infinity;
 
   /** @param commitSeconds Mean duration of a commit. */
@@ -50,7 +50,7 @@ export class VirtualDisk {
   }
 
   /** Opens the journal for a process. If the process dies, its pending call never ends. */
-  open(role: Role): JournalStore {
+  open(role: SimulatedProcess): JournalStore {
     check(this.#owner?.isDead ?? true, () => "The previous scheduler has not closed its journal");
     this.#owner = role;
     let isBusy = false;
@@ -76,7 +76,7 @@ export class VirtualDisk {
     };
   }
 
-  #pause(role: Role): Promise<void> {
+  #pause(role: SimulatedProcess): Promise<void> {
     const seconds = this.#world.delay(this.#commitSeconds / 2);
     return new Promise((resolve) => this.#world.schedule(seconds, () => role.whenAwake(resolve)));
   }

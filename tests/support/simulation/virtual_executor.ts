@@ -14,7 +14,7 @@ import type {
   Threads,
 } from "../../../worker/executor/executor.ts";
 import { placeCarried } from "../../../worker/executor/substitute_dependencies.ts";
-import type { Role } from "../../../testing/world/simulated_process.ts";
+import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import {
   type Catalogue,
   type Definition,
@@ -29,7 +29,7 @@ import type { JournalPromises } from "./journal_checks.ts";
 /** What a {@linkcode VirtualExecutor} is made with. */
 export interface VirtualExecutorOptions {
   /** Whose it is. */
-  readonly role: Role;
+  readonly role: SimulatedProcess;
   /** Tasks at once. */
   readonly nthreads: number;
   /** How many times slower than others. */

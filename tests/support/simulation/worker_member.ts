@@ -11,7 +11,7 @@ import { WorkerCredentials } from "../../../worker/driver/credentials.ts";
 import { WorkerShell } from "../../../worker/worker_server.ts";
 import { startWorkerShell } from "../../../worker/startup.ts";
 import { PythonWorkerSpeech } from "./python_worker.ts";
-import type { Role } from "../../../testing/world/simulated_process.ts";
+import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";
 import { VirtualExecutor } from "./virtual_executor.ts";
@@ -41,7 +41,7 @@ export class WorkerMember {
   /** Contact address. */
   readonly address: Address;
   /** What it runs on. */
-  readonly role: Role;
+  readonly role: SimulatedProcess;
   /** Results. */
   readonly store: MemoryStore = new MemoryStore();
   /** Keys of all results that it ever stored. */
