@@ -25,11 +25,10 @@ import type { FieldsOf, Operation } from "../protocol/messages/types/operation_t
 import type { Profile as WireProfile } from "../protocol/messages/types/profile.ts";
 import { type Profile, profileFrom } from "./profile.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { keysFromUserInput } from "../protocol/msgpack/canonical_keys.ts";
+import { keysFromUserInput, keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { inParts } from "../comm/rpc/split_requests.ts";
 import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { type Future, futuresOf, isFuture, keyOfFuture } from "./futures/future.ts";
-import { byShownKey, shownKey, shownKeys } from "./key_display.ts";
 import type { Session } from "./session/session.ts";
 import { metricsFrom, type PerformanceMetrics } from "./performance_metrics.ts";
 
@@ -483,4 +482,22 @@ const ROLES_LISTED = 3;
 function listRoles(roles: readonly string[]): string {
   const more = roles.length - ROLES_LISTED;
   return more > 0 ? `${roles.slice(0, ROLES_LISTED).join(", ")} and ${more} more` : roles.join(", ");
+}
+
+/** Returns a key as user code sees it. Python's tuples and numbers have Python's syntax: `('x', 0)`. */
+function shownKey(key: Key): Key {
+  return keyText(key) as Key;
+}
+
+/** Converts the keys of a record for user code. Returns the record itself if none changes, as is usual. */
+function byShownKey<T>(byKey: Record<Key, T>): Record<Key, T> {
+  let isShown = true;
+  for (const key in byKey) if (shownKey(key as Key) !== key) isShown = false;
+  if (isShown) return byKey;
+  return Object.fromEntries(Object.entries(byKey).map(([key, value]) => [keyText(key), value]));
+}
+
+/** Converts each worker's list of keys for user code. */
+function shownKeys(byWorker: Readonly<Record<Address, readonly Key[]>>): Record<Address, Key[]> {
+  return Object.fromEntries(Object.entries(byWorker).map(([address, keys]) => [address, keys.map(shownKey)]));
 }

@@ -7,7 +7,7 @@ import type { AnyNode } from "acorn";
 import { IS_BUNDLED } from "../../runtime/modules/package_files.ts";
 import type { NameUse } from "../../analysis/functions/free_variables.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
-import { childrenOf, identifierOf, nameOf } from "../../analysis/functions/ast_helpers.ts";
+import { childrenOf, identifierOf, isCall, nameOf, nodesIn } from "../../analysis/functions/ast_helpers.ts";
 
 /**
  * The variable names that Vitest, esbuild, TypeScript and Babel give this package when they rewrite its
@@ -84,4 +84,34 @@ export function noteOnMinified(names: readonly string[]): string {
   return IS_BUNDLED && names.some((name) => name.length <= 3)
     ? ". If a minifier made that name, bundle without minifying names: --minify-whitespace --minify-syntax"
     : "";
+}
+
+/**
+ * esbuild's `keepNames` helper. esbuild, and tools built on it such as tsx, wrap functions in calls of it:
+ * `__name(() => 1, "one")`.
+ */
+export const NAME_KEEPER = "__name";
+
+/**
+ * Replaces calls of the helper by their first argument. Nothing else moves, so stack positions stay correct.
+ *
+ * @param offset Where `source` starts in the string that `node` was parsed from.
+ */
+export function withoutKeptNames(source: string, node: AnyNode, offset: number): string {
+  let text = source;
+  const blank = (start: number, end: number): void => {
+    text = text.slice(0, start - offset) + text.slice(start - offset, end - offset).replace(/./g, " ") +
+      text.slice(end - offset);
+  };
+  for (const call of nodesIn(node)) {
+    if (!isCall(call) || identifierOf(call.callee) !== NAME_KEEPER) continue;
+    const { callee, arguments: [kept, name] } = call;
+    if (kept === undefined || name?.type !== "Literal") continue;
+    blank(callee.start, callee.end);
+    // Blank everything between the call's opening parenthesis and the argument, including any extra
+    // parentheses.
+    blank(source.indexOf("(", callee.end - offset) + offset + 1, kept.start);
+    blank(kept.end, call.end - 1);
+  }
+  return text;
 }

@@ -14,10 +14,15 @@ import type { StopPoints } from "../../protocol/messages/types/cancellation_poin
 import type { Sharing } from "../../protocol/messages/types/input_access_mode.ts";
 import { findStopPoints } from "../../protocol/find_stop_points.ts";
 import { type BareImport, findBareImports } from "./dynamic_imports.ts";
-import { NAME_KEEPER, withoutKeptNames } from "./esbuild_keep_names.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
 import { placeIn, refusal, refuse, refuseBound, refuseNative, shown } from "./function_refusals.ts";
-import { adviceForCompiled, isCompiledImport, withWrittenImports } from "./injected_identifiers.ts";
+import {
+  adviceForCompiled,
+  isCompiledImport,
+  NAME_KEEPER,
+  withoutKeptNames,
+  withWrittenImports,
+} from "./injected_identifiers.ts";
 import type { FunctionNode } from "../../analysis/functions/ast_helpers.ts";
 
 /** Globals that programs don't shadow. */

@@ -57,8 +57,8 @@ export class ResendBuffer {
   }
 
   /**
-   * Like {@linkcode ResendBuffer.after}, but keeps all messages: a scheduler with a journal loses the handled ones
-   * if it restarts before their commit.
+   * Like {@linkcode ResendBuffer.after}, but keeps all messages: a scheduler with a journal loses the handled
+   * ones if it restarts before their commit.
    */
   peekAfter(handled: number): readonly ClientStreamMessage[] {
     const messages = [...this.#messages];

@@ -7,7 +7,7 @@ import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { CachedCall } from "../../protocol/messages/types/cached_tasks.ts";
-import type { Reference } from "../../protocol/messages/types/run_spec.ts";
+import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import { NO_PYTHON_IN_SANDBOX } from "../../protocol/messages/types/sandbox.ts";
 import { SerializationError } from "../../protocol/msgpack/serialized.ts";
 import { type CachedTask, cachedTask } from "../cache/cached_tasks.ts";
@@ -31,7 +31,6 @@ import {
   type MapStreamOptions,
   type ResultStream,
 } from "../streams/result_stream.ts";
-import { checkTaskSize } from "./task_size.ts";
 import type { SubmitSpans } from "./tracing.ts";
 import type { KeyState, Siblings } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
@@ -43,6 +42,7 @@ import type { Lifecycle } from "../connection/lifecycle.ts";
 import type { SchedulerClient } from "../connection/scheduler_client.ts";
 import type { TaskRegistry } from "../futures/task_registry.ts";
 import type { UnsharedFolders } from "../cache/unshared_folders.ts";
+import { type MessageLimits, MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 
 const NO_ARGUMENTS = new Uint8Array(0);
 /** Shared by all tasks without options, so that the outbox can compare annotations by identity. */
@@ -416,4 +416,37 @@ export function ownStates(host: SubmitHost, futures: readonly Future<unknown>[])
  */
 export function refusalBy(host: { readonly scheduler: { readonly address: Address } }): Refusal {
   return (future) => whyUnusable(future, host.scheduler.address);
+}
+
+/**
+ * Checks that a task fits into one message, because only graphs can be split. A task that exceeds the limit
+ * only together with its key and options passes this check, and is cancelled when it is sent.
+ *
+ * @param bytes Size of the function's body.
+ * @throws {MessageTooLarge} With the size, the limit, and what to do instead.
+ */
+function checkTaskSize(
+  key: Key,
+  bytes: number,
+  args: TaskArguments,
+  references: readonly Reference[],
+  limits: MessageLimits,
+): void { // hot: per task
+  const isPlain = args instanceof Uint8Array;
+  const size = Math.max(isPlain ? args.byteLength : args.nbytes, bytes);
+  if (size > limits.bytes) throw tooLarge(key, "bytes", size, limits.bytes);
+  if (!isPlain && args.frames.length + 2 > limits.frames) {
+    throw tooLarge(key, "frames", args.frames.length + 2, limits.frames);
+  }
+  if (references.length === 0) return;
+  let values = 0;
+  for (let i = 0; i < references.length; i++) values += 1 + (references[i] as Reference).length;
+  if (values > limits.values / 2) throw tooLarge(key, "values", 2 * values, limits.values);
+}
+
+function tooLarge(key: Key, what: keyof MessageLimits, has: number, most: number): MessageTooLarge {
+  return new MessageTooLarge(
+    `Cannot submit "${key}": it has ${has} ${what}, and the scheduler accepts at most ${most} in one message. Scatter ` +
+      `large arguments and pass their Futures, let the task read a file, or pass smaller pieces`,
+  );
 }

@@ -7,7 +7,6 @@ import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Ids } from "../../internal/ids.ts";
 import { Random } from "../../internal/random.ts";
-import type { PeerEmulation } from "./peer_emulation.ts";
 import type { VirtualComm } from "./virtual_comm.ts";
 import type { VirtualNetwork } from "./virtual_network.ts";
 import { check, type World } from "./simulation_loop.ts";
@@ -244,4 +243,12 @@ class SeededIds implements Ids {
   random(): number {
     return this.#random.next();
   }
+}
+
+/** Translates the messages that a simulated process sends and receives. */
+export interface PeerEmulation {
+  /** Returns the message to send in place of `message`; undefined drops it. */
+  onSend(comm: VirtualComm, message: unknown): unknown;
+  /** Returns the message that the simulated process gets in place of the received one; undefined drops it. */
+  onReceive(comm: VirtualComm, message: unknown): unknown;
 }

@@ -4,7 +4,7 @@ import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import { isBatch } from "../../../testing/world/trace_format.ts";
 import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
-import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
+import type { PeerEmulation } from "../../../testing/world/simulated_process.ts";
 
 /** Translates the messages that a Python client sends and receives. */
 export class PythonClientSpeech implements PeerEmulation {

@@ -14,7 +14,7 @@ import type { Setting } from "./setting.ts";
 import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
 import { check } from "../../../testing/world/simulation_loop.ts";
-import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
+import type { PeerEmulation } from "../../../testing/world/simulated_process.ts";
 
 /** Messages that Python's workers do not have. */
 const OURS: readonly string[] = ["keep-alive", "worker-threads", "fetch-failed", "check-data"];

@@ -16,8 +16,7 @@ import { WorkerState, type WorkerStateOptions } from "../../../worker/state/work
 import type { Random } from "../../../internal/random.ts";
 import type { Commons } from "./shared_primitives.ts";
 import type { Profile } from "./profile.ts";
-import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
-import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
+import type { PeerEmulation, SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import type { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import type { Catalogue } from "./workload.ts";
 import type { World } from "../../../testing/world/simulation_loop.ts";
